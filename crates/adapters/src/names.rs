@@ -7,12 +7,12 @@
     allow(dead_code, reason = "each adapter uses a part")
 )]
 
-mod measure;
+mod conversion;
 pub(crate) mod sanitize;
 
-pub(crate) use measure::Measure;
+pub(crate) use conversion::Conversion;
 
-use sanitize::{clean_labels, clean_name, exporter_name, fingerprint, without_unit};
+use sanitize::{sanitize_labels, sanitize_metric_name, exporter_name, fingerprint, strip_unit_suffix};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -95,14 +95,14 @@ pub(crate) struct Names {
 const UNSET_LIMIT: usize = usize::MAX;
 
 /// The descriptions, metrics and series of an adapter. Metric names in the keys of the maps have
-/// been normalized by [`Names::key`].
+/// been normalized by [`Names::normalized_name`].
 #[derive(Debug, Default)]
 struct Table {
     /// The bucket bounds that were requested for each histogram, in the unit of the recorded
     /// integers, such as nanoseconds.
     bounds: HashMap<String, Vec<f64>>,
     /// The help text of each described metric, and how its values are converted to integers.
-    described: HashMap<(Kind, String), (String, Option<Measure>)>,
+    described: HashMap<(Kind, String), (String, Option<Conversion>)>,
     /// The metrics in use.
     names: HashMap<String, MetricInfo>,
     /// The exported names that are in use.
@@ -111,7 +111,7 @@ struct Table {
     series: HashMap<String, HashSet<Labels>>,
 }
 
-/// Sanitized label names and values, sorted by name. See [`Names::labels`].
+/// Sanitized label names and values, sorted by name. See [`Names::sanitized_labels`].
 pub(crate) type Labels = Vec<(String, String)>;
 
 /// How many cache entries a series may take on average. One series can have several entries, which
@@ -125,7 +125,7 @@ struct MetricInfo {
     exported: String,
     help: String,
     kind: Kind,
-    measure: Measure,
+    conversion: Conversion,
     buckets: Buckets,
 }
 
@@ -133,7 +133,7 @@ struct MetricInfo {
 #[derive(Clone, Debug)]
 pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
-    pub(crate) measure: Measure,
+    pub(crate) conversion: Conversion,
     /// Whether this is the series `overflow="true"`, which all label sets beyond the metric's limit
     /// share. It must not be cached, because it does not belong to one label set.
     pub(crate) is_overflow: bool,
@@ -196,7 +196,7 @@ impl Names {
 
     /// Normalizes `name`, so that all names that refer to one metric give the same result. The
     /// result is the metric's key in the maps of `Table`.
-    pub(crate) fn key(&self, name: &str) -> String {
+    pub(crate) fn normalized_name(&self, name: &str) -> String {
         match name {
             _ if self.ignores_case => name.to_ascii_lowercase(),
             _ if self.uses_exporter_names() => exporter_name(name),
@@ -208,12 +208,12 @@ impl Names {
     ///
     /// A label is left out if the scope has the same name and value. A label with a different value
     /// is kept, and overrides the scope's label.
-    pub(crate) fn labels<'a>(
+    pub(crate) fn sanitized_labels<'a>(
         &self,
         kind: Kind,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Labels {
-        let mut labels = clean_labels(kind, labels);
+        let mut labels = sanitize_labels(kind, labels);
         labels.retain(|label| !self.scope.contains(label));
         labels
     }
@@ -221,51 +221,51 @@ impl Names {
     /// Whether `name` is a standard `process_*` metric that is already registered, but not by this
     /// adapter.
     pub(crate) fn is_duplicate_process_metric(&self, name: &str) -> bool {
-        let exported = clean_name(name, true);
+        let exported = sanitize_metric_name(name);
         is_process_metric(&exported)
             && !self.table.lock().exported_names.contains(&exported)
             && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &exported))
     }
 
     /// Stores the description of a metric, to be applied when the metric is first used.
-    pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, measure: Option<Measure>) {
+    pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, conversion: Option<Conversion>) {
         let help = truncate(help, MAX_HELP_BYTES).to_owned();
-        self.table.lock().described.insert((kind, self.key(name)), (help, measure));
+        self.table.lock().described.insert((kind, self.normalized_name(name)), (help, conversion));
     }
 
     /// Stores the bucket bounds of a histogram, to be applied when the histogram is first used.
-    /// `bounds` are in the caller's unit, which `measure` describes.
-    pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], measure: Measure) {
-        let scaled = bounds.iter().map(|bound| bound * measure.scale).collect();
-        self.table.lock().bounds.insert(self.key(name), scaled);
+    /// `bounds` are in the caller's unit, which `conversion` describes.
+    pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], conversion: Conversion) {
+        let scaled = bounds.iter().map(|bound| bound * conversion.scale).collect();
+        self.table.lock().bounds.insert(self.normalized_name(name), scaled);
     }
 
     /// Returns the help text of a metric, or the metric's name if it has no help text.
     pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
-        let described = self.table.lock().described.get(&(kind, self.key(name))).cloned();
+        let described = self.table.lock().described.get(&(kind, self.normalized_name(name))).cloned();
         let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
         help.unwrap_or_else(|| truncate(name, MAX_HELP_BYTES).to_owned())
     }
 
     /// Whether [`Names::describe`] was called for a metric.
     pub(crate) fn is_described(&self, kind: Kind, name: &str) -> bool {
-        self.table.lock().described.contains_key(&(kind, self.key(name)))
+        self.table.lock().described.contains_key(&(kind, self.normalized_name(name)))
     }
 
     /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if
     /// the name is registered with another type, or cannot be registered.
-    pub(crate) fn series<'a, M: NativeMetric>(
+    pub(crate) fn find_or_register<'a, M: NativeMetric>(
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: slot_handle, measure, is_overflow, is_new } =
+        let ResolvedSeries { metric: slot_handle, conversion, is_overflow, is_new } =
             self.find_or_register_slot(M::KIND, name, labels, None)?;
-        Some(ResolvedSeries { metric: M::from_slot(slot_handle)?, measure, is_overflow, is_new })
+        Some(ResolvedSeries { metric: M::from_slot(slot_handle)?, conversion, is_overflow, is_new })
     }
 
-    /// Like `series`, but returns the series' slot (its storage in the engine) instead of a typed
-    /// handle. `bounds` is set only for a float histogram.
+    /// Like `find_or_register`, but returns the series' slot (its storage in the engine) instead of
+    /// a typed handle. `bounds` is set only for a float histogram.
     pub(crate) fn find_or_register_slot<'a>(
         &self,
         kind: Kind,
@@ -274,15 +274,15 @@ impl Names {
         bounds: Option<&[f64]>,
     ) -> Option<ResolvedSeries<HeldSlot>> {
         let registry = self.registry.upgrade()?;
-        let key = self.key(name);
+        let key = self.normalized_name(name);
         let name = if self.uses_exporter_names() { &key } else { name };
         let mut table = self.table.lock();
         let info = table.find_or_derive(kind, name, &key)?;
-        let labels = self.labels(kind, labels);
+        let labels = self.sanitized_labels(kind, labels);
         let series = table.series.get(&key);
         let is_known = series.is_some_and(|series| series.contains(&labels));
         let is_overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
-        let unit = if kind == Kind::Histogram { info.measure.unit } else { Unit::None };
+        let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
         let labels = if is_overflow { overflow_labels() } else { labels };
         let scope = overridden_scope(&registry, &labels);
         let buckets = bounds.map_or(info.buckets, Buckets::computed);
@@ -290,19 +290,19 @@ impl Names {
         let builder =
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let metric = register_slot(builder, kind).ok()?;
-        let measure = info.measure;
+        let conversion = info.conversion;
         // Reserve the metric's name even if the overflow series is its only series.
         table.exported_names.insert(info.exported.clone());
         table.names.entry(key.clone()).or_insert(info);
         self.refused.limit.add(is_overflow.into());
         let is_new = !is_overflow && table.series.entry(key).or_default().insert(labels);
-        Some(ResolvedSeries { metric, measure, is_overflow, is_new })
+        Some(ResolvedSeries { metric, conversion, is_overflow, is_new })
     }
 
     /// Returns the definition of a metric whose values the adapter publishes itself instead of
     /// recording them through handles. Returns `None` if the name is registered with another type.
-    pub(crate) fn definition(&self, kind: Kind, name: &str) -> Option<Definition> {
-        let key = self.key(name);
+    pub(crate) fn reserve_definition(&self, kind: Kind, name: &str) -> Option<Definition> {
+        let key = self.normalized_name(name);
         let mut table = self.table.lock();
         let info = table.find_or_derive(kind, name, &key)?;
         table.exported_names.insert(info.exported.clone());
@@ -322,12 +322,12 @@ impl Names {
     ) -> bool {
         let Some(registry) = self.registry.upgrade() else { return false };
         let Some(mut table) = self.table.try_lock() else { return false };
-        let key = self.key(name);
+        let key = self.normalized_name(name);
         let Table { names, exported_names, series, .. } = &mut *table;
         let Some((info, label_sets)) = names.get(&key).zip(series.get_mut(&key)) else {
             return false;
         };
-        let labels = self.labels(info.kind, labels);
+        let labels = self.sanitized_labels(info.kind, labels);
         let scope = overridden_scope(&registry, &labels);
         let is_removed = unbind(&scope, &info.exported, info.kind, labels.clone(), held);
         if is_removed && label_sets.remove(&labels) && label_sets.is_empty() {
@@ -343,7 +343,7 @@ impl Names {
 impl Table {
     /// Returns the stored information for a metric name, or derives it if the name is new. Returns
     /// `None` if the name is registered with another type. `raw` is the name in the other library,
-    /// and `key` is the result of `Names::key` for it.
+    /// and `key` is the result of `Names::normalized_name` for it.
     fn find_or_derive(&self, kind: Kind, raw: &str, key: &str) -> Option<MetricInfo> {
         match self.names.get(key) {
             Some(info) => (info.kind == kind).then(|| info.clone()),
@@ -357,15 +357,15 @@ impl Table {
         // All kinds of histogram are described as `Kind::Histogram`.
         let described_kind = if is_histogram(kind) { Kind::Histogram } else { kind };
         let description = self.described.get(&(described_kind, key.to_owned())).cloned();
-        let (help, measure) = description.unwrap_or_default();
-        let clean = clean_name(raw, true);
-        let measure = measure.unwrap_or_else(|| Measure::from_name(raw, Measure::FRACTION));
-        let mut stem = clean.as_str();
+        let (help, conversion) = description.unwrap_or_default();
+        let sanitized = sanitize_metric_name(raw);
+        let conversion = conversion.unwrap_or_else(|| Conversion::from_name(raw, Conversion::BILLIONTHS));
+        let mut stem = sanitized.as_str();
         let mut suffix = String::new();
         if kind == Kind::Histogram {
-            if let Some(unit) = measure.unit.suffix() {
+            if let Some(unit) = conversion.unit.suffix() {
                 suffix = format!("_{unit}");
-                stem = without_unit(stem, measure.unit);
+                stem = strip_unit_suffix(stem, conversion.unit);
             } else if ["_count", "_sum", "_bucket"].iter().any(|end| stem.ends_with(end)) {
                 suffix = "_values".to_owned();
             }
@@ -383,8 +383,8 @@ impl Table {
         let help = if help.is_empty() { raw.to_owned() } else { help };
         let help = truncate(&help, MAX_HELP_BYTES).to_owned();
         let buckets = self.bounds.get(key).filter(|_| kind == Kind::Histogram);
-        let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, measure.unit));
-        MetricInfo { exported, help, kind, measure, buckets }
+        let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, conversion.unit));
+        MetricInfo { exported, help, kind, conversion, buckets }
     }
 }
 

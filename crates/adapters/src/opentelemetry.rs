@@ -73,7 +73,7 @@
 mod observed;
 
 use super::cache::{Cache, HASHER};
-use super::names::{Measure, Names, NativeMetric, Refused, ResolvedSeries};
+use super::names::{Conversion, Names, NativeMetric, Refused, ResolvedSeries};
 use observed::ObservableInstrument;
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
@@ -186,14 +186,14 @@ fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Refused)
 
 /// Records an integer without converting it to a float, which could round it.
 fn record_integer(resolved: &ResolvedSeries<Histogram>, value: u64, _: &Refused) {
-    resolved.metric.record(match resolved.measure.scale {
+    resolved.metric.record(match resolved.conversion.scale {
         1.0 => value,
         scale => value.saturating_mul(scale as u64),
     });
 }
 
 fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refused) {
-    match resolved.measure.recorded(value) {
+    match resolved.conversion.to_integer(value) {
         Some(recorded) => resolved.metric.record(recorded),
         None => refused.value.inc(),
     }
@@ -214,7 +214,7 @@ struct Instrument<M, F> {
     names: Arc<Names>,
     name: Cow<'static, str>,
     /// The unit that the instrument was built with, if that is a unit of time or size.
-    measure: Option<Measure>,
+    conversion: Option<Conversion>,
     series: Cache<Arc<[KeyValue]>, Arc<ResolvedSeries<M>>>,
     record: F,
 }
@@ -231,13 +231,13 @@ impl<M: NativeMetric, F> Instrument<M, F> {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
-            let mut resolved = self.names.series::<M>(&self.name, labels)?;
+            let mut resolved = self.names.find_or_register::<M>(&self.name, labels)?;
             // Instruments with the same name may have different units, such as seconds and
             // milliseconds. If both convert to the same recorded unit, use this instrument's scale.
-            if let Some(measure) = self.measure
-                && measure.unit == resolved.measure.unit
+            if let Some(conversion) = self.conversion
+                && conversion.unit == resolved.conversion.unit
             {
-                resolved.measure = measure;
+                resolved.conversion = conversion;
             }
             let key = self.names.may_cache(&resolved, self.series.len()).then(|| attributes.into());
             Some((Arc::new(resolved), key))
@@ -303,16 +303,16 @@ impl<T> api::BoundSyncInstrument<T> for ConflictingBound {
 
 /// Returns how a histogram converts values in `unit` to integers. OpenTelemetry writes units in the
 /// notation of the Unified Code for Units of Measure (UCUM).
-fn measure_of_unit(unit: &str) -> Option<Measure> {
+fn conversion_of_unit(unit: &str) -> Option<Conversion> {
     Some(match unit {
-        "s" => Measure::time(1e9),
-        "ms" => Measure::time(1e6),
-        "us" | "µs" => Measure::time(1e3),
-        "ns" => Measure::time(1.0),
-        "By" => Measure::size(1.0),
-        "KiBy" => Measure::size(1024.0),
-        "MiBy" => Measure::size((1_u64 << 20) as f64),
-        "GiBy" => Measure::size((1_u64 << 30) as f64),
+        "s" => Conversion::time(1e9),
+        "ms" => Conversion::time(1e6),
+        "us" | "µs" => Conversion::time(1e3),
+        "ns" => Conversion::time(1.0),
+        "By" => Conversion::size(1.0),
+        "KiBy" => Conversion::size(1024.0),
+        "MiBy" => Conversion::size((1_u64 << 20) as f64),
+        "GiBy" => Conversion::size((1_u64 << 30) as f64),
         _ => return None,
     })
 }
@@ -330,9 +330,9 @@ struct InstrumentKey {
     /// The type of the [`Instrument`].
     instrument_type: TypeId,
     name: Cow<'static, str>,
-    /// The fields of the instrument's `Measure`. The scale is stored as bits, so that it can be
+    /// The fields of the instrument's `Conversion`. The scale is stored as bits, so that it can be
     /// hashed.
-    measure: Option<(Unit, u64)>,
+    conversion: Option<(Unit, u64)>,
     has_help: bool,
     has_bounds: bool,
 }
@@ -346,21 +346,21 @@ impl Instruments {
         help: Option<Cow<'static, str>>,
         unit: Option<Cow<'static, str>>,
         bounds: Option<Vec<f64>>,
-        (record, fallback): (F, Measure),
+        (record, fallback): (F, Conversion),
     ) -> Arc<Instrument<M, F>> {
-        let measure = unit.as_deref().and_then(measure_of_unit);
+        let conversion = unit.as_deref().and_then(conversion_of_unit);
         let key = InstrumentKey {
             instrument_type: TypeId::of::<Instrument<M, F>>(),
             name,
-            measure: measure.map(|measure| (measure.unit, measure.scale.to_bits())),
+            conversion: conversion.map(|conversion| (conversion.unit, conversion.scale.to_bits())),
             has_help: help.is_some(),
             has_bounds: bounds.is_some(),
         };
         let create = || {
             let (names, name) = (self.names.clone(), key.name.clone());
-            let effective_measure = measure.unwrap_or_else(|| Measure::from_name(&name, fallback));
+            let effective_conversion = conversion.unwrap_or_else(|| Conversion::from_name(&name, fallback));
             if let Some(bounds) = &bounds {
-                names.set_bounds(&name, bounds, effective_measure);
+                names.set_bounds(&name, bounds, effective_conversion);
             }
             // Keep an earlier description if this instrument has neither a description nor a unit.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
@@ -368,11 +368,11 @@ impl Instruments {
                     M::KIND,
                     &name,
                     help.as_deref().unwrap_or_default(),
-                    Some(effective_measure),
+                    Some(effective_conversion),
                 );
             }
             let instrument: Arc<dyn Any + Send + Sync> =
-                Arc::new(Instrument::<M, F> { names, name, measure, series: Cache::new(), record });
+                Arc::new(Instrument::<M, F> { names, name, conversion, series: Cache::new(), record });
             Some((instrument, (self.built.len() < CACHED_INSTRUMENTS).then(|| key.clone())))
         };
         let hash = HASHER.hash_one(&key);
@@ -382,14 +382,14 @@ impl Instruments {
 }
 
 /// Implements the methods for synchronous instruments. Each row gives the method, the API's handle
-/// and builder types, the metric type, the `Record` implementation, the fallback `Measure` and, for
-/// a histogram, the builder's field with the bounds.
+/// and builder types, the metric type, the `Record` implementation, the fallback `Conversion` and,
+/// for a histogram, the builder's field with the bounds.
 macro_rules! instruments {
-    ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $measure:ident $(, $bounds:ident)?;)*) => { $(
+    ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $conversion:ident $(, $bounds:ident)?;)*) => { $(
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
             let $builder { name, description, unit, $($bounds,)? .. } = builder;
             let bounds = None$(.or($bounds))?;
-            let recording = ($record, Measure::$measure);
+            let recording = ($record, Conversion::$conversion);
             api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, recording))
         }
     )* };
@@ -415,15 +415,15 @@ macro_rules! observed {
 
 impl InstrumentProvider for Instruments {
     instruments! {
-        u64_counter: Counter<u64>, InstrumentBuilder, Counter, add, PLAIN;
-        f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, AddFloat, PLAIN;
-        i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, add_signed, PLAIN;
-        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, AddFloat, PLAIN;
-        u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), PLAIN;
-        i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), PLAIN;
-        f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), PLAIN;
-        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, record_integer, PLAIN, boundaries;
-        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, record_float, FRACTION, boundaries;
+        u64_counter: Counter<u64>, InstrumentBuilder, Counter, add, INTEGERS;
+        f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, AddFloat, INTEGERS;
+        i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, add_signed, INTEGERS;
+        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, AddFloat, INTEGERS;
+        u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), INTEGERS;
+        i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), INTEGERS;
+        f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), INTEGERS;
+        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, record_integer, INTEGERS, boundaries;
+        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, record_float, BILLIONTHS, boundaries;
     }
 
     observed! {

@@ -52,13 +52,13 @@ struct RegisteredRuntimes(Mutex<Vec<Id>>);
 struct Total {
     counter: Counter,
     /// The runtime's total at the previous reading.
-    recorded: u64,
+    previous_total: u64,
 }
 
 impl Total {
     fn advance_to(&mut self, total: u64) {
-        self.counter.add(total.saturating_sub(self.recorded));
-        self.recorded = total;
+        self.counter.add(total.saturating_sub(self.previous_total));
+        self.previous_total = total;
     }
 }
 
@@ -77,7 +77,7 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
             metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
         let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
         let counters = [busy.unit(Unit::Nanoseconds).counter()?, parks.counter()?];
-        totals.push(counters.map(|counter| Total { counter, recorded: 0 }));
+        totals.push(counters.map(|counter| Total { counter, previous_total: 0 }));
     }
     let totals = Mutex::new(totals);
     registry.before_snapshots(move || {

@@ -48,7 +48,7 @@
 
 use super::TraceContext;
 use super::cache::{Cache, HASHER};
-use super::names::{Measure, Names};
+use super::names::{Conversion, Names};
 use super::trace::parse_hex;
 use std::fmt;
 use std::hash::BuildHasher as _;
@@ -157,23 +157,23 @@ impl Builder {
         if let Some(limit) = self.limit {
             names.set_limit(limit);
         }
-        let nanoseconds = Some(Measure::time(1.0));
+        let nanoseconds = Some(Conversion::time(1.0));
         let help = "Time from a span's creation until it closes.";
         names.describe(Kind::Histogram, DURATION_METRIC, help, nanoseconds);
         let help = "Time during which a span was entered.";
         names.describe(Kind::Histogram, BUSY_METRIC, help, nanoseconds);
         let help = "Events, by level.";
         names.describe(Kind::Counter, EVENTS_METRIC, help, None);
-        let mut levels = Vec::new();
+        let mut counters_by_level = Vec::new();
         if !self.targets {
             for level in LEVELS {
-                levels.push(registry.metric(EVENTS_METRIC, help).label("level", level).counter()?);
+                counters_by_level.push(registry.metric(EVENTS_METRIC, help).label("level", level).counter()?);
             }
         }
         Ok(MetricsLayer {
             settings: self,
             dispatch: OnceLock::new(),
-            levels,
+            counters_by_level,
             spans: Cache::new(),
             events: Cache::new(),
             names,
@@ -187,7 +187,7 @@ pub struct MetricsLayer {
     /// The subscriber that the layer is a part of.
     dispatch: OnceLock<WeakDispatch>,
     /// A counter for each of [`LEVELS`]; empty if events are counted by target.
-    levels: Vec<Counter>,
+    counters_by_level: Vec<Counter>,
     spans: Cache<Arc<SpanKey>, Durations>,
     events: Cache<(Level, &'static str), Counter>,
     names: Names,
@@ -221,7 +221,7 @@ struct Timing {
     key: SpanKey,
     began: TimerInstant,
     /// When the current busy period began, or `None` while the span is not entered.
-    entered: Option<TimerInstant>,
+    busy_since: Option<TimerInstant>,
     /// How many times the span is currently entered. Several threads may be in a span at once.
     depth: u32,
     /// The total time of the finished busy periods.
@@ -311,8 +311,8 @@ impl MetricsLayer {
             let fields = self.settings.fields.iter().zip(&timing.key.values);
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
             let labels = [("span", timing.key.name)].into_iter().chain(fields);
-            let total = self.names.series(DURATION_METRIC, labels.clone())?;
-            let busy = self.settings.busy.then(|| self.names.series(BUSY_METRIC, labels)).flatten();
+            let total = self.names.find_or_register(DURATION_METRIC, labels.clone())?;
+            let busy = self.settings.busy.then(|| self.names.find_or_register(BUSY_METRIC, labels)).flatten();
             let key = self.names.may_cache(&total, self.spans.len()).then(|| timing.key.clone());
             let durations =
                 Durations { total: total.metric, busy: busy.map(|resolved| resolved.metric) };
@@ -355,7 +355,7 @@ impl MetricsLayer {
         let key = (level, target);
         let create = || {
             let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
-            let resolved = self.names.series::<Counter>(EVENTS_METRIC, labels.into_iter())?;
+            let resolved = self.names.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
             let key = self.names.may_cache(&resolved, self.events.len()).then_some(key);
             Some((resolved.metric, key))
         };
@@ -394,7 +394,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let timing = Timing {
             key: SpanKey { name: attributes.metadata().name(), values },
             began: TimerInstant::now(),
-            entered: None,
+            busy_since: None,
             depth: 0,
             busy: Duration::ZERO,
             trace: None,
@@ -417,7 +417,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let Some(span) = context.span(id).filter(|_| self.settings.busy) else { return };
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             timing.depth += 1;
-            timing.entered.get_or_insert_with(TimerInstant::now);
+            timing.busy_since.get_or_insert_with(TimerInstant::now);
         }
     }
 
@@ -430,9 +430,9 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
             // `on_enter` increments the depth only if `busy` is enabled.
             timing.depth = timing.depth.saturating_sub(u32::from(self.settings.busy));
             if timing.depth == 0
-                && let Some(entered) = timing.entered.take()
+                && let Some(busy_since) = timing.busy_since.take()
             {
-                timing.busy += entered.elapsed();
+                timing.busy += busy_since.elapsed();
             }
         }
     }
@@ -448,7 +448,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let (level, target) = (*event.metadata().level(), event.metadata().target());
-        match self.levels.get(level_index(level)) {
+        match self.counters_by_level.get(level_index(level)) {
             Some(counter) => counter.inc(),
             None => self.count_by_target(level, target),
         }

@@ -24,7 +24,7 @@
 //!
 //! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
 
-use super::{new_events, quantile};
+use super::{events_in_5m, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{
@@ -67,7 +67,7 @@ bundle! {
             => asks("How long does it take to ingest an event?"), titled("Ingestion latency"), headline(),
                alert(Alert::when_beyond(
                        "HighIngestionLatency",
-                       quantile("0.95", "allsource_ingestion_duration_seconds", "5m"),
+                       quantile_query("0.95", "allsource_ingestion_duration_seconds", "5m"),
                        Bound::Above(0.1),
                    )
                    .hold(seconds(300))
@@ -138,7 +138,7 @@ bundle! {
             => asks("Which projection is failing?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "ProjectionErrors",
-                       format!("round({})", new_events("allsource_projection_errors_total")),
+                       format!("round({})", events_in_5m("allsource_projection_errors_total")),
                        Bound::Above(0.0),
                    )
                    .component("projections")

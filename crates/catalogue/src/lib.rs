@@ -48,7 +48,7 @@ pub fn declarations() -> Vec<Bundle> {
 /// Returns PromQL for a per-series quantile of a histogram over `window`. The left side of the `or`
 /// matches in-process and native histograms, and the right side matches classic histograms that
 /// were scraped as text.
-fn quantile(quantile: &str, histogram: &str, window: &str) -> String {
+fn quantile_query(quantile: &str, histogram: &str, window: &str) -> String {
     format!(
         "histogram_quantile({quantile}, rate({histogram}[{window}])) \
          or histogram_quantile({quantile}, rate({histogram}_bucket[{window}]))"
@@ -58,6 +58,6 @@ fn quantile(quantile: &str, histogram: &str, window: &str) -> String {
 /// Returns PromQL for a counter's increase over 5 minutes, counting from zero if the series is
 /// younger than that. A series of rare events starts with its first event, which `increase` alone
 /// would miss.
-fn new_events(counter: &str) -> String {
+fn events_in_5m(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }

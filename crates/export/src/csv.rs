@@ -3,7 +3,7 @@
 use super::escape::prometheus_labels;
 use super::quantiles::{Quantiles, Statistic, with_quantiles};
 use super::rows::{Rows, SeriesName, bound_texts, for_each_rejected};
-use super::{Encoder, KINDS, Sink, name_of, number};
+use super::{Encoder, KIND_NAMES, Sink, name_of, number};
 use std::io;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::{Kind, Snapshot, Unit};
@@ -103,7 +103,7 @@ impl Encoder for CsvEncoder {
                 }
             };
             if is_histogram(row.kind) {
-                let histogram = &*snapshot.columns().histograms[row.at];
+                let histogram = &*snapshot.columns().histograms[row.value_index];
                 let mut write = |name: &str, value: Statistic| {
                     begin_row(out, name);
                     value.write(out);
@@ -111,7 +111,7 @@ impl Encoder for CsvEncoder {
                 };
                 write("count", Statistic::count(histogram.count()));
                 self.quantiles.write_statistics(histogram, None, &mut write);
-                let counts = snapshot.columns().cumulative(row.at);
+                let counts = snapshot.columns().cumulative(row.value_index);
                 for (name, &count) in self.bucket_names[row.family].iter().zip(counts) {
                     write(name, Statistic::count(count));
                 }
@@ -124,10 +124,10 @@ impl Encoder for CsvEncoder {
                     out.extend_from_slice(b"\r\n");
                 }
             } else {
-                let bits = snapshot.columns().scalars[row.at];
+                let bits = snapshot.columns().scalars[row.value_index];
                 begin_row(out, "value");
                 if !number::write_if_finite(out, bits, row.kind, row.unit) {
-                    out.extend_from_slice(number::not_finite(f64::from_bits(bits)).as_bytes());
+                    out.extend_from_slice(number::non_finite_text(f64::from_bits(bits)).as_bytes());
                 }
                 out.extend_from_slice(b"\r\n");
             }
@@ -149,7 +149,7 @@ fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
     let unit = Unit::suffix(series.unit).unwrap_or("");
     // CSV writes integers and floats alike, so `float_counter` becomes `counter`, and
     // `float_histogram` becomes `histogram`.
-    let kind = name_of(&KINDS, series.kind).trim_start_matches("float_");
+    let kind = name_of(&KIND_NAMES, series.kind).trim_start_matches("float_");
     for text in [series.name, kind, unit] {
         out.extend_from_slice(text.as_bytes());
         out.push(b',');

@@ -24,7 +24,7 @@ pub(crate) fn latest_in_bucket<'a>(
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.
-pub(crate) fn ids(exemplar: &Exemplar) -> ([u8; 32], [u8; 16]) {
+pub(crate) fn hex_ids(exemplar: &Exemplar) -> ([u8; 32], [u8; 16]) {
     let (mut trace, mut span) = ([0; 32], [0; 16]);
     hex(&mut trace, &exemplar.trace_id);
     hex(&mut span, &exemplar.span_id);

@@ -55,35 +55,35 @@ impl WrappingCount for u32 {
 #[derive(Debug, Default)]
 pub(crate) struct Cumulative<T> {
     /// The count of the zero bucket: the number of values that are zero.
-    pub(crate) zeros: u64,
+    pub(crate) zero_count: u64,
     /// The exponential index of the first bucket.
-    pub(crate) first: i32,
+    pub(crate) first_index: i32,
     /// A zero, then the cumulative count of each bucket, then spare space for padding.
     sums: Vec<T>,
     /// The number of buckets in use, excluding the zero bucket.
-    buckets: usize,
+    bucket_count: usize,
 }
 
 impl<T: WrappingCount> Cumulative<T> {
     /// Returns a zero followed by the cumulative count of each bucket, excluding the zero bucket.
     /// The last count is repeated to pad the number of buckets to a multiple of `block`.
     pub(crate) fn padded(&mut self, block: usize) -> &[T] {
-        let total = self.sums.get(self.buckets).copied().unwrap_or_default();
-        let len = self.buckets.next_multiple_of(block) + 1;
+        let total = self.sums.get(self.bucket_count).copied().unwrap_or_default();
+        let len = self.bucket_count.next_multiple_of(block) + 1;
         self.reserve(len);
-        self.sums[self.buckets + 1..len].fill(total);
+        self.sums[self.bucket_count + 1..len].fill(total);
         &self.sums[..len]
     }
 
     /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
     pub(crate) fn coarsen(&mut self) {
-        let (first, last) = ((self.first + 1) >> 1, (self.first + self.buckets as i32) >> 1);
+        let (first, last) = ((self.first_index + 1) >> 1, (self.first_index + self.bucket_count as i32) >> 1);
         for (offset, index) in (1..).zip(first..=last) {
-            let end = (2 * index - self.first + 1) as usize;
-            self.sums[offset] = self.sums[end.min(self.buckets)];
+            let end = (2 * index - self.first_index + 1) as usize;
+            self.sums[offset] = self.sums[end.min(self.bucket_count)];
         }
-        self.first = first;
-        self.buckets = (last - first + 1) as usize;
+        self.first_index = first;
+        self.bucket_count = (last - first + 1) as usize;
     }
 
     fn reserve(&mut self, len: usize) {
@@ -99,9 +99,9 @@ impl<T: WrappingCount> Cumulative<T> {
     /// exponential bucket.
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
         let table = Table::get(histogram.precision(), histogram.unit());
-        self.zeros = 0;
-        self.first = 0;
-        self.buckets = 0;
+        self.zero_count = 0;
+        self.first_index = 0;
+        self.bucket_count = 0;
         self.reserve(1);
         self.sums[0] = T::default();
         let mut total = T::default();
@@ -127,15 +127,15 @@ impl<T: WrappingCount> Cumulative<T> {
         mut total: T,
     ) -> T {
         if ordinal == 0 {
-            self.zeros = cells[0].into();
+            self.zero_count = cells[0].into();
             return self.fill_first_octave(&table.indexes, cells);
         }
-        for (chunk, at) in cells.chunks(CHUNK).zip((ordinal..).step_by(CHUNK)) {
+        for (chunk, at) in cells.chunks(CHUNK_LEN).zip((ordinal..).step_by(CHUNK_LEN)) {
             let first_index = table.indexes[at];
             let last_index = table.indexes[at + chunk.len() - 1];
             let further_buckets = (last_index - first_index) as usize;
             let from = self.advance_to(first_index, total);
-            self.buckets = from + further_buckets;
+            self.bucket_count = from + further_buckets;
             // With 256 elements, a `u8` index needs no bounds check.
             self.reserve(from + 256);
             let Some(sums) = self.sums[from..].first_chunk_mut::<256>() else { return total };
@@ -155,13 +155,13 @@ impl<T: WrappingCount> Cumulative<T> {
     /// Returns the position of bucket `index` in `sums`, and fills any skipped buckets with
     /// `total`.
     fn advance_to(&mut self, index: i16, total: T) -> usize {
-        if self.buckets == 0 {
-            self.first = index.into();
+        if self.bucket_count == 0 {
+            self.first_index = index.into();
         }
-        let at = (i32::from(index) - self.first) as usize + 1;
-        if at > self.buckets + 1 {
+        let at = (i32::from(index) - self.first_index) as usize + 1;
+        if at > self.bucket_count + 1 {
             self.reserve(at);
-            self.sums[self.buckets + 1..at].fill(total);
+            self.sums[self.bucket_count + 1..at].fill(total);
         }
         at
     }
@@ -177,7 +177,7 @@ impl<T: WrappingCount> Cumulative<T> {
             self.reserve(at + 1);
             total = total.plus(count);
             self.sums[at] = total;
-            self.buckets = at;
+            self.bucket_count = at;
         }
         total
     }
@@ -185,14 +185,14 @@ impl<T: WrappingCount> Cumulative<T> {
 
 /// The number of HDR buckets in a chunk. Within a chunk, exponential indexes are stored as one-byte
 /// offsets from the chunk's first index.
-const CHUNK: usize = 128;
+const CHUNK_LEN: usize = 128;
 
 /// Maps the HDR buckets of a precision and unit to exponential buckets.
 #[derive(Debug)]
 struct Table {
     /// The exponential index of each HDR bucket, in ascending order of value.
     indexes: Vec<i16>,
-    /// For each HDR bucket, its exponential index minus the first such index in its [`CHUNK`].
+    /// For each HDR bucket, its exponential index minus the first such index in its [`CHUNK_LEN`].
     /// Every octave starts a new chunk. Offsets in the first octave are unused, and are zero.
     offsets: Vec<u8>,
 }
@@ -207,17 +207,17 @@ pub(crate) fn indexes(precision: Precision, unit: Unit) -> &'static [i16] {
 
 /// The number of tables. Each of the three precisions has two: one for units whose values are
 /// exported unchanged, and one for units whose values are divided by 10⁹.
-pub(crate) const TABLE_KINDS: usize = 6;
+pub(crate) const TABLE_COUNT: usize = 6;
 
-/// Returns the number of the table for `precision` and `unit`, which is below [`TABLE_KINDS`].
-pub(crate) fn table_kind(precision: Precision, unit: Unit) -> usize {
+/// Returns the index of the table for `precision` and `unit`, which is below [`TABLE_COUNT`].
+pub(crate) fn table_index(precision: Precision, unit: Unit) -> usize {
     usize::from(precision.figures() - 1) * 2 + usize::from(unit.divisor() != 1)
 }
 
 impl Table {
     fn get(precision: Precision, unit: Unit) -> &'static Table {
-        static TABLES: [OnceBox<Table>; TABLE_KINDS] = [const { OnceBox::new() }; TABLE_KINDS];
-        TABLES[table_kind(precision, unit)].get_or_init(|| Box::new(Table::new(precision, unit)))
+        static TABLES: [OnceBox<Table>; TABLE_COUNT] = [const { OnceBox::new() }; TABLE_COUNT];
+        TABLES[table_index(precision, unit)].get_or_init(|| Box::new(Table::new(precision, unit)))
     }
 
     fn new(precision: Precision, unit: Unit) -> Table {
@@ -229,7 +229,7 @@ impl Table {
             for bucket in 0..shape.buckets(octave) {
                 let low = shape.low(octave) as f64 + bucket as f64 * width;
                 indexes.push(index(low / unit.divisor() as f64, schema(precision)));
-                let base = indexes[first + bucket / CHUNK * CHUNK];
+                let base = indexes[first + bucket / CHUNK_LEN * CHUNK_LEN];
                 let offset = i32::from(indexes[first + bucket]) - i32::from(base);
                 offsets.push(if octave == 0 { 0 } else { offset as u8 });
             }

@@ -85,7 +85,7 @@ impl Encoder for GraphiteEncoder {
         snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.render_layout(layout, MAX_GRAPHITE_PATH_BYTES, write_identity) {
-            let tag = |bound| format!(";le={}", number::canonical(bound));
+            let tag = |bound| format!(";le={}", number::canonical_bound(bound));
             self.bucket_tags = bound_texts(layout, |kind| kind == Kind::FloatHistogram, tag);
         }
         self.line_end.clear();
@@ -107,7 +107,7 @@ impl Encoder for GraphiteEncoder {
                 }
             };
             if is_histogram(row.kind) {
-                let histogram = &snapshot.columns().histograms[row.at];
+                let histogram = &snapshot.columns().histograms[row.value_index];
                 let mut write = |suffix: &str, tag: &str, value: Statistic| {
                     if value.is_finite() {
                         begin_line(out, suffix, tag);
@@ -116,11 +116,11 @@ impl Encoder for GraphiteEncoder {
                     }
                 };
                 write("count", "", Statistic::count(histogram.count()));
-                let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
+                let earlier = diff.and_then(|diff| diff.earlier_histogram(row.value_index));
                 self.quantiles
                     .write_statistics(histogram, earlier, |name, value| write(name, "", value));
                 if row.kind == Kind::FloatHistogram {
-                    let counts = snapshot.columns().cumulative(row.at);
+                    let counts = snapshot.columns().cumulative(row.value_index);
                     for (tag, &count) in self.bucket_tags[row.family].iter().zip(counts) {
                         write("bucket", tag, Statistic::count(count));
                     }
@@ -129,7 +129,7 @@ impl Encoder for GraphiteEncoder {
             } else {
                 let from = out.len();
                 begin_line(out, "", "");
-                let bits = snapshot.columns().scalars[row.at];
+                let bits = snapshot.columns().scalars[row.value_index];
                 if number::write_if_finite(out, bits, row.kind, row.unit) {
                     out.extend_from_slice(&self.line_end);
                 } else {

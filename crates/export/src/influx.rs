@@ -126,19 +126,19 @@ impl Encoder for InfluxEncoder {
             let from = out.len();
             out.extend_from_slice(identity);
             if is_histogram(row.kind) {
-                let histogram = &*snapshot.columns().histograms[row.at];
+                let histogram = &*snapshot.columns().histograms[row.value_index];
                 out.extend_from_slice(b"count=");
                 write_unsigned(out, histogram.count());
-                let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
+                let earlier = diff.and_then(|diff| diff.earlier_histogram(row.value_index));
                 self.quantiles.write_statistics(histogram, earlier, |name, value| {
                     write_statistic(out, name, value);
                 });
-                let counts = snapshot.columns().cumulative(row.at);
+                let counts = snapshot.columns().cumulative(row.value_index);
                 for (key, &count) in self.bucket_keys[row.family].iter().zip(counts) {
                     out.extend_from_slice(key.as_bytes());
                     write_unsigned(out, count);
                 }
-            } else if !write_scalar(out, snapshot.columns().scalars[row.at], &row) {
+            } else if !write_scalar(out, snapshot.columns().scalars[row.value_index], &row) {
                 out.truncate(from);
                 continue;
             }

@@ -60,7 +60,7 @@ use std::sync::Arc;
 use tachometer_engine::{Kind, Snapshot};
 
 /// The names of metric types in CSV and JSON.
-const KINDS: [(&str, Kind); 9] = [
+const KIND_NAMES: [(&str, Kind); 9] = [
     ("counter", Kind::Counter),
     ("up_down_counter", Kind::UpDownCounter),
     ("gauge", Kind::Gauge),

@@ -12,7 +12,7 @@
 //! redundant work, and branch-free code can be vectorized.
 
 use super::exponential::{Cumulative, WrappingCount, schema};
-use super::wire::{Scratch, Wire, zigzag};
+use super::wire::{PaddedBuffer, Wire, zigzag};
 use tachometer_engine::HistogramSnapshot;
 
 /// Prometheus' default width of the zero bucket. Only the value zero ever falls in it.
@@ -66,7 +66,7 @@ struct Workspace {
     short_varints: Vec<u16>,
     blocks: Vec<Block>,
     /// The encoded deltas of the buckets in all spans.
-    deltas: Scratch,
+    deltas: PaddedBuffer,
 }
 
 /// [`BLOCK`] adjacent buckets.
@@ -166,8 +166,8 @@ impl Workspace {
     ) {
         out.sint(fields.schema, schema.into());
         out.double(fields.zero_threshold, ZERO_THRESHOLD);
-        out.uint_always(fields.zero_count, counts.zeros);
-        let first_index = counts.first;
+        out.uint_always(fields.zero_count, counts.zero_count);
+        let first_index = counts.first_index;
         self.write_runs(out, fields, first_index, counts.padded(BLOCK));
         out.bytes(fields.deltas, self.deltas.as_slice());
     }

@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::time::Duration;
 use tachometer_engine::{Kind, Unit};
 
-pub(crate) use tachometer_engine::naming::canonical_bound as canonical;
+pub(crate) use tachometer_engine::naming::canonical_bound;
 
 /// The NaN that Prometheus uses for ordinary values. Prometheus uses a different NaN bit pattern to
 /// mark a series as stale, so a gauge's NaN must be replaced by this one before it is sent.
@@ -17,7 +17,7 @@ const NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);
 /// Returns a scalar as a float in the exported unit, for formats that have only floats. A count
 /// loses digits if it exceeds 2⁵³ in the recorded unit.
 #[inline]
-pub(crate) fn exported(bits: u64, kind: Kind, unit: Unit) -> f64 {
+pub(crate) fn exported_value(bits: u64, kind: Kind, unit: Unit) -> f64 {
     let recorded = match kind {
         Kind::Counter => bits as f64,
         Kind::UpDownCounter => bits as i64 as f64,
@@ -96,14 +96,14 @@ pub(crate) fn write_prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: U
     if write_count(out, bits, kind, unit) {
         return;
     }
-    write_positional(out, f64::from_bits(bits) / unit.divisor() as f64);
+    write_without_exponent(out, f64::from_bits(bits) / unit.divisor() as f64);
 }
 
 /// Writes a float without an exponent, or as `NaN`, `+Inf` or `-Inf`.
 #[inline]
-pub(crate) fn write_positional(out: &mut Vec<u8>, value: f64) {
+pub(crate) fn write_without_exponent(out: &mut Vec<u8>, value: f64) {
     if !value.is_finite() {
-        out.extend_from_slice(not_finite(value).as_bytes());
+        out.extend_from_slice(non_finite_text(value).as_bytes());
     } else if is_whole(value) {
         write_integer(out, value as i64);
     } else {
@@ -139,7 +139,7 @@ fn is_whole(value: f64) -> bool {
 }
 
 /// Returns Prometheus' spelling of a non-finite float.
-pub(crate) fn not_finite(value: f64) -> &'static str {
+pub(crate) fn non_finite_text(value: f64) -> &'static str {
     match value {
         f64::INFINITY => "+Inf",
         f64::NEG_INFINITY => "-Inf",

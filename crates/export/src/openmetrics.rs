@@ -69,7 +69,7 @@ pub struct OpenMetricsEncoder {
     layout_id: u64,
     summaries: Summaries,
     /// The indexes of the families that the template renders as `unknown` because of their values.
-    untyped: Vec<usize>,
+    invalid_families: Vec<usize>,
     /// The header of the metric that counts updates through `static` handles that could not be
     /// registered.
     rejected_header: Option<Header>,
@@ -104,7 +104,7 @@ impl OpenMetricsEncoder {
             histogram_families: Vec::new(),
             layout_id: 0,
             summaries: Summaries::default(),
-            untyped: Vec::new(),
+            invalid_families: Vec::new(),
             rejected_header: None,
         }
     }
@@ -134,8 +134,8 @@ impl Encoder for OpenMetricsEncoder {
         }
         // A family's type depends on its values, so render the template again if the set of
         // families with invalid values has changed.
-        if !allowed::invalid_families(snapshot, &self.summaries).eq(self.untyped.iter().copied()) {
-            self.untyped = allowed::invalid_families(snapshot, &self.summaries).collect();
+        if !allowed::invalid_families(snapshot, &self.summaries).eq(self.invalid_families.iter().copied()) {
+            self.invalid_families = allowed::invalid_families(snapshot, &self.summaries).collect();
             self.template.invalidate();
         }
         if self.template.clear_if_stale(layout) {
@@ -166,7 +166,7 @@ impl Encoder for OpenMetricsEncoder {
 
 impl OpenMetricsEncoder {
     fn render(&mut self, layout: &Layout) {
-        let headers = Headers::choose(layout, &self.summaries, &self.untyped);
+        let headers = Headers::choose(layout, &self.summaries, &self.invalid_families);
         self.histogram_families = vec![None; layout.histograms];
         self.rejected_header = headers.rejected;
         let mut renderer =
@@ -174,7 +174,7 @@ impl OpenMetricsEncoder {
         for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
             if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
-                renderer.render_untyped_histograms(family);
+                renderer.render_histograms_as_unknown(family);
                 continue;
             }
             write_header(&mut renderer.template.fixed, &family.definition, &header);
@@ -237,7 +237,7 @@ impl Renderer<'_> {
     }
 
     /// Renders a histogram family as three families of type `unknown`.
-    fn render_untyped_histograms(&mut self, family: &FamilyLayout) {
+    fn render_histograms_as_unknown(&mut self, family: &FamilyLayout) {
         let FamilyLayout { definition, series, .. } = family;
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);

@@ -140,9 +140,9 @@ impl Encoder for ProtobufEncoder {
                     Role::Quantiles(summary) => {
                         let header = family_header(&family.definition, metric_type::SUMMARY);
                         template.fixed.extend(header);
-                        template.mark(Mark::Summary(summary));
+                        template.push_mark(Mark::Summary(summary));
                     }
-                    Role::Total(_) => {}
+                    Role::SumOrCount(_) => {}
                     Role::Independent if is_histogram(family.definition.kind) => {
                         render_histogram_family(template, at, family);
                     }
@@ -158,7 +158,7 @@ impl Encoder for ProtobufEncoder {
             match mark {
                 Mark::Scalar(at, kind, unit) => {
                     sink.buffer.extend_from_slice(fixed);
-                    let value = number::exported(snapshot.columns().scalars[at], kind, unit);
+                    let value = number::exported_value(snapshot.columns().scalars[at], kind, unit);
                     sink.buffer.extend_from_slice(&value.to_le_bytes());
                 }
                 Mark::Family(at) => {
@@ -215,7 +215,7 @@ fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
     for (series, end) in family.series.iter().zip(ends) {
         // Leave out the value, which comes last.
         template.fixed.extend_from_slice(&encoded[from..end - size_of::<f64>()]);
-        template.mark(Mark::Scalar(series.value_index, kind, unit));
+        template.push_mark(Mark::Scalar(series.value_index, kind, unit));
         from = end;
     }
 }
@@ -223,12 +223,12 @@ fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
 /// Renders the header of a histogram family and the constant fields of each series.
 fn render_histogram_family(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
     template.fixed.extend_from_slice(&family_header(&family.definition, metric_type::HISTOGRAM));
-    template.mark(Mark::Family(at));
+    template.push_mark(Mark::Family(at));
     for series in &family.series {
         write_labels(&mut template.fixed, &series.labels);
-        template.mark(Mark::Histogram);
+        template.push_mark(Mark::Histogram);
         template.fixed.message(histogram::CREATED, |out| write_timestamp(out, series.created()));
-        template.mark(Mark::Histogram);
+        template.push_mark(Mark::Histogram);
     }
 }
 

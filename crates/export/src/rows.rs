@@ -25,7 +25,7 @@ pub(super) struct Row {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
     /// The index in the snapshot's list of histograms or of scalars (all other series).
-    pub(super) at: usize,
+    pub(super) value_index: usize,
     /// The index of the series' metric in the layout (the snapshot's list of metrics and series).
     pub(super) family: usize,
 }
@@ -115,7 +115,7 @@ impl Rows {
                     render(&mut self.fixed, series_name);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                self.mark(Row { kind, unit, at: series.value_index, family: index });
+                self.push_mark(Row { kind, unit, value_index: series.value_index, family: index });
             }
         }
         true

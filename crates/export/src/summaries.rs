@@ -5,7 +5,7 @@
 //! because a receiver would read a missing sum or count as zero. Otherwise, for example after
 //! filtering, the families are exported as plain gauges and a counter.
 
-use crate::number::exported;
+use crate::number::exported_value;
 use std::collections::BTreeMap;
 use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram, is_summary,
@@ -29,7 +29,7 @@ pub(crate) struct Summary {
     /// The index of the family of quantiles, which has the summary's name and help text.
     pub(crate) family: usize,
     /// The index of the family of counts, which has one series for each point, in the same order.
-    pub(crate) counts: usize,
+    pub(crate) count_family: usize,
     pub(crate) points: Vec<SummaryPoint>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) enum Role {
     /// Holds the quantiles of the summary with this index.
     Quantiles(usize),
     /// Holds the sums or counts of the summary with this index.
-    Total(usize),
+    SumOrCount(usize),
 }
 
 impl Summaries {
@@ -67,14 +67,14 @@ impl Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
         for (at, family) in families.iter().enumerate() {
-            let [Some(sums), Some(counts)] = find_totals(families, family) else { continue };
+            let [Some(sums), Some(counts)] = find_sum_and_count(families, family) else { continue };
             let Some(points) = group_points(family, &families[sums], &families[counts]) else {
                 continue;
             };
             for member in [at, sums, counts] {
                 summaries.members.insert(member, summaries.all.len());
             }
-            summaries.all.push(Summary { family: at, counts, points });
+            summaries.all.push(Summary { family: at, count_family: counts, points });
         }
         summaries
     }
@@ -84,14 +84,14 @@ impl Summaries {
         match self.members.get(&family) {
             None => Role::Independent,
             Some(&summary) if self.all[summary].family == family => Role::Quantiles(summary),
-            Some(&summary) => Role::Total(summary),
+            Some(&summary) => Role::SumOrCount(summary),
         }
     }
 }
 
 /// Returns the indexes of the families with the sums and the counts of `family`, if it is a
 /// summary. `families` is sorted by name.
-pub(crate) fn find_totals(families: &[FamilyLayout], family: &FamilyLayout) -> [Option<usize>; 2] {
+pub(crate) fn find_sum_and_count(families: &[FamilyLayout], family: &FamilyLayout) -> [Option<usize>; 2] {
     if !is_summary(&family.definition) {
         return [None; 2];
     }
@@ -159,6 +159,6 @@ impl Scalar {
 
     /// The value, in the exported unit.
     pub(crate) fn value(&self, snapshot: &Snapshot) -> f64 {
-        exported(snapshot.columns().scalars[self.series.value_index], self.kind, self.unit)
+        exported_value(snapshot.columns().scalars[self.series.value_index], self.kind, self.unit)
     }
 }

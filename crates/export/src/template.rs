@@ -47,7 +47,7 @@ impl<M: Copy> Template<M> {
     }
 
     /// Adds a mark after the current fixed bytes.
-    pub(crate) fn mark(&mut self, mark: M) {
+    pub(crate) fn push_mark(&mut self, mark: M) {
         self.marks.push((self.fixed.len(), mark));
     }
 
@@ -63,7 +63,7 @@ impl<M: Copy> Template<M> {
     }
 
     /// Returns the fixed bytes after the last mark.
-    pub(crate) fn end(&self) -> &[u8] {
+    pub(crate) fn tail(&self) -> &[u8] {
         &self.fixed[self.marks.last().map_or(0, |last| last.0)..]
     }
 }
@@ -96,7 +96,7 @@ impl Number {
             Number::Sum(at) => {
                 let histogram = &snapshot.columns().histograms[at];
                 match histogram.explicit() {
-                    Some(explicit) => number::write_positional(out, explicit.sum()),
+                    Some(explicit) => number::write_without_exponent(out, explicit.sum()),
                     None => number::write_decimal(out, histogram.sum(), histogram.unit().divisor()),
                 }
             }
@@ -115,7 +115,7 @@ impl Template<Number> {
         number: Number,
     ) {
         self.push_series(name, series, le);
-        self.mark(number);
+        self.push_mark(number);
         self.fixed.push(b'\n');
     }
 
@@ -134,7 +134,7 @@ impl Template<Number> {
             _ => {
                 let bounds = definition.buckets.bounds(definition.unit).iter().copied();
                 for (index, bound) in bounds.chain([f64::INFINITY]).enumerate() {
-                    let le = number::canonical(bound);
+                    let le = number::canonical_bound(bound);
                     self.push_line(name, series, Some(&le), Number::Bucket(at, index));
                 }
             }
@@ -174,7 +174,7 @@ impl Template<Number> {
             after_number(sink.buffer, number);
             sink.pause()?;
         }
-        sink.buffer.extend_from_slice(self.end());
+        sink.buffer.extend_from_slice(self.tail());
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 
 use super::escape::prometheus_help;
 use super::rejected::{HELP as REJECTED_HELP, NAME as REJECTED};
-use super::summaries::find_totals;
+use super::summaries::find_sum_and_count;
 use super::template::{Number, Template, write_rejected};
 use super::{Encoder, Sink};
 use std::collections::HashSet;
@@ -76,17 +76,16 @@ impl Encoder for TextEncoder {
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
-    // The *totals* of a summary are the families that hold its sums and counts.
-    let totals_of = |family| find_totals(families, family).into_iter().flatten();
-    let totals: HashSet<usize> = families.iter().flat_map(totals_of).collect();
+    let sum_and_count_of = |family| find_sum_and_count(families, family).into_iter().flatten();
+    let sums_and_counts: HashSet<usize> = families.iter().flat_map(sum_and_count_of).collect();
     for (at, family) in families.iter().enumerate() {
-        if totals.contains(&at) {
+        if sums_and_counts.contains(&at) {
             continue;
         }
         render_header(template, &family.definition);
         render_samples(template, family);
-        for total in totals_of(family) {
-            render_samples(template, &families[total]);
+        for sum_or_count in sum_and_count_of(family) {
+            render_samples(template, &families[sum_or_count]);
         }
     }
 }

@@ -192,14 +192,14 @@ pub(crate) fn fill_with_varint(bytes: &mut [u8], mut value: usize) {
 /// A reusable buffer that appends values without branching on their length. It copies a fixed
 /// number of bytes, and then advances only by the value's real length.
 #[derive(Debug, Default)]
-pub(crate) struct Scratch {
+pub(crate) struct PaddedBuffer {
     /// The first `len` bytes are the contents. The rest is spare space for fixed-size copies.
     bytes: Vec<u8>,
     len: usize,
 }
 
-impl Scratch {
-    /// The maximum number of values per call to [`Scratch::short_varints`].
+impl PaddedBuffer {
+    /// The maximum number of values per call to [`PaddedBuffer::short_varints`].
     const MAX_SHORT_VARINTS: usize = 64;
 
     pub(crate) fn clear(&mut self) {
@@ -235,7 +235,7 @@ impl Scratch {
     #[inline]
     pub(crate) fn varint(&mut self, value: u64) {
         let Ok(small) = u32::try_from(value) else { return self.long_varint(value) };
-        let (bytes, len) = short_varint(small);
+        let (bytes, len) = varint_as_word(small);
         *self.spare() = bytes.to_le_bytes();
         self.len += len;
     }
@@ -248,8 +248,8 @@ impl Scratch {
         self.len += bytes.len();
     }
 
-    /// Appends up to [`Scratch::MAX_SHORT_VARINTS`] varints of one or two bytes. Each is already
-    /// encoded, in little-endian order.
+    /// Appends up to [`PaddedBuffer::MAX_SHORT_VARINTS`] varints of one or two bytes. Each is
+    /// already encoded, in little-endian order.
     #[inline]
     pub(crate) fn short_varints(&mut self, varints: &[u16]) {
         debug_assert!(varints.len() <= Self::MAX_SHORT_VARINTS);
@@ -269,7 +269,7 @@ impl Scratch {
 
 /// Returns the bytes of a varint, packed into a little-endian word, and its length.
 #[inline]
-pub(crate) fn short_varint(value: u32) -> (u64, usize) {
+pub(crate) fn varint_as_word(value: u32) -> (u64, usize) {
     let value = u64::from(value);
     let group_bits = |group: u32| (value >> (7 * group) & 0x7F) << (8 * group);
     let groups = group_bits(0) | group_bits(1) | group_bits(2) | group_bits(3) | group_bits(4);
@@ -284,27 +284,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scratch_encodes_the_same_varints_as_wire() {
+    fn a_padded_buffer_encodes_the_same_varints_as_wire() {
         let values = || (0..64).flat_map(|bit| [1u64 << bit, (1 << bit) - 1, u64::MAX >> bit]);
-        let (mut single, mut scratch) = (Vec::new(), Scratch::default());
+        let (mut single, mut padded) = (Vec::new(), PaddedBuffer::default());
         for value in values() {
             single.varint(value);
         }
         for value in values() {
-            scratch.varint(value);
+            padded.varint(value);
         }
         assert!(single.len() > 500);
-        assert_eq!(single, scratch.as_slice());
-        let short = |value: u32| short_varint(value).0 as u16;
+        assert_eq!(single, padded.as_slice());
+        let short = |value: u32| varint_as_word(value).0 as u16;
         single.clear();
-        scratch.clear();
-        for values in (0..1u32 << 14).collect::<Vec<_>>().chunks(Scratch::MAX_SHORT_VARINTS) {
+        padded.clear();
+        for values in (0..1u32 << 14).collect::<Vec<_>>().chunks(PaddedBuffer::MAX_SHORT_VARINTS) {
             for &value in values.iter() {
                 single.varint(value.into());
             }
-            scratch.short_varints(&values.iter().map(|&value| short(value)).collect::<Vec<_>>());
+            padded.short_varints(&values.iter().map(|&value| short(value)).collect::<Vec<_>>());
         }
-        assert_eq!(single, scratch.as_slice());
+        assert_eq!(single, padded.as_slice());
     }
 
     #[test]

@@ -35,7 +35,7 @@ const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct AppendHistory {
-    list: VecDeque<Mark>,
+    marks: VecDeque<Mark>,
     /// The number of entries appended since startup.
     appended_entries: u64,
     /// The total size of the entries appended since startup. Until the first append, this holds the
@@ -44,7 +44,7 @@ pub(crate) struct AppendHistory {
     /// The indexes of the entries that were in the log at startup. No mark covers them.
     preexisting: Range<u64>,
     /// The time of startup, which is used as the append time of the `preexisting` entries.
-    opened_at: Option<Stamp>,
+    started_at: Option<Stamp>,
     /// The index of the last entry that was reported as committed.
     last_committed: u64,
     /// The number of committed entries that no latency sample represents yet.
@@ -96,12 +96,12 @@ impl AppendHistory {
     /// The marks from before a restart are kept if they cover all of `entries`. Otherwise, the
     /// marks are discarded and `entries` become the preexisting entries. Until the first append,
     /// each preexisting entry is assumed to be `assumed_entry_bytes` long.
-    pub fn open(&mut self, entries: Range<u64>, assumed_entry_bytes: u64, now: Stamp) {
+    pub fn start_with_entries(&mut self, entries: Range<u64>, assumed_entry_bytes: u64, now: Stamp) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
             self.purge(purged);
         }
-        let (tracked_entries, _) = self.size();
+        let (tracked_entries, _) = self.entries_and_bytes();
         if tracked_entries != entries.end.saturating_sub(entries.start) {
             *self = Self {
                 appended_entries: self.appended_entries,
@@ -111,7 +111,7 @@ impl AppendHistory {
                     self.appended_bytes
                 },
                 preexisting: entries,
-                opened_at: Some(now),
+                started_at: Some(now),
                 ..Self::default()
             };
         }
@@ -126,7 +126,7 @@ impl AppendHistory {
         self.appended_bytes = bytes_before + bytes;
         self.appended_entries += entries;
         let mark = Mark { first, entries, bytes, first_at: now, last_at: now };
-        if !self.list.back_mut().is_some_and(|last| last.join(&mark, RESOLUTION_NS - 1)) {
+        if !self.marks.back_mut().is_some_and(|last| last.join(&mark, RESOLUTION_NS - 1)) {
             self.push_mark(mark);
         }
     }
@@ -135,8 +135,8 @@ impl AppendHistory {
     #[cold]
     #[inline(never)]
     fn push_mark(&mut self, mark: Mark) {
-        self.list.push_back(mark);
-        if self.list.len() == MAX_OPENRAFT_MARKS {
+        self.marks.push_back(mark);
+        if self.marks.len() == MAX_OPENRAFT_MARKS {
             self.coarsen(mark.last_at);
         }
     }
@@ -145,28 +145,28 @@ impl AppendHistory {
     fn coarsen(&mut self, now: Stamp) {
         for divisor in AGE_DIVISORS {
             let mut last_kept = 0;
-            for position in 1..self.list.len() {
-                let mark = self.list[position];
-                if !self.list[last_kept].join(&mark, now.ns_since(mark.last_at) / divisor) {
+            for position in 1..self.marks.len() {
+                let mark = self.marks[position];
+                if !self.marks[last_kept].join(&mark, now.ns_since(mark.last_at) / divisor) {
                     last_kept += 1;
-                    self.list[last_kept] = mark;
+                    self.marks[last_kept] = mark;
                 }
             }
-            self.list.truncate(last_kept + 1);
-            if self.list.len() <= MARKS_AFTER_JOINING {
+            self.marks.truncate(last_kept + 1);
+            if self.marks.len() <= MARKS_AFTER_JOINING {
                 return;
             }
         }
         // Marks cannot be joined across a gap in the indexes, so too many remain if there are
         // hundreds of gaps. Drop the oldest marks. This understates the log's size, but the size is
         // already too low: a gap consists of entries that were appended while recording was paused.
-        self.list.drain(..self.list.len() - MARKS_AFTER_JOINING);
+        self.marks.drain(..self.marks.len() - MARKS_AFTER_JOINING);
     }
 
     /// Removes the entries from index `from` on.
     pub fn truncate(&mut self, from: u64) {
         self.preexisting.end = self.preexisting.end.min(from);
-        while let Some(last) = self.list.back_mut() {
+        while let Some(last) = self.marks.back_mut() {
             if last.end() <= from {
                 break;
             }
@@ -176,7 +176,7 @@ impl AppendHistory {
                 last.entries = kept;
                 break;
             }
-            self.list.pop_back();
+            self.marks.pop_back();
         }
         self.last_committed = self.last_committed.min(from.saturating_sub(1));
     }
@@ -184,7 +184,7 @@ impl AppendHistory {
     /// Removes the entries up to and including index `upto`.
     pub fn purge(&mut self, upto: u64) {
         self.preexisting.start = self.preexisting.start.max(upto + 1);
-        while let Some(oldest) = self.list.front_mut() {
+        while let Some(oldest) = self.marks.front_mut() {
             if oldest.first > upto {
                 break;
             }
@@ -196,13 +196,13 @@ impl AppendHistory {
                 oldest.first_at = oldest.last_at;
                 break;
             }
-            self.list.pop_front();
+            self.marks.pop_front();
         }
     }
 
     /// Returns the number of entries in the log, and their bytes.
-    pub fn size(&self) -> (u64, u64) {
-        let sum = |field: fn(&Mark) -> u64| self.list.iter().map(field).sum::<u64>();
+    pub fn entries_and_bytes(&self) -> (u64, u64) {
+        let sum = |field: fn(&Mark) -> u64| self.marks.iter().map(field).sum::<u64>();
         let preexisting = self.preexisting.end.saturating_sub(self.preexisting.start);
         let preexisting_bytes = u128::from(preexisting) * u128::from(self.appended_bytes)
             / u128::from(self.appended_entries.max(1));
@@ -216,17 +216,17 @@ impl AppendHistory {
     /// mark's last append.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
         if !self.preexisting.is_empty() && index < self.preexisting.end {
-            return self.opened_at;
+            return self.started_at;
         }
-        let position = self.list.partition_point(|mark| mark.end() <= index);
-        let mark = self.list.get(position)?;
+        let position = self.marks.partition_point(|mark| mark.end() <= index);
+        let mark = self.marks.get(position)?;
         Some(if index <= mark.first { mark.first_at } else { mark.last_at })
     }
 
     /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
     /// each sampled append-to-commit latency in nanoseconds, and the number of entries that the
     /// sample represents.
-    pub fn committed(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
+    pub fn sample_commit_latencies(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
         // Skip preexisting entries, whose append times are unknown.
         if !self.preexisting.is_empty() {
             self.last_committed = self.last_committed.max(self.preexisting.end - 1);
@@ -239,8 +239,8 @@ impl AppendHistory {
         self.last_committed = upto;
         // The first entry of each mark is a sample, because its append time is exact. The untimed
         // commits are divided evenly among the samples.
-        let first = self.list.partition_point(|mark| mark.first < from);
-        let committed_marks = self.list.range(first..).take_while(|mark| mark.first <= upto);
+        let first = self.marks.partition_point(|mark| mark.first < from);
+        let committed_marks = self.marks.range(first..).take_while(|mark| mark.first <= upto);
         let mut remaining_samples = committed_marks.clone().count() as u64;
         for mark in committed_marks {
             let weight = self.untimed_commits / remaining_samples;

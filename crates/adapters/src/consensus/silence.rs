@@ -16,7 +16,7 @@ use tachometer_engine::Stamp;
 /// equals TiKV's tick interval, which is longer than the tick interval of most applications.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// [`Silence::answered_call`] skips the reset if the call began at most this long after the
+/// [`Silence::on_response_to_call`] skips the reset if the call began at most this long after the
 /// previous reset.
 const RESOLUTION_NS: u64 = 10_000_000;
 
@@ -54,17 +54,17 @@ impl Silence {
     }
 
     /// Called when the follower responds.
-    pub fn answered(&self) {
+    pub fn on_response(&self) {
         self.reset(true);
     }
 
-    /// Like [`Silence::answered`], for a call that began at `started`. On a busy leader, this
+    /// Like [`Silence::on_response`], for a call that began at `started`. On a busy leader, this
     /// usually avoids the clock read and the stores.
     #[inline]
-    pub fn answered_call(&self, started: Stamp) {
+    pub fn on_response_to_call(&self, started: Stamp) {
         let is_already_reset = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
         if !is_already_reset || started.ns_since(self.counted_at()) > RESOLUTION_NS {
-            self.answered();
+            self.on_response();
         } else {
             self.close_request();
         }
@@ -72,7 +72,7 @@ impl Silence {
 
     /// Called when the leader sends a request that may remain open without ever failing. Does
     /// nothing if an earlier request is still open.
-    pub fn requested(&self, sent_at: Stamp) {
+    pub fn on_request_sent(&self, sent_at: Stamp) {
         let _ = self.requested_at.compare_exchange(NO_REQUEST, sent_at.to_bits(), Relaxed, Relaxed);
     }
 
@@ -85,13 +85,13 @@ impl Silence {
     }
 
     /// Called at each tick of the leader's Raft timer. Ticks make the leader send heartbeats.
-    pub fn ticked(&self) {
+    pub fn on_tick(&self) {
         self.add_waiting_time(GRACE);
     }
 
     /// Called when a call fails. The time between two failures counts in full, however long the
     /// leader backs off.
-    pub fn call_failed(&self) {
+    pub fn on_call_failed(&self) {
         // The leader may have been idle before the first failure, so that time is capped.
         let is_first_failure = self.waited_ns.load(Relaxed) == 0;
         let at_most = if is_first_failure { self.max_uncounted_wait() } else { Duration::MAX };

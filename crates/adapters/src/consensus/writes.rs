@@ -45,7 +45,7 @@ impl Batch {
     /// Writing the log can overlap replication. The overlap normally counts as `LogWrite`. If the
     /// entry was applied before it was durable on this node, the client did not wait for the log,
     /// so the overlap counts as `Replication`.
-    pub fn timer(&self, proposed: Stamp, log_ticks: u64, now: Stamp) -> StageTimer<WriteStage> {
+    pub fn stage_times(&self, proposed: Stamp, log_ticks: u64, now: Stamp) -> StageTimer<WriteStage> {
         // `applied` may be unset, because a state machine can respond to a client before it has
         // applied the whole batch.
         let applied = self.applied.unwrap_or(now);
@@ -135,7 +135,7 @@ impl Batches {
     }
 
     /// Called when the appends up to `number` are durable.
-    pub fn durable(&mut self, number: u64, now: Stamp) {
+    pub fn on_durable(&mut self, number: u64, now: Stamp) {
         self.durable = Some((number, now));
         let end = self.list.partition_point(|batch| batch.number <= number);
         let newly_durable =
@@ -147,7 +147,7 @@ impl Batches {
     }
 
     /// Called when the entries up to and including `index` are committed.
-    pub fn committed(&mut self, index: u64, now: Stamp) {
+    pub fn on_committed(&mut self, index: u64, now: Stamp) {
         let mut end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
         // Split a batch that is only partly committed, so that each part has its own time.
         if self.list.len() < MAX_BATCHES
@@ -163,7 +163,7 @@ impl Batches {
     }
 
     /// Called when the entries up to and including `index` are applied.
-    pub fn applied(&mut self, index: u64, now: Stamp) {
+    pub fn on_applied(&mut self, index: u64, now: Stamp) {
         let end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
         self.set_time(end, |batch| &mut batch.applied, now);
     }
@@ -195,14 +195,14 @@ impl Batches {
         self.list.remove(position)
     }
 
-    /// Like [`Batches::applied`], for adapters that never claim batches. Removes each applied batch
-    /// and calls `finish` with its stages and last index.
+    /// Like [`Batches::on_applied`], for adapters that never claim batches. Removes each applied
+    /// batch and calls `finish` with its stages and last index.
     pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
         if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
             let now = Stamp::now();
-            self.applied(index, now);
+            self.on_applied(index, now);
             while let Some(batch) = self.pop_applied() {
-                finish(batch.timer(batch.proposed, batch.log_ticks, now), batch.indexes.end - 1);
+                finish(batch.stage_times(batch.proposed, batch.log_ticks, now), batch.indexes.end - 1);
             }
         }
     }
@@ -236,14 +236,14 @@ mod tests {
     #[test]
     fn each_entry_has_the_times_of_its_own_commit() {
         let mut batches = Batches::default();
-        batches.durable(1, at(2));
+        batches.on_durable(1, at(2));
         batches.append(1, 10..13, at(0), at(1));
         batches.append(2, 13..14, at(0), at(3));
-        batches.committed(10, at(4));
-        batches.applied(10, at(5));
-        batches.durable(2, at(6));
-        batches.committed(13, at(7));
-        batches.applied(12, at(8));
+        batches.on_committed(10, at(4));
+        batches.on_applied(10, at(5));
+        batches.on_durable(2, at(6));
+        batches.on_committed(13, at(7));
+        batches.on_applied(12, at(8));
         assert_eq!(times(batches.claim(13)), [Some(3), Some(6), Some(7), None]);
         assert_eq!(times(batches.claim(12)), [1, 2, 7, 8].map(Some));
         assert_eq!(times(batches.claim(10)), [1, 2, 4, 5].map(Some));
@@ -256,9 +256,9 @@ mod tests {
         let mut batches = Batches::default();
         batches.append(1, 1..2, at(0), at(10));
         batches.append(2, 2..3, at(0), at(15));
-        batches.durable(1, at(20));
-        batches.durable(2, at(30));
-        batches.durable(3, at(45));
+        batches.on_durable(1, at(20));
+        batches.on_durable(2, at(30));
+        batches.on_durable(3, at(45));
         batches.append(3, 3..4, at(0), at(40));
         // Writes 1 and 2 cover ticks 10 to 30, and write 3 adds ticks 40 to 45.
         assert_eq!((batches.claim(3).unwrap().log_ticks, batches.log_ticks()), (20, 25));
@@ -280,11 +280,11 @@ mod tests {
         for index in 1..=last {
             batches.append(index, index..index + 1, at(index), at(index));
         }
-        batches.committed(last - 1, at(last));
+        batches.on_committed(last - 1, at(last));
         assert_eq!(batches.list.len(), MAX_BATCHES);
         // All appends beyond the limit were merged into the batch appended at tick `MAX_BATCHES`.
         assert_eq!(times(batches.claim(last))[0], Some(MAX_BATCHES as u64));
-        batches.applied(2, at(last));
+        batches.on_applied(2, at(last));
         batches.append(last + 1, last + 1..last + 2, at(last), at(last));
         assert!(batches.claim(1).is_none() && batches.claim(2).is_some());
     }

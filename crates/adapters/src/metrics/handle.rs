@@ -10,7 +10,7 @@
 //! expire.
 
 use super::key::AnyKey;
-use crate::names::{Measure, Names, NativeMetric, ResolvedSeries};
+use crate::names::{Conversion, Names, NativeMetric, ResolvedSeries};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(super) struct Handle<M> {
     /// The buckets of a float histogram. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
     /// How a histogram converts its values to integers.
-    measure: Measure,
+    conversion: Conversion,
     /// The largest value that was passed to a counter's `absolute`.
     max_absolute: AtomicU64,
     /// The recorder's table of metric names, through which the series is registered.
@@ -58,7 +58,7 @@ impl<M: NativeMetric> Handle<M> {
             lease: Lease::new(&resolved.metric),
             buckets: (M::KIND == Kind::FloatHistogram)
                 .then(|| Box::new(LeasedBuckets::new(&resolved.metric))),
-            measure: resolved.measure,
+            conversion: resolved.conversion,
             max_absolute: AtomicU64::new(0),
             names,
             key,
@@ -196,7 +196,7 @@ impl Handle<Gauge> {
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        let recorded = self.measure.recorded_fast(value);
+        let recorded = self.conversion.to_integer_fast(value);
         if !recorded.is_some_and(|recorded| self.lease.record_fast(recorded, n)) {
             self.record_slow(value, n);
         }
@@ -205,7 +205,7 @@ impl Handle<Histogram> {
     #[cold]
     #[inline(never)]
     fn record_slow(&self, value: f64, n: u64) {
-        match self.measure.recorded(value) {
+        match self.conversion.to_integer(value) {
             Some(recorded) => self.record_or_restore(|| self.lease.record(recorded, n)),
             None => self.names.refused.value.add(n),
         }

@@ -35,7 +35,7 @@ impl CompatSummaries {
 
     /// The bounds of the histogram `name`, or `None` if it is a summary.
     pub(super) fn bounds(&self, names: &Names, name: &str) -> Option<&[f64]> {
-        self.settings.bounds(&names.registry.upgrade()?, &names.key(name))
+        self.settings.bounds(&names.registry.upgrade()?, &names.normalized_name(name))
     }
 
     /// The summary of `key`, if it is in the cache.
@@ -56,7 +56,7 @@ impl CompatSummaries {
         if let Some(handle) = self.find(key) {
             return Some(handle);
         }
-        let (registry, name) = (names.registry.upgrade()?, names.key(key.name()));
+        let (registry, name) = (names.registry.upgrade()?, names.normalized_name(key.name()));
         if self.settings.bounds(&registry, &name).is_some() {
             return None;
         }
@@ -64,7 +64,7 @@ impl CompatSummaries {
             ("quantile", value) => ("exported_quantile", value),
             other => other,
         });
-        let labels = names.labels(Kind::Summary, labels);
+        let labels = names.sanitized_labels(Kind::Summary, labels);
         let help = names.help(Kind::Histogram, key.name());
         let settings = self.settings.summaries.clone();
         // `true` makes the summaries behave like those of `metrics-exporter-prometheus`.

@@ -5,7 +5,7 @@ use super::Recorder;
 use super::handle::{Handle, RefusedHandle};
 use super::summaries;
 use super::table;
-use crate::names::Measure;
+use crate::names::Conversion;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
 /// Implements a recorder's `describe_*` and `register_*` methods for one type of metric.
@@ -16,7 +16,7 @@ macro_rules! recorder_methods {
     ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {
             let names = &self.series.names;
-            names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure_of_unit));
+            names.describe(Kind::$metric, name.as_str(), &help, unit.map(conversion_of_unit));
         }
 
         #[inline]
@@ -95,19 +95,19 @@ macro_rules! impl_version {
         }
 
         /// Returns how a histogram converts values in `unit` to integers.
-        fn measure_of_unit(unit: api::Unit) -> Measure {
+        fn conversion_of_unit(unit: api::Unit) -> Conversion {
             match unit {
-                api::Unit::Seconds => Measure::time(1e9),
-                api::Unit::Milliseconds => Measure::time(1e6),
-                api::Unit::Microseconds => Measure::time(1e3),
-                api::Unit::Nanoseconds => Measure::time(1.0),
-                api::Unit::Tebibytes => Measure::size((1_u64 << 40) as f64),
-                api::Unit::Gibibytes => Measure::size((1_u64 << 30) as f64),
-                api::Unit::Mebibytes => Measure::size((1_u64 << 20) as f64),
-                api::Unit::Kibibytes => Measure::size(1024.0),
-                api::Unit::Bytes => Measure::size(1.0),
-                api::Unit::Count => Measure::PLAIN,
-                _ => Measure::FRACTION,
+                api::Unit::Seconds => Conversion::time(1e9),
+                api::Unit::Milliseconds => Conversion::time(1e6),
+                api::Unit::Microseconds => Conversion::time(1e3),
+                api::Unit::Nanoseconds => Conversion::time(1.0),
+                api::Unit::Tebibytes => Conversion::size((1_u64 << 40) as f64),
+                api::Unit::Gibibytes => Conversion::size((1_u64 << 30) as f64),
+                api::Unit::Mebibytes => Conversion::size((1_u64 << 20) as f64),
+                api::Unit::Kibibytes => Conversion::size(1024.0),
+                api::Unit::Bytes => Conversion::size(1.0),
+                api::Unit::Count => Conversion::INTEGERS,
+                _ => Conversion::BILLIONTHS,
             }
         }
 

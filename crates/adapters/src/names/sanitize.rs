@@ -7,11 +7,11 @@ use tachometer_engine::{Kind, Unit};
 use tachometer_support::input::text::truncate;
 
 /// Sanitizes a metric name as `metrics-exporter-prometheus` does. A leading digit is replaced by an
-/// underscore: `2xx` becomes `_xx`, whereas `clean_name` returns `_2xx`.
+/// underscore: `2xx` becomes `_xx`, whereas `sanitize_metric_name` returns `_2xx`.
 pub(crate) fn exporter_name(raw: &str) -> String {
-    let mut name = clean_name(raw, true);
+    let mut name = sanitize_metric_name(raw);
     if raw.starts_with(|first: char| first.is_ascii_digit()) {
-        // Remove the digit, which follows the underscore that `clean_name` has prepended.
+        // Remove the digit, which follows the underscore that `sanitize_metric_name` has prepended.
         name.remove(1);
     }
     name
@@ -19,7 +19,7 @@ pub(crate) fn exporter_name(raw: &str) -> String {
 
 /// Removes a suffix such as `_ms` or `_bytes` from `name`, so that the caller can append the suffix
 /// of the exported unit. A size loses only `_bytes`, and any other `unit` loses only time suffixes.
-pub(super) fn without_unit(name: &str, unit: Unit) -> &str {
+pub(super) fn strip_unit_suffix(name: &str, unit: Unit) -> &str {
     let Some((stem, end)) = name.rsplit_once('_').filter(|(stem, _)| !stem.is_empty()) else {
         return name;
     };
@@ -32,26 +32,34 @@ pub(super) fn without_unit(name: &str, unit: Unit) -> &str {
     }
 }
 
+pub(super) fn sanitize_metric_name(raw: &str) -> String {
+    sanitize_name(raw, true)
+}
+
+fn sanitize_label_name(raw: &str) -> String {
+    sanitize_name(raw, false)
+}
+
 /// Replaces each character that Prometheus does not allow with `_`, and prepends `_` to a name that
 /// is empty or starts with a digit. Colons are valid in metric names, but not in label names.
-pub(super) fn clean_name(raw: &str, allow_colons: bool) -> String {
+fn sanitize_name(raw: &str, allow_colons: bool) -> String {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || c == '_' || (allow_colons && c == ':');
-    let mut clean: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();
-    if clean.chars().next().is_none_or(|first| first.is_ascii_digit()) {
-        clean.insert(0, '_');
+    let mut sanitized: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();
+    if sanitized.chars().next().is_none_or(|first| first.is_ascii_digit()) {
+        sanitized.insert(0, '_');
     }
-    clean
+    sanitized
 }
 
 /// Sanitizes labels, truncates them to the limits, and sorts them by name. Labels with an empty
 /// value are dropped. If two labels end up with the same name, the later value wins.
-pub(super) fn clean_labels<'a>(
+pub(super) fn sanitize_labels<'a>(
     kind: Kind,
     labels: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Labels {
-    let mut clean = Labels::new();
+    let mut sanitized = Labels::new();
     for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
-        let mut key = clean_name(key, false);
+        let mut key = sanitize_label_name(key);
         // Prometheus reserves label names that start with two underscores.
         if key.starts_with("__") {
             key = format!("_{}", key.trim_start_matches('_'));
@@ -62,14 +70,14 @@ pub(super) fn clean_labels<'a>(
         }
         let key = truncate(&key, MAX_NAME_BYTES);
         let value = truncate(value, MAX_LABEL_VALUE_BYTES).to_owned();
-        match clean.iter().position(|(other, _)| other == key) {
-            Some(at) => clean[at].1 = value,
-            None if clean.len() < MAX_LABELS => clean.push((key.to_owned(), value)),
+        match sanitized.iter().position(|(other, _)| other == key) {
+            Some(at) => sanitized[at].1 = value,
+            None if sanitized.len() < MAX_LABELS => sanitized.push((key.to_owned(), value)),
             None => {}
         }
     }
-    clean.sort_unstable();
-    clean
+    sanitized.sort_unstable();
+    sanitized
 }
 
 /// Returns the 32-bit FNV-1a hash of `text`. The hash is the same in every process, so exported
@@ -84,8 +92,8 @@ mod tests {
 
     #[test]
     fn unit_suffixes_are_removed() {
-        assert_eq!(without_unit("latency_ms", Unit::Nanoseconds), "latency");
-        assert_eq!(without_unit("_s", Unit::Nanoseconds), "_s");
-        assert_eq!(without_unit("latency_ms", Unit::Bytes), "latency_ms");
+        assert_eq!(strip_unit_suffix("latency_ms", Unit::Nanoseconds), "latency");
+        assert_eq!(strip_unit_suffix("_s", Unit::Nanoseconds), "_s");
+        assert_eq!(strip_unit_suffix("latency_ms", Unit::Bytes), "latency_ms");
     }
 }

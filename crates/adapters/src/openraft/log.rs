@@ -59,14 +59,14 @@ where
     }
 
     async fn truncate(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
-        self.hooks.truncated(from.index);
-        let _write = self.hooks.start_write();
+        self.hooks.on_truncated(from.index);
+        let _write = self.hooks.start_log_write();
         self.log.truncate(from).await
     }
 
     async fn purge(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
-        let _write = self.hooks.start_write();
-        self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))
+        let _write = self.hooks.start_log_write();
+        self.log.purge(upto).await.inspect(|()| self.hooks.on_purged(index))
     }
 }

@@ -28,7 +28,7 @@ macro_rules! log_methods {
         async fn get_log_state(&mut self) -> StorageResult<C, LogState<C>> {
             let state = self.$inner.get_log_state().await?;
             let [purged, last] = [&state.last_purged_log_id, &state.last_log_id].map(index_of);
-            self.$hooks.state_read(purged, last, size_of::<C::Entry>());
+            self.$hooks.on_state_read(purged, last, size_of::<C::Entry>());
             Ok(state)
         }
 
@@ -37,26 +37,26 @@ macro_rules! log_methods {
         }
 
         async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> StorageResult<C, ()> {
-            let _write = self.$hooks.start_write();
+            let _write = self.$hooks.start_log_write();
             self.$inner.save_vote(vote).await?;
-            self.$hooks.vote_saved(translate::vote(vote));
+            self.$hooks.on_vote_saved(translate::vote(vote));
             Ok(())
         }
 
         async fn read_vote(&mut self) -> StorageResult<C, Option<Vote<C::NodeId>>> {
             let vote = self.$inner.read_vote().await?;
-            Ok(vote.inspect(|vote| self.$hooks.vote_read(translate::vote(vote))))
+            Ok(vote.inspect(|vote| self.$hooks.on_vote_read(translate::vote(vote))))
         }
 
         async fn save_committed(&mut self, last: Option<LogId<C::NodeId>>) -> StorageResult<C, ()> {
-            self.$hooks.committed(index_of(&last).unwrap_or(0));
-            let _write = self.$hooks.start_write();
+            self.$hooks.on_committed(index_of(&last).unwrap_or(0));
+            let _write = self.$hooks.start_log_write();
             self.$inner.save_committed(last).await
         }
 
         async fn read_committed(&mut self) -> StorageResult<C, Option<LogId<C::NodeId>>> {
             let last = self.$inner.read_committed().await?;
-            Ok(last.inspect(|id| self.$hooks.committed_read(id.index)))
+            Ok(last.inspect(|id| self.$hooks.on_commit_index_read(id.index)))
         }
     };
 }
@@ -83,7 +83,7 @@ macro_rules! snapshot_methods {
             let last = index_of(&meta.last_log_id).unwrap_or(0);
             let stored = &meta.last_membership;
             let membership = (index_of(stored.log_id()), translate::roles(stored.membership()));
-            self.$hooks.installed(last, membership, install, result.is_ok());
+            self.$hooks.on_install_ended(last, membership, install, result.is_ok());
             result
         }
 

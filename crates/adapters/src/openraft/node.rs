@@ -1,7 +1,7 @@
 //! Wraps `Raft`: records requests from peers and clients.
 
 use super::contents::Contents;
-use crate::openraft_common::{ProbeState, Write, recording};
+use crate::openraft_common::{ProbeState, ClientWrite, state_if_recording};
 use openraft::error::{ClientWriteError, Fatal, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, ClientWriteResponse, ClientWriteResult,
@@ -38,11 +38,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         &self,
         request: AppendEntriesRequest<C>,
     ) -> Result<AppendEntriesResponse<C::NodeId>, RaftError<C::NodeId>> {
-        let Some(shared) = recording(&self.shared) else {
+        let Some(shared) = state_if_recording(&self.shared) else {
             return self.raft.append_entries(request).await;
         };
         if let Some(leader) = request.vote.leader_id().voted_for() {
-            shared.append_received(&leader);
+            shared.on_append_received(&leader);
         }
         let response = self.raft.append_entries(request).await;
         let rejection = match &response {
@@ -71,10 +71,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         Receiver<C>: Future<Output = Result<ClientWriteResult<C>, E>>,
         E: Error + OptionalSend,
     {
-        let Some(shared) = recording(&self.shared) else {
+        let Some(shared) = state_if_recording(&self.shared) else {
             return self.raft.client_write(data).await;
         };
-        let write = Write::start(shared, shared.contents.proposed(&data));
+        let write = ClientWrite::start(shared, shared.contents.proposed(&data));
         self.raft
             .client_write(data)
             .await
@@ -90,7 +90,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
     /// Returns an error if the node has stopped.
     pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> Result<(), Fatal<C::NodeId>> {
         if let Some(shared) = &self.shared {
-            shared.expect_snapshot(trigger);
+            shared.set_next_snapshot_trigger(trigger);
         }
         self.raft.trigger().snapshot().await
     }
@@ -102,7 +102,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
     pub async fn shutdown(&self) -> Result<(), JoinError<C>> {
         let result = self.raft.shutdown().await;
         if let Some(shared) = &self.shared {
-            shared.stopped();
+            shared.on_stopped();
         }
         result
     }

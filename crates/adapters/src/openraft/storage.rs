@@ -53,15 +53,15 @@ where
     }
 
     async fn delete_conflict_logs_since(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
-        self.log_hooks.truncated(from.index);
-        let _write = self.log_hooks.start_write();
+        self.log_hooks.on_truncated(from.index);
+        let _write = self.log_hooks.start_log_write();
         self.storage.delete_conflict_logs_since(from).await
     }
 
     async fn purge_logs_upto(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
-        let _write = self.log_hooks.start_write();
-        self.storage.purge_logs_upto(upto).await.inspect(|()| self.log_hooks.purged(index))
+        let _write = self.log_hooks.start_log_write();
+        self.storage.purge_logs_upto(upto).await.inspect(|()| self.log_hooks.on_purged(index))
     }
 
     async fn last_applied_state(&mut self) -> StorageResult<C, AppliedState<C>> {

@@ -40,7 +40,7 @@ pub(super) fn report_applied_state<C: RaftTypeConfig, K>(
     hooks: &MachineHooks<C::NodeId, K>,
     (applied, membership): &AppliedState<C>,
 ) {
-    hooks.state_read(index_of(applied).unwrap_or(0), roles(membership.membership()));
+    hooks.on_state_read(index_of(applied).unwrap_or(0), roles(membership.membership()));
 }
 
 /// Adds `entry` to an append in progress.

@@ -46,11 +46,11 @@ where
         if self.hooks.is_starting()
             && let Some(vote) = self.log.get_log_reader().await.read_vote().await?
         {
-            self.hooks.vote_read(translate::vote::<C>(&vote));
+            self.hooks.on_vote_read(translate::vote::<C>(&vote));
         }
         let state = self.log.get_log_state().await?;
         let [purged, last] = [&state.last_purged_log_id, &state.last_log_id].map(index_of::<C>);
-        self.hooks.state_read(purged, last, size_of::<C::Entry>());
+        self.hooks.on_state_read(purged, last, size_of::<C::Entry>());
         Ok(state)
     }
 
@@ -59,20 +59,20 @@ where
     }
 
     async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
-        let _write = self.hooks.start_write();
+        let _write = self.hooks.start_log_write();
         self.log.save_vote(vote).await?;
-        self.hooks.vote_saved(translate::vote::<C>(vote));
+        self.hooks.on_vote_saved(translate::vote::<C>(vote));
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {
-        self.hooks.committed(index_of::<C>(&committed).unwrap_or(0));
-        let _write = self.hooks.start_write();
+        self.hooks.on_committed(index_of::<C>(&committed).unwrap_or(0));
+        let _write = self.hooks.start_log_write();
         self.log.save_committed(committed).await
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<C>>> {
-        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed_read(id.index())))
+        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.on_commit_index_read(id.index())))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<C>) -> io::Result<()>
@@ -91,14 +91,14 @@ where
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
-        self.hooks.truncated(index_of::<C>(&last).map_or(0, |index| index + 1));
-        let _write = self.hooks.start_write();
+        self.hooks.on_truncated(index_of::<C>(&last).map_or(0, |index| index + 1));
+        let _write = self.hooks.start_log_write();
         self.log.truncate_after(last).await
     }
 
     async fn purge(&mut self, upto: LogIdOf<C>) -> io::Result<()> {
         let index = upto.index();
-        let _write = self.hooks.start_write();
-        self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))
+        let _write = self.hooks.start_log_write();
+        self.log.purge(upto).await.inspect(|()| self.hooks.on_purged(index))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::contents::Contents;
 use super::releases::{Response, StreamResponse};
-use super::stream::{AppendStream, Link};
+use super::stream::{AppendStream, RpcRecorder};
 use super::translate::{self, classify_error, index_of};
 use crate::openraft_common::{Connection, ProbeState, SAMPLE_EVERY, debug_as};
 use futures_util::{Stream, StreamExt as _, stream};
@@ -34,11 +34,11 @@ debug_as! { ProbedNetwork, network }
 
 impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
     fn wrap<T>(&self, transport: T, target: &C::NodeId) -> ProbedLink<C, T, K> {
-        let link = self.shared.as_ref().map(|shared| {
+        let recorder = self.shared.as_ref().map(|shared| {
             let sampler = Mutex::new(Sampler::one_in(SAMPLE_EVERY));
-            Arc::new(Link { connection: Connection::new(shared, target), sampler })
+            Arc::new(RpcRecorder { connection: Connection::new(shared, target), sampler })
         });
-        ProbedLink { transport, link }
+        ProbedLink { transport, recorder }
     }
 }
 
@@ -74,7 +74,7 @@ where
 pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     transport: N,
     /// The metrics of the connection, or `None` if the probe is off.
-    link: Option<Arc<Link<C::NodeId, K>>>,
+    recorder: Option<Arc<RpcRecorder<C::NodeId, K>>>,
 }
 
 debug_as! { ProbedLink, transport }
@@ -115,8 +115,8 @@ where
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
-        let Some(link) = &self.link else { return self.transport.stream_append(input, option) };
-        let stream = Arc::new(AppendStream::new(link.clone(), option.hard_ttl()));
+        let Some(recorder) = &self.recorder else { return self.transport.stream_append(input, option) };
+        let stream = Arc::new(AppendStream::new(recorder.clone(), option.hard_ttl()));
         // `input` holds `stream` only weakly, because a task of the transport may keep `input`
         // after openraft has dropped the responses. `stream` must be dropped with the responses.
         let weak_stream = Arc::downgrade(&stream);
@@ -128,20 +128,20 @@ where
                 let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
                 let last_index = request.entries.last().map(|entry| entry.index());
                 // A request without entries ends at the preceding entry.
-                stream.sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
+                stream.on_sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
             }
             request
         });
         let opening = self.transport.stream_append(input, option);
         Box::pin(async move {
             let responses = opening.await.inspect_err(|error| record_failure(&stream, error))?;
-            stream.opened();
+            stream.on_opened();
             let responses: Responses<'s, C> = Box::pin(responses.map(move |response| {
                 match &response {
-                    Ok(Ok(last)) => stream.acknowledged(index_of::<C>(last)),
+                    Ok(Ok(last)) => stream.on_acknowledged(index_of::<C>(last)),
                     // The peer rejected the request. That ends the stream, but the RPC itself
                     // succeeded.
-                    Ok(Err(_)) => stream.ended(Ok(())),
+                    Ok(Err(_)) => stream.on_ended(Ok(())),
                     Err(error) => record_failure(&stream, error),
                 }
                 response
@@ -155,12 +155,12 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let link = self.link.as_deref();
+        let recorder = self.recorder.as_deref();
         let term = translate::vote::<C>(&request.vote).term;
         let response =
-            record_vote(link, option.hard_ttl(), self.transport.vote(request, option)).await?;
-        if let Some(link) = link.filter(|_| response.vote_granted) {
-            link.connection.state.vote_granted(term);
+            record_vote(recorder, option.hard_ttl(), self.transport.vote(request, option)).await?;
+        if let Some(recorder) = recorder.filter(|_| response.vote_granted) {
+            recorder.connection.state.on_vote_granted(term);
         }
         Ok(response)
     }
@@ -170,9 +170,9 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let link =
-            self.link.as_deref().inspect(|link| link.connection.state.elections.pre_vote_sent());
-        record_vote(link, option.hard_ttl(), self.transport.pre_vote(request, option)).await
+        let recorder =
+            self.recorder.as_deref().inspect(|recorder| recorder.connection.state.elections.on_pre_vote_sent());
+        record_vote(recorder, option.hard_ttl(), self.transport.pre_vote(request, option)).await
     }
 
     async fn full_snapshot(
@@ -182,7 +182,7 @@ where
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
-        let transfer = self.link.as_ref().map(|link| link.connection.start_snapshot_transfer());
+        let transfer = self.recorder.as_ref().map(|recorder| recorder.connection.start_snapshot_transfer());
         let result = self.transport.full_snapshot(vote, snapshot, cancel, option).await;
         if let Some(transfer) = transfer {
             let contents = transfer.contents();
@@ -214,16 +214,16 @@ fn record_failure<C: RaftTypeConfig, K: Contents<C>>(
     stream: &AppendStream<C::NodeId, K>,
     error: &RPCError<C>,
 ) {
-    stream.ended(Err(classify_error(&stream.connection().state.contents, error)));
+    stream.on_ended(Err(classify_error(&stream.connection().state.contents, error)));
 }
 
 async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
-    link: Option<&Link<C::NodeId, K>>,
+    recorder: Option<&RpcRecorder<C::NodeId, K>>,
     timeout: Duration,
     rpc: impl Future<Output = Result<VoteResponse<C>, RPCError<C>>>,
 ) -> Result<VoteResponse<C>, RPCError<C>> {
     // The last argument is the number of calls that the duration represents. Every vote is timed.
-    let call = link.map(|link| link.connection.start_call(Rpc::Vote, timeout, 1));
+    let call = recorder.map(|recorder| recorder.connection.start_call(Rpc::Vote, timeout, 1));
     let response = rpc.await;
     if let Some(call) = call {
         let contents = call.contents();

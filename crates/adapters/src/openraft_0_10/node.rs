@@ -5,7 +5,7 @@ use super::contents::Contents;
 use super::releases::IntoStreamResult as _;
 use super::releases::{Response, StreamResponse, rejection};
 use super::state_machine::ProbedStateMachine;
-use crate::openraft_common::{ProbeState, Write, recording};
+use crate::openraft_common::{ProbeState, ClientWrite, state_if_recording};
 use futures_util::{Stream, StreamExt as _};
 use openraft_0_10::base::BoxStream;
 use openraft_0_10::errors::{ClientWriteError, Fatal, RaftError};
@@ -39,10 +39,10 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         &self,
         request: AppendEntriesRequest<C>,
     ) -> Result<Response<C>, RaftError<C>> {
-        let Some(shared) = recording(&self.shared) else {
+        let Some(shared) = state_if_recording(&self.shared) else {
             return self.raft.append_entries(request).await;
         };
-        shared.append_received(request.vote.leader_id().node_id());
+        shared.on_append_received(request.vote.leader_id().node_id());
         let prev_log_id = request.prev_log_id.clone();
         let response = self.raft.append_entries(request).await?;
         // `None` stands for the request's last log ID, which is irrelevant to a rejection.
@@ -61,12 +61,12 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         let shared_for_requests = self.shared.clone();
         let shared_for_responses = self.shared.clone();
         let requests = requests.inspect(move |request| {
-            if let Some(shared) = recording(&shared_for_requests) {
-                shared.append_received(request.vote.leader_id().node_id());
+            if let Some(shared) = state_if_recording(&shared_for_requests) {
+                shared.on_append_received(request.vote.leader_id().node_id());
             }
         });
         Box::pin(self.raft.stream_append(requests).inspect(move |response| {
-            if let (Some(shared), Ok(response)) = (recording(&shared_for_responses), response) {
+            if let (Some(shared), Ok(response)) = (state_if_recording(&shared_for_responses), response) {
                 count_rejection::<C, K>(shared, response);
             }
         }))
@@ -84,10 +84,10 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         &self,
         data: C::D,
     ) -> Result<ClientWriteResponse<C>, RaftError<C, ClientWriteError<C>>> {
-        let Some(shared) = recording(&self.shared) else {
+        let Some(shared) = state_if_recording(&self.shared) else {
             return self.raft.client_write(data).await;
         };
-        let write = Write::start(shared, shared.contents.proposed(&data));
+        let write = ClientWrite::start(shared, shared.contents.proposed(&data));
         self.raft
             .client_write(data)
             .await
@@ -103,7 +103,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     /// Returns an error if the node has stopped.
     pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> Result<(), Fatal<C>> {
         if let Some(shared) = &self.shared {
-            shared.expect_snapshot(trigger);
+            shared.set_next_snapshot_trigger(trigger);
         }
         self.raft.trigger().snapshot().await
     }
@@ -115,7 +115,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     pub async fn shutdown(&self) -> Result<(), JoinErrorOf<C>> {
         let result = self.raft.shutdown().await;
         if let Some(shared) = &self.shared {
-            shared.stopped();
+            shared.on_stopped();
         }
         result
     }

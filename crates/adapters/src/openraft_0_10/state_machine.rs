@@ -38,7 +38,7 @@ where
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogIdOf<C>>, StoredMembershipOf<C>)> {
         let (applied, membership) = self.machine.applied_state().await?;
-        self.hooks.state_read(index_of::<C>(&applied).unwrap_or(0), roles::<C>(&membership));
+        self.hooks.on_state_read(index_of::<C>(&applied).unwrap_or(0), roles::<C>(&membership));
         Ok((applied, membership))
     }
 
@@ -88,7 +88,7 @@ where
         let last = index_of::<C>(&meta.last_log_id);
         let stored = &meta.last_membership;
         let membership = (index_of::<C>(stored.log_id()), roles::<C>(stored));
-        self.hooks.installed(last.unwrap_or(0), membership, install, result.is_ok());
+        self.hooks.on_install_ended(last.unwrap_or(0), membership, install, result.is_ok());
         result
     }
 

@@ -14,7 +14,7 @@ use tachometer_engine::Sampler;
 use tachometer_support::sync::Mutex;
 
 /// The state that the streams of one connection share.
-pub(super) struct Link<Id, K> {
+pub(super) struct RpcRecorder<Id, K> {
     pub connection: Connection<Id, K>,
     /// Chooses the requests to time.
     pub sampler: Mutex<Sampler>,
@@ -23,7 +23,7 @@ pub(super) struct Link<Id, K> {
 /// The pending requests of one stream. The transport may read requests and responses on different
 /// tasks.
 pub(super) struct AppendStream<Id, K> {
-    link: Arc<Link<Id, K>>,
+    recorder: Arc<RpcRecorder<Id, K>>,
     timeout: Duration,
     pending: Mutex<PendingRequests>,
 }
@@ -39,39 +39,39 @@ struct PendingRequests {
 }
 
 impl<Id, K> AppendStream<Id, K> {
-    pub fn new(link: Arc<Link<Id, K>>, timeout: Duration) -> Self {
+    pub fn new(recorder: Arc<RpcRecorder<Id, K>>, timeout: Duration) -> Self {
         // A sampling weight of 0 means that the request is not timed.
         let opening = Some(Request::start(Rpc::AppendEntries, timeout, 0));
         AppendStream {
-            link,
+            recorder,
             timeout,
             pending: Mutex::new(PendingRequests { opening, ..PendingRequests::default() }),
         }
     }
 
     pub fn connection(&self) -> &Connection<Id, K> {
-        &self.link.connection
+        &self.recorder.connection
     }
 
     /// Called when the transport has opened the stream.
-    pub fn opened(&self) {
+    pub fn on_opened(&self) {
         self.pending.lock().opening = None;
     }
 
     /// Called when the transport reads a request. `last` is the index at which the request ends,
     /// and `bytes` is the size of its entries.
-    pub fn sent(&self, last: Option<u64>, bytes: u64) {
-        let weight = self.link.sampler.lock().draw().map_or(0, NonZeroU32::get);
+    pub fn on_sent(&self, last: Option<u64>, bytes: u64) {
+        let weight = self.recorder.sampler.lock().draw().map_or(0, NonZeroU32::get);
         let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
-        self.connection().append_sent(bytes);
-        self.connection().peer().silence.requested(request.started);
+        self.connection().count_append_sent(bytes);
+        self.connection().peer().silence.on_request_sent(request.started);
         let mut pending = self.pending.lock();
         pending.opening = None;
         pending.requests.push_back((last, Some(request)));
     }
 
     /// Called for each successful response, with the index of the last entry that it acknowledges.
-    pub fn acknowledged(&self, index: Option<u64>) {
+    pub fn on_acknowledged(&self, index: Option<u64>) {
         let mut pending = self.pending.lock();
         while let Some((last, request)) = pending.requests.front_mut() {
             let last = *last;
@@ -88,13 +88,13 @@ impl<Id, K> AppendStream<Id, K> {
         // `finish` has reset `silence`, the time spent waiting for the peer. Resume that timer if
         // later requests have no response yet.
         if let Some(request) = pending.requests.iter().find_map(|(_, request)| request.as_ref()) {
-            self.connection().peer().silence.requested(request.started);
+            self.connection().peer().silence.on_request_sent(request.started);
         }
     }
 
     /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. The result is
     /// recorded for the oldest pending request only. A rejection counts as a successful RPC.
-    pub fn ended(&self, result: Result<(), RpcError>) {
+    pub fn on_ended(&self, result: Result<(), RpcError>) {
         let oldest =
             self.pending.lock().requests.iter_mut().find_map(|(_, request)| request.take());
         // A transport error counts as one failed RPC even if no request is pending.
@@ -123,50 +123,50 @@ mod tests {
     use crate::openraft_common::ProbeState;
     use tachometer_engine::{ManualClock, Registry};
 
-    fn link(registry: &Registry) -> Arc<Link<u64, ()>> {
+    fn recorder(registry: &Registry) -> Arc<RpcRecorder<u64, ()>> {
         let state = Arc::new(ProbeState::register(registry, 1, (), false).unwrap());
         let sampler = Mutex::new(Sampler::one_in(NonZeroU32::MIN));
-        Arc::new(Link { connection: Connection::new(&state, &2), sampler })
+        Arc::new(RpcRecorder { connection: Connection::new(&state, &2), sampler })
     }
 
     /// Returns the number of requests that succeeded and that failed.
-    fn results(link: &Link<u64, ()>) -> [u64; 2] {
-        let counters = link.connection.peer().metrics.requests(Rpc::AppendEntries);
+    fn results(recorder: &RpcRecorder<u64, ()>) -> [u64; 2] {
+        let counters = recorder.connection.peer().metrics.requests(Rpc::AppendEntries);
         [counters.ok.value(), counters.error.value()]
     }
 
     #[test]
     fn each_request_counts_once_when_the_transport_merges_or_splits_them() {
         let registry = Registry::new();
-        let link = link(&registry);
-        let stream = AppendStream::new(link.clone(), Duration::MAX);
+        let recorder = recorder(&registry);
+        let stream = AppendStream::new(recorder.clone(), Duration::MAX);
         for last in [10, 20, 20, 30, 40, 50] {
-            stream.sent(Some(last), 1);
+            stream.on_sent(Some(last), 1);
         }
         // The first request is split, the third has no entries, and the next two are merged.
         for (index, succeeded) in [(5, 1), (10, 1), (20, 2), (20, 3), (40, 5)] {
-            stream.acknowledged(Some(index));
-            assert_eq!(results(&link), [succeeded, 0], "after {index}");
+            stream.on_acknowledged(Some(index));
+            assert_eq!(results(&recorder), [succeeded, 0], "after {index}");
         }
-        stream.ended(Err(RpcError::Network));
+        stream.on_ended(Err(RpcError::Network));
         drop(stream);
-        assert_eq!(results(&link), [5, 1]);
+        assert_eq!(results(&recorder), [5, 1]);
     }
 
     #[test]
     fn a_stream_that_cannot_be_opened_is_one_failure() {
         let registry = Registry::new();
-        let link = link(&registry);
-        AppendStream::new(link.clone(), Duration::ZERO).ended(Err(RpcError::Network));
-        assert_eq!(results(&link), [0, 1]);
-        drop(AppendStream::new(link.clone(), Duration::ZERO));
+        let recorder = recorder(&registry);
+        AppendStream::new(recorder.clone(), Duration::ZERO).on_ended(Err(RpcError::Network));
+        assert_eq!(results(&recorder), [0, 1]);
+        drop(AppendStream::new(recorder.clone(), Duration::ZERO));
         assert_eq!(
-            results(&link),
+            results(&recorder),
             [0, 2],
             "a stream that is dropped at its deadline has timed out"
         );
-        AppendStream::new(link.clone(), Duration::ZERO).opened();
-        assert_eq!(results(&link), [0, 2]);
+        AppendStream::new(recorder.clone(), Duration::ZERO).on_opened();
+        assert_eq!(results(&recorder), [0, 2]);
     }
 
     #[test]
@@ -175,24 +175,24 @@ mod tests {
             let clock = ManualClock::at(Duration::ZERO);
             clock.drive_timers(|| {
                 let registry = Registry::new();
-                let link = link(&registry);
-                let stream = AppendStream::new(link.clone(), Duration::from_millis(50));
+                let recorder = recorder(&registry);
+                let stream = AppendStream::new(recorder.clone(), Duration::from_millis(50));
                 let silence_after = |seconds| {
                     clock.advance(Duration::from_secs(seconds));
-                    link.connection.peer().silence.duration().as_secs()
+                    recorder.connection.peer().silence.duration().as_secs()
                 };
                 // Without an open request, at most one second of waiting is counted.
                 assert_eq!(silence_after(100), 1, "an idle group does not wait");
-                stream.sent(Some(1), 0);
+                stream.on_sent(Some(1), 0);
                 assert_eq!(silence_after(20), 20);
-                stream.ended(Err(RpcError::Network));
+                stream.on_ended(Err(RpcError::Network));
                 assert_eq!(silence_after(0), 20);
-                stream.sent(Some(1), 0);
-                stream.acknowledged(Some(1));
+                stream.on_sent(Some(1), 0);
+                stream.on_acknowledged(Some(1));
                 assert_eq!(silence_after(100), 1);
-                stream.sent(Some(2), 0);
-                stream.sent(Some(3), 0);
-                stream.acknowledged(Some(2));
+                stream.on_sent(Some(2), 0);
+                stream.on_sent(Some(3), 0);
+                stream.on_acknowledged(Some(2));
                 assert_eq!(silence_after(20), 20, "a pipelined request is pending");
             });
         });

@@ -2,7 +2,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use super::writes::{WriteStart, Writes};
+use super::writes::{WriteStart, ClientWrites};
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::silence::Silence;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ impl<Id, K> Connection<Id, K> {
 
     /// Counts an append-entries request with `bytes` of entries.
     #[inline]
-    pub fn append_sent(&self, bytes: u64) {
+    pub fn count_append_sent(&self, bytes: u64) {
         if bytes == 0 {
             return self.appends_sent.inc();
         }
@@ -93,7 +93,7 @@ impl<Id, K> Connection<Id, K> {
     pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
         if request.rpc == Rpc::AppendEntries && request.weight == 0 && result.is_ok() {
             self.appends_succeeded.inc();
-            self.silence.answered_call(request.started);
+            self.silence.on_response_to_call(request.started);
         } else {
             self.finish_slow(request, result);
         }
@@ -106,7 +106,7 @@ impl<Id, K> Connection<Id, K> {
         match result {
             Ok(()) => {
                 counters.ok.inc();
-                self.silence.answered_call(request.started);
+                self.silence.on_response_to_call(request.started);
                 if request.weight > 0 {
                     let durations = self.state.metrics.rpc_duration.at(request.rpc);
                     durations.record_n(request.started.elapsed_ns(), request.weight.into());
@@ -114,7 +114,7 @@ impl<Id, K> Connection<Id, K> {
             }
             Err(error) => {
                 counters.failed(error);
-                self.silence.call_failed();
+                self.silence.on_call_failed();
             }
         }
     }
@@ -171,9 +171,9 @@ impl<Id, K> Drop for Call<'_, Id, K> {
 
 /// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
 /// as an error.
-pub(crate) struct Write<'a> {
+pub(crate) struct ClientWrite<'a> {
     metrics: &'a RaftMetrics,
-    writes: &'a Writes,
+    writes: &'a ClientWrites,
     /// The number of application commands in the write.
     commands: u64,
     start: WriteStart,
@@ -181,11 +181,11 @@ pub(crate) struct Write<'a> {
     index: Option<u64>,
 }
 
-impl<'a> Write<'a> {
+impl<'a> ClientWrite<'a> {
     #[inline]
     pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
-        let (metrics, writes) = (&state.metrics, &*state.writes);
-        Write { metrics, writes, commands, start: writes.begin(), index: None }
+        let (metrics, writes) = (&state.metrics, &*state.client_writes);
+        ClientWrite { metrics, writes, commands, start: writes.begin(), index: None }
     }
 
     #[inline]
@@ -194,7 +194,7 @@ impl<'a> Write<'a> {
     }
 }
 
-impl Drop for Write<'_> {
+impl Drop for ClientWrite<'_> {
     #[inline]
     fn drop(&mut self) {
         let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };

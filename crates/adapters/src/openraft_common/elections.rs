@@ -73,7 +73,7 @@ impl<Id> Elections<Id> {
     /// Called when the node requests a pre-vote, which tests whether it could win an election. The
     /// node then considers its leader lost, although openraft saves no vote and still reports that
     /// leader.
-    pub fn pre_vote_sent(&self) {
+    pub fn on_pre_vote_sent(&self) {
         // Relaxed: see `is_leader`.
         self.pre_voted_at.store(Stamp::now().to_bits(), Ordering::Relaxed);
     }
@@ -96,7 +96,7 @@ impl<Id> Elections<Id> {
 
     /// Called when the node stops. The node is no longer the leader, and an unfinished campaign is
     /// discarded without being counted.
-    pub fn stopped(&self) {
+    pub fn on_stopped(&self) {
         // Relaxed: see `is_leader`.
         self.is_leader.store(false, Ordering::Relaxed);
         self.end_pre_vote();
@@ -107,7 +107,7 @@ impl<Id> Elections<Id> {
 impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called at startup with the last saved vote, because a former leader can resume leading
     /// without a new vote.
-    pub fn vote_restored(&self, vote: Vote<Id>) {
+    pub fn on_vote_restored(&self, vote: Vote<Id>) {
         let mut progress = self.elections.progress.lock();
         progress.campaign = None;
         if vote.is_committed {
@@ -116,7 +116,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Called when a vote is durable.
-    pub fn vote_saved(&self, vote: Vote<Id>) {
+    pub fn on_vote_saved(&self, vote: Vote<Id>) {
         self.elections.end_pre_vote();
         let mut progress = self.elections.progress.lock();
         let (is_for_this_node, term) = (self.is_for_this_node(&vote), vote.term);
@@ -140,7 +140,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Called when a peer votes for this node in `term`.
-    pub fn vote_granted(&self, term: u64) {
+    pub fn on_vote_granted(&self, term: u64) {
         let mut progress = self.elections.progress.lock();
         if let Some(campaign) = &mut progress.campaign
             && campaign.term == term

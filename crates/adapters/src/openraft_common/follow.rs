@@ -92,19 +92,19 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Called when the node stops. Stops reading its metrics, and resets the gauges of all members.
-    pub(crate) fn stopped(&self) {
-        self.followed.stop(|| self.publish_stopped());
+    pub(crate) fn on_stopped(&self) {
+        self.gauge_updates.stop(|| self.publish_stopped());
     }
 
     fn publish_stopped(&self) {
-        self.elections.stopped();
+        self.elections.on_stopped();
         self.members.publish_stopped(&self.metrics);
     }
 
     /// Sets all gauges from `status`, and counts the newly committed entries. `counted_index` is
     /// the index up to which any probe has counted this node's commits.
     fn publish(&self, status: &Status<Id>, silence_limit: Duration, counted_index: &AtomicU64) {
-        let (log_entries, log_bytes) = self.append_history.lock().size();
+        let (log_entries, log_bytes) = self.append_history.lock().entries_and_bytes();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
         metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, id_as_gauge_value));

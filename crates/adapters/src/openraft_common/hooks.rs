@@ -7,8 +7,8 @@
 
 use super::contents::Commit;
 use super::elections::Vote;
-use super::state::{ProbeState, recording};
-use super::writes::Writes;
+use super::state::{ProbeState, state_if_recording};
+use super::writes::ClientWrites;
 use super::{NodeId, SAMPLE_EVERY};
 use crate::consensus::members::Roles;
 use std::num::NonZeroU32;
@@ -22,7 +22,7 @@ pub(crate) struct LogHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
     /// Chooses the appends to time. `None` if the probe is off or the log times its own appends.
     pub sampler: Option<Sampler>,
-    /// Whether `state_read` has been called.
+    /// Whether `on_state_read` has been called.
     is_state_read: bool,
 }
 
@@ -39,44 +39,44 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     ///
     /// Each existing entry is assumed to be `entry_bytes` long, because reading the entries would
     /// delay startup.
-    pub fn state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
+    pub fn on_state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
         let is_first = !std::mem::replace(&mut self.is_state_read, true);
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
         shared.exclude_existing_entries(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        shared.append_history.lock().open(start..end, entry_bytes as u64, Stamp::now());
+        shared.append_history.lock().start_with_entries(start..end, entry_bytes as u64, Stamp::now());
     }
 
-    /// Returns `true` if the probe is on and `state_read` has not been called yet.
+    /// Returns `true` if the probe is on and `on_state_read` has not been called yet.
     pub fn is_starting(&self) -> bool {
         self.shared.is_some() && !self.is_state_read
     }
 
-    pub fn vote_saved(&self, vote: Vote<Id>) {
+    pub fn on_vote_saved(&self, vote: Vote<Id>) {
         if let Some(shared) = &self.shared {
-            shared.vote_saved(vote);
+            shared.on_vote_saved(vote);
         }
     }
 
-    pub fn vote_read(&self, vote: Vote<Id>) {
+    pub fn on_vote_read(&self, vote: Vote<Id>) {
         if let Some(shared) = &self.shared {
-            shared.vote_restored(vote);
+            shared.on_vote_restored(vote);
         }
     }
 
     /// Called at startup with the commit index that the log has saved.
-    pub fn committed_read(&self, index: u64) {
+    pub fn on_commit_index_read(&self, index: u64) {
         if let Some(shared) = &self.shared {
-            shared.committed(index);
+            shared.set_commit_index(index);
         }
     }
 
     /// Called when the commit index advances.
     #[inline]
-    pub fn committed(&self, index: u64) {
+    pub fn on_committed(&self, index: u64) {
         let Some(shared) = &self.shared else { return };
-        shared.committed(index);
-        shared.writes.committed(index);
+        shared.set_commit_index(index);
+        shared.client_writes.on_committed(index);
         if !shared.has_proposal_times && !shared.is_paused() {
             Self::time_commit_from_append(shared, index);
         }
@@ -88,7 +88,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let mut history = shared.append_history.lock();
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
-            history.committed(index, Stamp::now(), |duration, weight| {
+            history.sample_commit_latencies(index, Stamp::now(), |duration, weight| {
                 latency.record_n(duration, weight)
             });
         } else {
@@ -99,20 +99,20 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Starts a write to the log other than an append. The write counts as in progress until the
     /// result is dropped.
     #[inline]
-    pub fn start_write(&self) -> Option<Operation<'_>> {
-        Some(recording(&self.shared)?.log_writes.start())
+    pub fn start_log_write(&self) -> Option<Operation<'_>> {
+        Some(state_if_recording(&self.shared)?.log_writes.start())
     }
 
     /// Starts an append. Returns `None` if nothing is being recorded.
     #[inline]
     pub fn start_append(&mut self) -> Option<Append<'_, Id, K>> {
-        let shared = recording(&self.shared)?;
+        let shared = state_if_recording(&self.shared)?;
         Some(Append {
             shared,
             weight_if_timed: self.sampler.as_mut().and_then(Sampler::draw),
             write: shared.log_writes.start(),
             started: Stamp::now(),
-            number: shared.writes.next_append(),
+            number: shared.client_writes.next_append(),
             // A log times its own appends only if it makes entries durable in the background.
             is_durable_on_return: self.sampler.is_some(),
             first_index: None,
@@ -121,13 +121,13 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         })
     }
 
-    pub fn truncated(&self, from: u64) {
+    pub fn on_truncated(&self, from: u64) {
         if let Some(shared) = &self.shared {
             shared.append_history.lock().truncate(from);
         }
     }
 
-    pub fn purged(&self, upto: u64) {
+    pub fn on_purged(&self, upto: u64) {
         if let Some(shared) = &self.shared {
             shared.append_history.lock().purge(upto);
             shared.metrics.log_compactions.inc();
@@ -172,7 +172,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
         let Some(first) = self.first_index else { return };
         shared.append_history.lock().append(first, entry_count, self.bytes, started);
         if let Some(number) = self.number {
-            shared.writes.appended(
+            shared.client_writes.on_appended(
                 number,
                 first..first + entry_count,
                 started,
@@ -195,7 +195,7 @@ pub struct AppendTimer {
 struct AppendMetrics {
     durations: Histogram,
     log_writes: Operations,
-    client_writes: Arc<Writes>,
+    client_writes: Arc<ClientWrites>,
 }
 
 impl AppendTimer {
@@ -203,7 +203,7 @@ impl AppendTimer {
         let metrics = state.map(|state| AppendMetrics {
             durations: state.metrics.log_append_duration.clone(),
             log_writes: state.log_writes.clone(),
-            client_writes: state.writes.clone(),
+            client_writes: state.client_writes.clone(),
         });
         AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
@@ -234,7 +234,7 @@ struct BackgroundAppend {
     histogram_if_timed: Option<(Histogram, NonZeroU32)>,
     /// The tracker of the node's client writes, and the sequence number of this append. `None` if
     /// no client write was in progress when the append started.
-    tracked_append: Option<(Arc<Writes>, u64)>,
+    tracked_append: Option<(Arc<ClientWrites>, u64)>,
 }
 
 impl Appending {
@@ -246,7 +246,7 @@ impl Appending {
             return;
         };
         if let Some((writes, number)) = tracked_append {
-            writes.durable(number);
+            writes.on_durable(number);
         }
         if let Some((histogram, weight)) = histogram_if_timed {
             histogram.record_n(write.stop().as_nanos() as u64, weight.get().into());
@@ -268,7 +268,7 @@ impl<Id, K> MachineHooks<Id, K> {
 
 impl<Id: NodeId, K> MachineHooks<Id, K> {
     /// Called at startup with the last applied index and the membership of the state machine.
-    pub fn state_read(&self, applied: u64, roles: Roles<Id>) {
+    pub fn on_state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
             shared.set_initial_membership(roles);
             shared.append_history.lock().skip_commits(applied);
@@ -278,7 +278,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     /// Starts applying a batch. Returns `None` if nothing is being recorded.
     #[inline]
     pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
-        let shared = recording(&self.shared)?;
+        let shared = state_if_recording(&self.shared)?;
         let weight_if_timed = self.sampler.draw();
         let is_leader = shared.elections.is_leader();
         let committed_at = (is_leader && shared.has_proposal_times).then(Stamp::now);
@@ -293,7 +293,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         })
     }
 
-    /// Starts the installation of a Raft snapshot. Pass the result to `installed`.
+    /// Starts the installation of a Raft snapshot. Pass the result to `on_install_ended`.
     pub fn start_install(&self) -> Option<Operation<'_>> {
         Some(self.shared.as_ref()?.snapshot_installs.start())
     }
@@ -307,7 +307,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
 
     /// Records the installation of a Raft snapshot that ends at the index `last`. `membership`
     /// holds the log index of the snapshot's membership, and the role of each member.
-    pub fn installed(
+    pub fn on_install_ended(
         &self,
         last: u64,
         membership: (Option<u64>, Roles<Id>),
@@ -321,7 +321,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         if is_ok {
             group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
-            shared.membership_applied(membership.0, membership.1);
+            shared.on_membership_applied(membership.0, membership.1);
             shared.append_history.lock().skip_commits(last);
         }
     }
@@ -363,14 +363,14 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     /// Called for an entry that contains a membership.
     pub fn add_membership(&self, index: u64, roles: Roles<Id>) {
-        self.shared.membership_applied(Some(index), roles);
+        self.shared.on_membership_applied(Some(index), roles);
     }
 
     #[inline]
     pub fn done(self) {
         let Apply { shared, weight_if_timed, apply, commands, last_index, .. } = self;
         if let Some(last_index) = last_index {
-            shared.writes.applied(last_index);
+            shared.client_writes.on_applied(last_index);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);

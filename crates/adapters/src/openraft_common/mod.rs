@@ -19,11 +19,11 @@ mod writes;
 pub use contents::{Commit, Plain};
 pub use hooks::{AppendTimer, Appending};
 
-pub(crate) use calls::{Call, Connection, Request, Write};
+pub(crate) use calls::{Call, Connection, Request, ClientWrite};
 pub(crate) use elections::Vote;
 pub(crate) use follow::{Report, Status};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
-pub(crate) use state::{ProbeState, recording};
+pub(crate) use state::{ProbeState, state_if_recording};
 pub(crate) use watch::{MaybeSend, ThreadBound};
 
 use std::fmt::Display;

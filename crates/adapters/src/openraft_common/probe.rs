@@ -9,7 +9,7 @@ use super::api::{
 use super::{AppendTimer, Contents, Plain, ProbedNetwork};
 #[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
 use crate::openraft_common::ThreadBound as _;
-use crate::openraft_common::{MaybeSend, ProbeState, Report, recording};
+use crate::openraft_common::{MaybeSend, ProbeState, Report, state_if_recording};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Returns `true` if the probe is recording.
     #[inline]
     pub fn is_on(&self) -> bool {
-        recording(&self.shared).is_some()
+        state_if_recording(&self.shared).is_some()
     }
 
     /// Pauses or resumes the recording of entries and RPCs, so that the cost of recording can be
@@ -70,7 +70,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// missing from the log size.
     pub fn pause(&self, is_paused: bool) {
         if let Some(shared) = &self.shared {
-            shared.pause(is_paused);
+            shared.set_paused(is_paused);
         }
     }
 
@@ -148,9 +148,9 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     // The updater is not `Send` in a single-threaded build of openraft, so it must then run in a
     // task on this thread.
     match MaybeSend(&updater).for_any_thread() {
-        Some(update) => state.followed.start(update),
+        Some(update) => state.gauge_updates.start(update),
         None => {
-            let task = state.followed.start_on_this_thread(updater, C::AsyncRuntime::sleep);
+            let task = state.gauge_updates.start_on_this_thread(updater, C::AsyncRuntime::sleep);
             drop(C::AsyncRuntime::spawn(task));
         }
     }

@@ -4,8 +4,8 @@
 
 use super::NodeId;
 use super::elections::Elections;
-use super::watch::FollowedNode;
-use super::writes::Writes;
+use super::watch::GaugeUpdates;
+use super::writes::ClientWrites;
 use crate::consensus::NO_LEADER;
 use crate::consensus::marks::AppendHistory;
 use crate::consensus::members::{Members, Roles, count_changes};
@@ -31,7 +31,7 @@ pub(crate) struct ProbeState<Id, K> {
     /// Whether `contents` reports when entries were proposed.
     pub has_proposal_times: bool,
     /// The client writes in progress.
-    pub writes: Arc<Writes>,
+    pub client_writes: Arc<ClientWrites>,
     pub log_writes: Operations,
     pub applies: Operations,
     pub node: Id,
@@ -53,14 +53,14 @@ pub(crate) struct ProbeState<Id, K> {
     /// that was in the log when the process started.
     counted_upto: AtomicU64,
     /// Shared by all probes in the scope, so that each committed entry is counted once.
-    followed_nodes: Arc<FollowedNodes>,
+    counted_commits: Arc<CountedCommits>,
     /// The `SnapshotTrigger` of the next Raft snapshot, as an index into `SnapshotTrigger::ALL`.
-    trigger: AtomicU8,
+    next_snapshot_trigger: AtomicU8,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
-    /// The node whose metrics this probe reads.
-    pub followed: Arc<FollowedNode>,
-    /// Updates the gauges of the followed node before each metrics snapshot.
+    /// Copies the metrics that the node reports into the gauges.
+    pub gauge_updates: Arc<GaugeUpdates>,
+    /// Runs `gauge_updates` before each metrics snapshot.
     pub collector: Collector,
 }
 
@@ -74,12 +74,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let metrics = RaftMetrics::register(registry)?;
         let (operations, [log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let writes = Arc::new(Writes::new(operations.write_stages()?));
+        let client_writes = Arc::new(ClientWrites::new(operations.write_stages()?));
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         // Register the series of this node itself.
         members.with(&metrics, &node, |_| ());
-        let followed = Arc::<FollowedNode>::default();
+        let gauge_updates = Arc::<GaugeUpdates>::default();
         Ok(Self {
             metrics,
             operations,
@@ -92,24 +92,24 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             elections: Elections::default(),
             members,
             append_history: Mutex::default(),
-            writes,
+            client_writes,
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
             counted_upto: AtomicU64::new(0),
             // `attached` returns the one value of this type that the registry's scope stores.
-            followed_nodes: attached(registry, "", FollowedNodes::default),
-            trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
+            counted_commits: attached(registry, "", CountedCommits::default),
+            next_snapshot_trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
             leadership: Mutex::default(),
-            collector: add_weak_collector(registry, &followed, FollowedNode::update),
-            followed,
+            collector: add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
+            gauge_updates,
         })
     }
 
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
-        self.followed.update();
-        self.followed.stop(|| self.metrics.unregister());
+        self.gauge_updates.update();
+        self.gauge_updates.stop(|| self.metrics.unregister());
         self.collector.unregister();
         self.operations.unregister();
     }
@@ -120,13 +120,13 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.is_paused.load(Ordering::Relaxed)
     }
 
-    pub fn pause(&self, is_paused: bool) {
+    pub fn set_paused(&self, is_paused: bool) {
         if is_paused == self.is_paused() {
             return;
         }
         // Responses and commits are not timed during a pause. Restart both measurements, so that
         // the pause counts neither as waiting for a peer nor as commit latency.
-        self.members.for_each_peer(|peer| peer.silence.answered());
+        self.members.for_each_peer(|peer| peer.silence.on_response());
         self.append_history.lock().skip_commits(self.commit_index());
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
@@ -138,14 +138,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.commit_index.load(Ordering::Relaxed)
     }
 
-    pub fn committed(&self, index: u64) {
+    pub fn set_commit_index(&self, index: u64) {
         // Relaxed: see `commit_index`.
         self.commit_index.store(index, Ordering::Relaxed);
     }
 
     /// Counts an append-entries request from `leader`.
     #[inline]
-    pub fn append_received(&self, leader: &Id) {
+    pub fn on_append_received(&self, leader: &Id) {
         if *leader != self.node {
             self.elections.end_pre_vote();
             self.members.count_append_from(&self.metrics, leader);
@@ -160,10 +160,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let _ = self.counted_upto.compare_exchange(0, index, Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Returns the index of the last entry counted as committed, shared by all probes that follow
+    /// Returns the index of the last entry counted as committed, shared by all probes that observe
     /// the node `identity`.
     pub fn shared_counted_index(&self, identity: usize) -> Arc<AtomicU64> {
-        let mut nodes = self.followed_nodes.0.lock();
+        let mut nodes = self.counted_commits.0.lock();
         nodes.retain(|_, counted| counted.strong_count() > 0);
         let counted = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
         nodes.insert(identity, Arc::downgrade(&counted));
@@ -198,16 +198,16 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Sets the reason that is recorded for the next Raft snapshot. The default is the log size.
-    pub fn expect_snapshot(&self, trigger: SnapshotTrigger) {
+    pub fn set_next_snapshot_trigger(&self, trigger: SnapshotTrigger) {
         // Relaxed: the value only selects a label. The request for the snapshot reaches the node
         // through a channel.
-        self.trigger.store(trigger as u8, Ordering::Relaxed);
+        self.next_snapshot_trigger.store(trigger as u8, Ordering::Relaxed);
     }
 
     /// Returns the trigger of the Raft snapshot that is starting, and resets it to the default.
     pub fn take_trigger(&self) -> SnapshotTrigger {
-        // Relaxed: see `expect_snapshot`.
-        let trigger = self.trigger.swap(SnapshotTrigger::Size as u8, Ordering::Relaxed);
+        // Relaxed: see `set_next_snapshot_trigger`.
+        let trigger = self.next_snapshot_trigger.swap(SnapshotTrigger::Size as u8, Ordering::Relaxed);
         SnapshotTrigger::ALL[usize::from(trigger)]
     }
 
@@ -218,7 +218,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Counts the changes in the membership applied at `index`, unless they were counted before a
     /// restart.
-    pub fn membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
+    pub fn on_membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
         let (applied_roles, counted_index) = &mut *self.applied_members.lock();
         if index > *counted_index {
             count_changes(&self.metrics, applied_roles, &roles);
@@ -228,14 +228,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 }
 
-/// The running nodes that the probes of one scope follow. Maps each node's identity to the last
-/// entry counted as committed.
+/// Maps the identity of each running node that the probes of one scope observe to the index of its
+/// last entry that was counted as committed.
 #[derive(Default)]
-struct FollowedNodes(Mutex<HashMap<usize, Weak<AtomicU64>>>);
+struct CountedCommits(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 
 /// Returns the state if the probe is recording: it is neither off (`None`) nor paused.
 #[inline]
-pub(crate) fn recording<Id: NodeId, K>(
+pub(crate) fn state_if_recording<Id: NodeId, K>(
     state: &Option<Arc<ProbeState<Id, K>>>,
 ) -> Option<&Arc<ProbeState<Id, K>>> {
     state.as_ref().filter(|state| !state.is_paused())
@@ -265,7 +265,7 @@ mod tests {
         let state = ProbeState::<u64, ()>::register(&registry, 1, (), false).unwrap();
         let member = state.members.with(&state.metrics, &2, Arc::clone);
         let peer = member.peer(&state.metrics, &2_u64);
-        state.pause(false);
+        state.set_paused(false);
         assert!(!peer.silence.has_answered());
     }
 }

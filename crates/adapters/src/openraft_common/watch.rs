@@ -25,9 +25,9 @@ type Update = Box<dyn Fn() -> bool + Send + Sync>;
 /// Holds the updater of the node whose gauges are kept up to date, if there is such a node. Locked
 /// while the gauges are set.
 #[derive(Default)]
-pub(crate) struct FollowedNode(Mutex<Option<Update>>);
+pub(crate) struct GaugeUpdates(Mutex<Option<Update>>);
 
-impl FollowedNode {
+impl GaugeUpdates {
     /// Runs the updater, and removes it if the node has stopped. Called before each snapshot.
     pub fn update(&self) {
         let mut update = self.0.lock();
@@ -48,7 +48,7 @@ impl FollowedNode {
         finish();
     }
 
-    /// Like [`FollowedNode::start`] for an updater that must stay on this thread. Returns a task
+    /// Like [`GaugeUpdates::start`] for an updater that must stay on this thread. Returns a task
     /// that the caller must spawn on this thread.
     pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
         self: &Arc<Self>,
@@ -67,12 +67,12 @@ impl FollowedNode {
             local.push((weak_token.clone(), Rc::new(update)));
         });
         self.start(Box::new(move || find_local(&token).is_none_or(|update| update())));
-        let followed = self.clone();
+        let gauge_updates = self.clone();
         async move {
             // The thread-local list holds the updater only weakly, so the task keeps it alive.
             let _updater = updater;
             while weak_token.strong_count() > 0 {
-                followed.update();
+                gauge_updates.update();
                 sleep(POLL_INTERVAL).await;
             }
         }
@@ -124,22 +124,22 @@ mod tests {
     /// Tests the path that a single-threaded build takes.
     #[tokio::test]
     async fn a_local_updater_runs_only_on_its_thread_and_ends_when_stopped() {
-        let followed = Arc::new(FollowedNode::default());
+        let gauge_updates = Arc::new(GaugeUpdates::default());
         let threads = Arc::new(Mutex::new(Vec::new()));
         let recorded = threads.clone();
         let updater = Arc::new(move || {
             recorded.lock().push(thread::current().id());
             true
         });
-        tokio::spawn(followed.start_on_this_thread(updater, tokio::time::sleep));
-        thread::scope(|scope| drop(scope.spawn(|| followed.update())));
-        followed.update();
+        tokio::spawn(gauge_updates.start_on_this_thread(updater, tokio::time::sleep));
+        thread::scope(|scope| drop(scope.spawn(|| gauge_updates.update())));
+        gauge_updates.update();
         assert_eq!(*threads.lock(), [thread::current().id()]);
         // The task also calls the updater.
         while threads.lock().len() < 2 {
             tokio::task::yield_now().await;
         }
-        followed.stop(|| ());
+        gauge_updates.stop(|| ());
         // Wait until the task has ended and dropped the updater, which holds a clone of `threads`.
         while Arc::strong_count(&threads) > 1 {
             tokio::task::yield_now().await;

@@ -18,7 +18,7 @@ use tachometer_support::sync::Mutex;
 /// updates several of these words together, so they should share a cache line.
 #[derive(Debug)]
 #[repr(C)]
-pub(crate) struct Writes {
+pub(crate) struct ClientWrites {
     /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's
     /// channel, which makes the increment visible to them.
     open_writes: AtomicU64,
@@ -39,10 +39,10 @@ pub(crate) struct WriteStart {
     log_ticks: u64,
 }
 
-impl Writes {
-    pub fn new(stages: Stages<WriteStage>) -> Writes {
+impl ClientWrites {
+    pub fn new(stages: Stages<WriteStage>) -> ClientWrites {
         let (batches, open_writes, last_append, log_ticks) = Default::default();
-        Writes { stages, batches, open_writes, last_append, log_ticks }
+        ClientWrites { stages, batches, open_writes, last_append, log_ticks }
     }
 
     #[inline]
@@ -50,7 +50,7 @@ impl Writes {
         self.open_writes.load(Ordering::Relaxed) > 0
     }
 
-    /// Starts a write, for which [`Writes::end`] must be called.
+    /// Starts a write, for which [`ClientWrites::end`] must be called.
     #[inline]
     pub fn begin(&self) -> WriteStart {
         self.open_writes.fetch_add(1, Ordering::Relaxed);
@@ -69,7 +69,7 @@ impl Writes {
         }
         drop(batches);
         if let Some((index, batch)) = claimed {
-            self.stages.finish(batch.timer(start.at, start.log_ticks, Stamp::now()), index);
+            self.stages.finish(batch.stage_times(start.at, start.log_ticks, Stamp::now()), index);
         }
     }
 
@@ -89,33 +89,33 @@ impl Writes {
     }
 
     /// Called when the log's `append` has returned.
-    pub fn appended(&self, number: u64, indexes: Range<u64>, started: Stamp, is_durable: bool) {
+    pub fn on_appended(&self, number: u64, indexes: Range<u64>, started: Stamp, is_durable: bool) {
         let mut batches = self.batches.lock();
         // Each write has its own proposal time, so the batch's proposal time is just `started`.
         batches.append(number, indexes, started, started);
         if is_durable {
-            batches.durable(number, Stamp::now());
+            batches.on_durable(number, Stamp::now());
         }
         self.log_ticks.store(batches.log_ticks(), Ordering::Relaxed);
     }
 
-    pub fn durable(&self, number: u64) {
+    pub fn on_durable(&self, number: u64) {
         let mut batches = self.batches.lock();
-        batches.durable(number, Stamp::now());
+        batches.on_durable(number, Stamp::now());
         self.log_ticks.store(batches.log_ticks(), Ordering::Relaxed);
     }
 
     #[inline]
-    pub fn committed(&self, index: u64) {
+    pub fn on_committed(&self, index: u64) {
         if self.has_open_writes() {
-            self.batches.lock().committed(index, Stamp::now());
+            self.batches.lock().on_committed(index, Stamp::now());
         }
     }
 
     #[inline]
-    pub fn applied(&self, index: u64) {
+    pub fn on_applied(&self, index: u64) {
         if self.has_open_writes() {
-            self.batches.lock().applied(index, Stamp::now());
+            self.batches.lock().on_applied(index, Stamp::now());
         }
     }
 }

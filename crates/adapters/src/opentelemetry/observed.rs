@@ -71,7 +71,7 @@ impl ObservableInstrument {
         to_f64: fn(T) -> f64,
     ) {
         let Some(registry) = names.registry.upgrade() else { return };
-        let key = format!("{} {}", kind.name(), names.key(&name));
+        let key = format!("{} {}", kind.name(), names.normalized_name(&name));
         let instrument = attached(&registry, &key, || ObservableInstrument {
             names: names.clone(),
             kind,
@@ -150,9 +150,9 @@ impl ObservableInstrument {
     }
 
     fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
-        // `definition` reserves the metric's name, so call it only if there is a series to export.
+        // Reserve the metric's name only if there is a series to export.
         let is_empty = observations.is_empty();
-        let definition = if is_empty { None } else { self.names.definition(self.kind, &self.name) };
+        let definition = if is_empty { None } else { self.names.reserve_definition(self.kind, &self.name) };
         let refusals = self.table.lock().update(|update| {
             let Some(definition) = &definition else { return };
             for (labels, (value, _)) in observations {
@@ -177,7 +177,7 @@ impl<T> AsyncInstrument<T> for Observer<'_, T> {
         let ObservableInstrument { names, kind, observations, .. } = self.instrument;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
-        let labels = names.labels(*kind, keys.zip(values.iter().map(|value| &**value)));
+        let labels = names.sanitized_labels(*kind, keys.zip(values.iter().map(|value| &**value)));
         let Observations { values, live_counts } = &mut *observations.lock();
         if values.len() >= names.limit() && !values.contains_key(&labels) {
             return names.refused.limit.inc();

@@ -24,7 +24,7 @@ impl<T: Storage> ProbedNode<T> {
     /// Advances the logical clock by one tick, and updates the gauges.
     pub fn tick(&mut self) -> bool {
         let has_ready = self.observer.run_tracked(|| self.node.tick());
-        self.observer.ticked(&mut self.node.raft);
+        self.observer.on_tick(&mut self.node.raft);
         has_ready
     }
 
@@ -41,7 +41,7 @@ impl<T: Storage> ProbedNode<T> {
             let entries = message.get_entries().len() as u64;
             return self.track_proposal(entries, |node| node.step(message));
         }
-        self.observer.received(&self.node.raft, &message);
+        self.observer.on_message_received(&self.node.raft, &message);
         let result = self.observer.run_tracked(|| self.node.step(message));
         self.observer.record_changes(&mut self.node.raft);
         result
@@ -87,8 +87,8 @@ impl<T: Storage> ProbedNode<T> {
         let previous_last_index = self.node.raft.raft_log.last_index();
         let result = self.observer.run_tracked(|| propose(&mut self.node));
         match result {
-            Ok(()) => self.observer.proposed(&self.node.raft, previous_last_index),
-            Err(_) => self.observer.proposal_refused(entries),
+            Ok(()) => self.observer.on_proposal_accepted(&self.node.raft, previous_last_index),
+            Err(_) => self.observer.on_proposal_refused(entries),
         }
         result
     }
@@ -96,46 +96,46 @@ impl<T: Storage> ProbedNode<T> {
     /// Applies a committed change of the membership.
     pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
         let result = self.observer.run_tracked(|| self.node.apply_conf_change(change));
-        self.observer.reconfigured(&mut self.node.raft);
+        self.observer.on_reconfigured(&mut self.node.raft);
         result
     }
 
     /// Returns the work that the application has to do.
     pub fn ready(&mut self) -> Ready {
         let ready = self.observer.run_tracked(|| self.node.ready());
-        self.observer.ready(&mut self.node.raft, &ready);
+        self.observer.on_ready(&mut self.node.raft, &ready);
         ready
     }
 
     /// Reports that `ready` is persisted and its committed entries are applied.
     pub fn advance(&mut self, ready: Ready) -> LightReady {
-        self.observer.advanced();
-        self.observer.persisted(ready.number());
+        self.observer.on_advanced();
+        self.observer.on_persisted(ready.number());
         let light = self.observer.run_tracked(|| self.node.advance(ready));
-        self.observer.applied(&self.node.raft);
-        self.observer.light_ready(&self.node.raft, &light);
+        self.observer.on_applied(&self.node.raft);
+        self.observer.on_light_ready(&self.node.raft, &light);
         light
     }
 
     /// Reports that `ready` is persisted.
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
-        self.observer.advanced();
-        self.observer.persisted(ready.number());
+        self.observer.on_advanced();
+        self.observer.on_persisted(ready.number());
         let light = self.observer.run_tracked(|| self.node.advance_append(ready));
-        self.observer.light_ready(&self.node.raft, &light);
+        self.observer.on_light_ready(&self.node.raft, &light);
         light
     }
 
     /// Reports that the updates in `ready` can be read from the storage, and are being persisted in
     /// the background.
     pub fn advance_append_async(&mut self, ready: Ready) {
-        self.observer.advanced();
+        self.observer.on_advanced();
         self.node.advance_append_async(ready);
     }
 
     /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
     pub fn on_persist_ready(&mut self, number: u64) {
-        self.observer.persisted(number);
+        self.observer.on_persisted(number);
         self.observer.run_tracked(|| self.node.on_persist_ready(number));
         self.observer.record_changes(&mut self.node.raft);
     }
@@ -143,24 +143,24 @@ impl<T: Storage> ProbedNode<T> {
     /// Reports that the application has applied all committed entries that it has received.
     pub fn advance_apply(&mut self) {
         self.node.advance_apply();
-        self.observer.applied(&self.node.raft);
+        self.observer.on_applied(&self.node.raft);
     }
 
     /// Reports that the entries up to the index `applied` are applied.
     pub fn advance_apply_to(&mut self, applied: u64) {
         self.node.advance_apply_to(applied);
-        self.observer.applied(&self.node.raft);
+        self.observer.on_applied(&self.node.raft);
     }
 
     /// Reports that the last message to the peer `id` could not be sent.
     pub fn report_unreachable(&mut self, id: u64) {
-        self.observer.unreachable(id);
+        self.observer.on_unreachable(id);
         self.node.report_unreachable(id);
     }
 
     /// Reports the result of sending a Raft snapshot to the peer `id`.
     pub fn report_snapshot(&mut self, id: u64, status: SnapshotStatus) {
-        self.observer.snapshot_sent(id, status);
+        self.observer.on_snapshot_sent(id, status);
         self.node.report_snapshot(id, status);
     }
 

@@ -74,7 +74,7 @@ pub(super) struct Observer {
     /// The number of ticks since the observer was created.
     tick: u64,
     contacts: BTreeMap<u64, Contact>,
-    members: Roles<u64>,
+    roles: Roles<u64>,
     /// The election state when it was last checked for changes.
     last_seen: ElectionState,
     campaign: Option<Campaign>,
@@ -89,18 +89,18 @@ pub(super) struct Observer {
     /// The time of the first proposal that is not in a `Ready` yet.
     proposed_at: Option<Stamp>,
     /// The commit index when commits were last counted.
-    committed: u64,
+    commit_index: u64,
     /// The index of the last entry that was removed by compaction or replaced by a snapshot.
-    purged: u64,
+    purged_index: u64,
     /// Counts the current `Ready` as in progress until the application advances it.
-    ready: Option<Operation<'static>>,
+    current_ready: Option<Operation<'static>>,
     unpersisted: VecDeque<Unpersisted>,
     /// The batches of committed entries that are not applied yet, each with its last index and the
     /// operation that times it.
     unapplied: VecDeque<(u64, Operation<'static>)>,
 }
 
-fn members_of<T: Storage>(raft: &Raft<T>) -> Roles<u64> {
+fn roles_of<T: Storage>(raft: &Raft<T>) -> Roles<u64> {
     raft.prs().iter().map(|(id, _)| (*id, raft.prs().conf().voters().contains(*id))).collect()
 }
 
@@ -141,7 +141,7 @@ impl Observer {
                 retained.last_counted_commit = last;
                 retained.last_leader_term = raft.term;
             }
-            retained.append_history.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
+            retained.append_history.start_with_entries(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
             retained.nodes_started += 1;
             retained.nodes_started
         };
@@ -151,7 +151,7 @@ impl Observer {
             id: raft.id,
             tick: 0,
             contacts: BTreeMap::new(),
-            members: members_of(raft),
+            roles: roles_of(raft),
             last_seen: ElectionState {
                 term: raft.term,
                 role: StateRole::Follower,
@@ -163,9 +163,9 @@ impl Observer {
             uncommitted: VecDeque::new(),
             batches: Batches::default(),
             proposed_at: None,
-            committed: 0,
-            ready: None,
-            purged: first - 1,
+            commit_index: 0,
+            current_ready: None,
+            purged_index: first - 1,
             unpersisted: VecDeque::new(),
             unapplied: VecDeque::new(),
         };
@@ -186,7 +186,7 @@ impl Observer {
     }
 
     /// Called after each tick. Times out old proposals and requests, and sets the gauges.
-    pub(super) fn ticked<T: Storage>(&mut self, raft: &mut Raft<T>) {
+    pub(super) fn on_tick<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.tick += 1;
         self.record_changes(raft);
         let metrics = &self.probe.metrics;
@@ -198,7 +198,7 @@ impl Observer {
             if let Some(peer) = member.peer.get() {
                 requests.expire(&peer.metrics, self.tick.saturating_sub(election_ticks));
                 if self.leadership.is_some() {
-                    peer.silence.ticked();
+                    peer.silence.on_tick();
                 }
             }
         }
@@ -210,12 +210,12 @@ impl Observer {
     /// bypassing the wrapper. These operations would otherwise look stalled.
     fn end_bypassed_operations<T: Storage>(&mut self, raft: &Raft<T>) {
         let log = &raft.raft_log;
-        self.ready = None;
+        self.current_ready = None;
         let is_done = |ready: &Unpersisted| match ready.last_entry {
             Some(last) => last <= log.persisted,
-            // The `Ready` has a snapshot, which ends at the index `self.purged`. The snapshot must
-            // be persisted if an entry after that index is persisted.
-            None => self.purged < log.persisted,
+            // The `Ready` has a snapshot, which ends at the index `self.purged_index`. The
+            // snapshot must be persisted if an entry after that index is persisted.
+            None => self.purged_index < log.persisted,
         };
         let done_count = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
         self.unpersisted.drain(..done_count);
@@ -227,13 +227,13 @@ impl Observer {
     /// an event, because a leader can commit entries and be deposed between two `Ready`s.
     pub(super) fn record_changes<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.count_elections(raft);
-        if raft.raft_log.committed > self.committed {
+        if raft.raft_log.committed > self.commit_index {
             self.count_commits(raft);
         }
     }
 
     /// Called before `message` is passed to `RawNode::step`.
-    pub(super) fn received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
+    pub(super) fn on_message_received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
         let metrics = &self.probe.metrics;
         let kind = message.get_msg_type();
         let from = message.from;
@@ -253,13 +253,13 @@ impl Observer {
         // still sends requests, such as vote requests.
         if is_response(kind) {
             contact.last_response_tick = Some(self.tick);
-            contact.peer(metrics, from).0.silence.answered();
+            contact.peer(metrics, from).0.silence.on_response();
         }
         let (peer, requests) = contact.peer(metrics, from);
         if is_append {
             return peer.metrics.append_entries_received.inc();
         }
-        requests.received(message, metrics, &peer.metrics);
+        requests.on_received(message, metrics, &peer.metrics);
         if let Some(campaign) = &mut self.campaign
             && kind == MessageType::MsgRequestVoteResponse
             && message.term == campaign.term
@@ -272,7 +272,7 @@ impl Observer {
 
     /// Called after `raft` accepted a proposal. Tracks the entries that were appended after
     /// `previous_last_index`. A follower only forwards proposals, so it has no such entries.
-    pub(super) fn proposed<T: Storage>(&mut self, raft: &Raft<T>, previous_last_index: u64) {
+    pub(super) fn on_proposal_accepted<T: Storage>(&mut self, raft: &Raft<T>, previous_last_index: u64) {
         let last_index = raft.raft_log.last_index();
         if last_index > previous_last_index {
             self.proposals.add(previous_last_index + 1..last_index + 1, raft.term, self.tick);
@@ -280,31 +280,31 @@ impl Observer {
         }
     }
 
-    pub(super) fn proposal_refused(&self, entries: u64) {
+    pub(super) fn on_proposal_refused(&self, entries: u64) {
         self.metrics().proposals.at(Outcome::Error).add(entries);
     }
 
     /// Called when the membership may have changed.
-    pub(super) fn reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
-        let old_members = std::mem::replace(&mut self.members, members_of(raft));
-        count_changes(&self.probe.metrics, &old_members, &self.members);
+    pub(super) fn on_reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
+        let old_roles = std::mem::replace(&mut self.roles, roles_of(raft));
+        count_changes(&self.probe.metrics, &old_roles, &self.roles);
         self.record_changes(raft);
         self.publish(raft);
     }
 
     /// Called with each new `Ready`. Records its entries, snapshot and messages, and starts timing
     /// the work that the application has to do.
-    pub(super) fn ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
+    pub(super) fn on_ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
         self.record_changes(raft);
         let (now, entries) = (Stamp::now(), ready.entries());
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
             // The snapshot replaces the whole log, so the log is now empty.
-            self.probe.shared.retained.lock().append_history.open(0..0, 0, now);
-            self.purged = index;
+            self.probe.shared.retained.lock().append_history.start_with_entries(0..0, 0, now);
+            self.purged_index = index;
             self.metrics().snapshot_index.set(index as f64);
-            self.reconfigured(raft);
+            self.on_reconfigured(raft);
         }
         let has_proposals = self.proposed_at.is_some();
         let proposed_at = self.proposed_at.take().unwrap_or(now);
@@ -330,20 +330,20 @@ impl Observer {
         }
         // Do not count a `Ready` with a snapshot as a `ready` operation. It may take much longer
         // than other `Ready`s, and would look stalled.
-        self.ready = (!has_snapshot).then(|| shared.readies.start().into_owned());
-        self.sent(ready.messages(), now);
-        self.sent(ready.persisted_messages(), now);
+        self.current_ready = (!has_snapshot).then(|| shared.readies.start().into_owned());
+        self.on_messages_sent(ready.messages(), now);
+        self.on_messages_sent(ready.persisted_messages(), now);
         self.record_entries_to_apply(raft, ready.committed_entries());
     }
 
-    pub(super) fn light_ready<T: Storage>(&mut self, raft: &Raft<T>, light: &LightReady) {
+    pub(super) fn on_light_ready<T: Storage>(&mut self, raft: &Raft<T>, light: &LightReady) {
         let now = Stamp::now();
-        self.sent(light.messages(), now);
+        self.on_messages_sent(light.messages(), now);
         self.record_entries_to_apply(raft, light.committed_entries());
     }
 
     /// Counts outgoing messages, and adds the requests among them to the pending requests.
-    fn sent(&mut self, messages: &[Message], now: Stamp) {
+    fn on_messages_sent(&mut self, messages: &[Message], now: Stamp) {
         let metrics = &self.probe.metrics;
         for message in messages {
             let kind = message.get_msg_type();
@@ -358,7 +358,7 @@ impl Observer {
                 peer.metrics.append_entries_sent.inc();
                 peer.metrics.append_entries_sent_bytes.add(bytes_of(message.get_entries()));
             }
-            requests.sent(message, &peer.metrics, self.tick, now);
+            requests.on_sent(message, &peer.metrics, self.tick, now);
         }
     }
 
@@ -380,15 +380,15 @@ impl Observer {
     /// Counts the newly committed entries, and records the outcome and latency of their proposals.
     fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
-        if std::mem::replace(&mut self.committed, log.committed) < log.committed {
+        if std::mem::replace(&mut self.commit_index, log.committed) < log.committed {
             let last_counted_commit = &mut self.probe.shared.retained.lock().last_counted_commit;
             metrics.entries_committed.add(log.committed.saturating_sub(*last_counted_commit));
             *last_counted_commit = log.committed.max(*last_counted_commit);
             if !self.batches.is_empty() {
-                self.batches.committed(log.committed, Stamp::now());
+                self.batches.on_committed(log.committed, Stamp::now());
             }
         }
-        self.proposals.committed(metrics, log.committed, |index| log.term(index).ok());
+        self.proposals.count_outcomes(metrics, log.committed, |index| log.term(index).ok());
         while let Some((indexes, proposed_at)) = self.uncommitted.front_mut()
             && indexes.start <= log.committed
         {
@@ -402,14 +402,14 @@ impl Observer {
     }
 
     /// Called when the application passes a `Ready` to one of the `advance` methods.
-    pub(super) fn advanced(&mut self) {
-        self.ready = None;
+    pub(super) fn on_advanced(&mut self) {
+        self.current_ready = None;
     }
 
     /// Called when the `Ready`s up to `number` are persisted.
-    pub(super) fn persisted(&mut self, number: u64) {
+    pub(super) fn on_persisted(&mut self, number: u64) {
         if !self.batches.is_empty() {
-            self.batches.durable(number, Stamp::now());
+            self.batches.on_durable(number, Stamp::now());
         }
         let metrics = &self.probe.metrics;
         let done_count = self.unpersisted.partition_point(|ready| ready.number <= number);
@@ -425,7 +425,7 @@ impl Observer {
     }
 
     /// Called after the application reported entries as applied.
-    pub(super) fn applied<T: Storage>(&mut self, raft: &Raft<T>) {
+    pub(super) fn on_applied<T: Storage>(&mut self, raft: &Raft<T>) {
         let done_count = self.unapplied.partition_point(|(last, _)| *last <= raft.raft_log.applied);
         for (_, apply) in self.unapplied.drain(..done_count) {
             self.probe.metrics.apply_duration.record_duration(apply.stop());
@@ -436,14 +436,14 @@ impl Observer {
         self.publish_indexes(raft);
     }
 
-    pub(super) fn unreachable(&mut self, id: u64) {
+    pub(super) fn on_unreachable(&mut self, id: u64) {
         if let Some(contact) = self.contacts.get_mut(&id).filter(|_| id != self.id) {
             let (peer, requests) = contact.peer(&self.probe.metrics, id);
-            requests.unreachable(&peer.metrics);
+            requests.on_unreachable(&peer.metrics);
         }
     }
 
-    pub(super) fn snapshot_sent(&mut self, id: u64, status: SnapshotStatus) {
+    pub(super) fn on_snapshot_sent(&mut self, id: u64, status: SnapshotStatus) {
         let metrics = &self.probe.metrics;
         let is_ok = status == SnapshotStatus::Finish;
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };

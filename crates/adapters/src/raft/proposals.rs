@@ -29,7 +29,7 @@ impl Proposals {
 
     /// Counts the outcomes of the proposals up to the commit index. `term_of` returns the term of
     /// the entry at an index, or `None` if that entry is not in the log.
-    pub(super) fn committed(
+    pub(super) fn count_outcomes(
         &mut self,
         metrics: &RaftMetrics,
         commit: u64,

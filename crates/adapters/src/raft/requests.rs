@@ -66,7 +66,7 @@ impl Key {
 
 impl Requests {
     /// Adds `message` to the pending requests, if it is a request.
-    pub(super) fn sent(&mut self, message: &Message, peer: &PeerMetrics, tick: u64, now: Stamp) {
+    pub(super) fn on_sent(&mut self, message: &Message, peer: &PeerMetrics, tick: u64, now: Stamp) {
         let key = match message.get_msg_type() {
             MessageType::MsgAppend => {
                 Key::Append(message.index + message.get_entries().len() as u64)
@@ -88,7 +88,7 @@ impl Requests {
     }
 
     /// If `message` responds to a pending request, counts that request as successful.
-    pub(super) fn received(
+    pub(super) fn on_received(
         &mut self,
         message: &Message,
         metrics: &RaftMetrics,
@@ -185,7 +185,7 @@ impl Requests {
 
     /// Called when the application reports the peer as unreachable. Counts the newest request as
     /// failed.
-    pub(super) fn unreachable(&mut self, peer: &PeerMetrics) {
+    pub(super) fn on_unreachable(&mut self, peer: &PeerMetrics) {
         self.fail(self.pending.keys().next_back().copied(), peer, RpcError::Network);
     }
 
@@ -219,11 +219,11 @@ mod tests {
         let (peer, mut requests, now) = (metrics.peer("2"), Requests::default(), Stamp::now());
         let counters = peer.requests(Rpc::AppendEntries);
         for read_id in 0..MAX_PENDING + 3 {
-            requests.sent(&message(MessageType::MsgHeartbeat, read_id), &peer, 0, now);
+            requests.on_sent(&message(MessageType::MsgHeartbeat, read_id), &peer, 0, now);
         }
         assert_eq!((requests.pending.len(), counters.error.value()), (MAX_PENDING, 3));
-        requests.sent(&message(MessageType::MsgHeartbeat, 0), &peer, 1, now);
-        requests.received(&message(MessageType::MsgHeartbeatResponse, 0), &metrics, &peer);
+        requests.on_sent(&message(MessageType::MsgHeartbeat, 0), &peer, 1, now);
+        requests.on_received(&message(MessageType::MsgHeartbeatResponse, 0), &metrics, &peer);
         requests.expire(&peer, 1);
         assert_eq!((counters.ok.value(), counters.error.value()), (1, MAX_PENDING as u64 + 3));
         assert!(requests.pending.is_empty() && requests.by_key.is_empty());

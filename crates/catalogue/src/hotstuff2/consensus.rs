@@ -1,7 +1,7 @@
 //! Consensus metrics: blocks, views, votes and safety violations.
 
 use super::labels::{SafetyViolation, ViewChange, VotePhase};
-use crate::{new_events, quantile};
+use crate::{events_in_5m, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
@@ -94,7 +94,7 @@ bundle! {
                        "HotStuffLivenessTimeouts",
                        // Drop `replica`, because the replica that timed out is not necessarily at
                        // fault.
-                       format!("max without (replica) (round({}))", new_events("hotstuff_liveness_timeouts_total")),
+                       format!("max without (replica) (round({}))", events_in_5m("hotstuff_liveness_timeouts_total")),
                        Bound::Above(10.0),
                    )
                    .severity(Severity::Critical)
@@ -123,7 +123,7 @@ bundle! {
                headline(), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffSafetyViolation",
-                       format!("round({})", new_events("hotstuff_safety_violations_total")),
+                       format!("round({})", events_in_5m("hotstuff_safety_violations_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(900))
@@ -138,9 +138,8 @@ bundle! {
             => asks("Which validators are misbehaving?"), titled("Byzantine behaviours per second"),
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",
-                       // `new_events` counts over 5 minutes, so dividing by 300 gives events per
-                       // second.
-                       format!("sum without (kind) ({}) / 300", new_events("hotstuff_byzantine_behaviors_total")),
+                       // Dividing by the 300 seconds in 5 minutes gives events per second.
+                       format!("sum without (kind) ({}) / 300", events_in_5m("hotstuff_byzantine_behaviors_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(300))
@@ -155,7 +154,7 @@ bundle! {
         "Blocks":
         /// 99th percentile of block commit latency over the last minute, in seconds.
         "hotstuff:block_commit_duration_seconds:p99" =
-            quantile("0.99", "hotstuff_block_commit_duration_seconds", "1m"), unit(Unit::Seconds)
+            quantile_query("0.99", "hotstuff_block_commit_duration_seconds", "1m"), unit(Unit::Seconds)
             => asks("How slow are the slowest blocks of each replica?"), titled("Block commit latency p99");
     }
 }

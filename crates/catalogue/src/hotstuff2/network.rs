@@ -1,7 +1,7 @@
 //! Network metrics: messages, bytes, peers and losses.
 
 use super::labels::{Connection, ConnectionError, Disconnection, Message};
-use crate::quantile;
+use crate::quantile_query;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
@@ -100,7 +100,7 @@ bundle! {
             => asks("Which peer is slow?"), titled("Peer latency"), headline(),
                alert(Alert::when_beyond(
                        "HotStuffPeerLatencyHigh",
-                       quantile("0.99", "hotstuff_peer_latency_seconds", "1m"),
+                       quantile_query("0.99", "hotstuff_peer_latency_seconds", "1m"),
                        Bound::Above(0.5),
                    )
                    .hold(Duration::from_secs(30))

@@ -259,7 +259,7 @@ bundle! {
                // a fallback for samples that are too far apart for the short window.
                alert(Alert::when_beyond(
                        "RaftCommitLatencyHigh",
-                       crate::quantile("0.99", "raft_commit_latency_seconds", "15s") + " or raft:commit_latency_seconds:p99",
+                       crate::quantile_query("0.99", "raft_commit_latency_seconds", "15s") + " or raft:commit_latency_seconds:p99",
                        Bound::Above(0.25),
                    )
                    .hold(Duration::from_secs(30))
@@ -373,7 +373,7 @@ bundle! {
         "Commits":
         /// 99th percentile of commit latency over a minute, in seconds.
         "raft:commit_latency_seconds:p99" =
-            crate::quantile("0.99", "raft_commit_latency_seconds", "1m"), unit(Unit::Seconds)
+            crate::quantile_query("0.99", "raft_commit_latency_seconds", "1m"), unit(Unit::Seconds)
             => asks("How slow are the slowest commits of each node?"), titled("Commit latency p99");
         "Elections":
         /// Leader changes in the last 5 minutes.

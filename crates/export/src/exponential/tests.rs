@@ -23,7 +23,7 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 
 /// Returns the index and count of each non-empty bucket, in ascending order.
 fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
-    let first = cumulative.first;
+    let first = cumulative.first_index;
     let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]));
     (first..).zip(counts).filter(|(_, count)| *count > 0).collect()
 }
@@ -63,7 +63,7 @@ fn fill_maps_each_hdr_bucket_to_an_exponential_one_and_discards_earlier_counts()
                 // A leading zero precedes the padded buckets.
                 assert_eq!(narrow.padded(64).len() % 64, 1);
                 let zeros = values.iter().filter(|value| **value == 0).count() as u64;
-                assert_eq!((narrow.zeros, wide.zeros), (zeros, zeros));
+                assert_eq!((narrow.zero_count, wide.zero_count), (zeros, zeros));
             }
         }
     }
@@ -77,12 +77,12 @@ fn only_the_first_octave_skips_indexes_and_offsets_match_indexes() {
             let shape = shape_of(precision);
             let large = &table.indexes[shape.linear_max() as usize..];
             assert!(large.windows(2).all(|pair| (0..=1).contains(&(pair[1] - pair[0]))));
-            assert!((CHUNK % 16, shape.buckets(1) % 16) == (0, 0), "the loop is unrolled by 16");
+            assert!((CHUNK_LEN % 16, shape.buckets(1) % 16) == (0, 0), "the loop is unrolled by 16");
             let octaves = table.indexes[shape.buckets(0)..].chunks(shape.buckets(1));
             for (octave, offsets) in
                 octaves.zip(table.offsets[shape.buckets(0)..].chunks(shape.buckets(1)))
             {
-                for (indexes, offsets) in octave.chunks(CHUNK).zip(offsets.chunks(CHUNK)) {
+                for (indexes, offsets) in octave.chunks(CHUNK_LEN).zip(offsets.chunks(CHUNK_LEN)) {
                     let is_consistent =
                         |(index, offset): (&i16, &u8)| index - indexes[0] == i16::from(*offset);
                     assert!(indexes.iter().zip(offsets).all(is_consistent));

@@ -7,7 +7,7 @@ pub use read::{JsonFamily, JsonSeries, JsonSnapshot, JsonValue, decoded_bytes, r
 
 use super::escape::{comma_separated, json as write_string};
 use super::template::Template;
-use super::{Encoder, KINDS, Sink, name_of, number};
+use super::{Encoder, KIND_NAMES, Sink, name_of, number};
 use std::io::{self, Write as _};
 use tachometer_engine::columns::hdr_v2::HdrV2;
 use tachometer_engine::columns::{FamilyLayout, HistogramExt as _, SnapshotExt as _, is_histogram};
@@ -124,7 +124,7 @@ impl Encoder for JsonEncoder {
             }
             sink.pause()?;
         }
-        sink.buffer.extend_from_slice(self.template.end());
+        sink.buffer.extend_from_slice(self.template.tail());
         sink.buffer.extend_from_slice(b"],\n\"rejected\":[");
         comma_separated(sink.buffer, snapshot.rejected_records(), |out, (metric, count)| {
             out.extend_from_slice(b"{\"metric\":");
@@ -157,8 +157,8 @@ fn render_family(
 ) {
     let fields = [
         ("{\"name\":", definition.name.as_str()),
-        (",\"type\":", name_of(&KINDS, definition.kind)),
-        (",\"unit\":", name_of(&UNITS, definition.unit)),
+        (",\"type\":", name_of(&KIND_NAMES, definition.kind)),
+        (",\"unit\":", name_of(&UNIT_NAMES, definition.unit)),
         (",\"help\":", definition.help.as_str()),
     ];
     for (key, value) in fields {
@@ -185,14 +185,14 @@ fn render_family(
         });
         // Writing to a `Vec` cannot fail.
         let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", entry.created().as_nanos());
-        template.mark((definition.kind, entry.value_index));
+        template.push_mark((definition.kind, entry.value_index));
         template.fixed.push(b'}');
     }
     template.fixed.extend_from_slice(b"]}");
 }
 
 /// The names of units in JSON.
-const UNITS: [(&str, Unit); 6] = [
+const UNIT_NAMES: [(&str, Unit); 6] = [
     ("none", Unit::None),
     ("nanoseconds", Unit::Nanoseconds),
     ("seconds", Unit::Seconds),
@@ -224,7 +224,7 @@ fn write_float(out: &mut Vec<u8>, value: f64) {
     if value.is_finite() {
         number::write_float(out, value)
     } else {
-        write_string(out, number::not_finite(value))
+        write_string(out, number::non_finite_text(value))
     }
 }
 

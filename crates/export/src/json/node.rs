@@ -160,7 +160,7 @@ impl Node<'_> {
 
     /// Returns a histogram's sum. It is an error if the sum exceeds what [`MAX_JSON_COUNT`] 64-bit
     /// values can add up to.
-    pub(crate) fn sum(&self) -> Result<u128, Error> {
+    pub(crate) fn histogram_sum(&self) -> Result<u128, Error> {
         let number = self.as_u64().map(u128::from);
         let sum = self.integer(number, "a non-negative integer (as a number or a string)")?;
         let max = u128::from(MAX_JSON_COUNT) << 64;

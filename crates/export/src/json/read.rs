@@ -8,8 +8,8 @@
 //! [`MAX_DECODED_BYTES`].
 
 use super::node::{self, Node};
-use super::{LATEST_VERSION, UNITS};
-use crate::KINDS;
+use super::{LATEST_VERSION, UNIT_NAMES};
+use crate::KIND_NAMES;
 use std::time::Duration;
 use tachometer_engine::columns::{
     HistogramExt as _, Parts, SnapshotExt as _, Sums, hdr_v2, is_histogram, octaves_of,
@@ -188,8 +188,8 @@ fn read_family(
     allowance: &Allowance,
     keep_bytes: usize,
 ) -> Result<JsonFamily, Error> {
-    let kind = read_enum(&node.field("type")?, &KINDS)?;
-    let unit = read_enum(&node.field("unit")?, &UNITS)?;
+    let kind = read_enum(&node.field("type")?, &KIND_NAMES)?;
+    let unit = read_enum(&node.field("unit")?, &UNIT_NAMES)?;
     let name = node.field("name")?.text()?.to_owned();
     let help = node.field("help")?.text()?.to_owned();
     let bounds = match kind {
@@ -307,8 +307,8 @@ fn read_histogram(
             "the count differs from the {bucket_total} values in the buckets of hdr"
         )));
     }
-    let sum = node.field("sum")?;
-    let total = sum.sum()?;
+    let sum_node = node.field("sum")?;
+    let total = sum_node.histogram_sum()?;
     let octave_sums = match node.optional("octave_sums") {
         None => None,
         Some(sums) => {
@@ -318,8 +318,8 @@ fn read_histogram(
                     "expected {expected} sums, one for each power-of-two range that hdr uses"
                 )));
             }
-            let partial_sums = sums.each(|node| node.sum())?;
-            // This cannot overflow: there are at most 60 sums, and `Node::sum` limits each of them.
+            let partial_sums = sums.each(|node| node.histogram_sum())?;
+            // This cannot overflow: there are at most 60 sums, and `histogram_sum` limits each.
             if partial_sums.iter().sum::<u128>() != total {
                 return Err(
                     sums.error(format!("the partial sums do not add up to the sum, {total}"))
@@ -342,7 +342,7 @@ fn read_histogram(
     };
     let sums = octave_sums.as_deref().map_or(Sums::Total(total), Sums::Octaves);
     if bucket_total == 0 && total != 0 {
-        return Err(sum.error("the sum of an empty histogram must be 0"));
+        return Err(sum_node.error("the sum of an empty histogram must be 0"));
     }
     let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
     // Charge for buckets as if they had 64-bit counts, because merging can widen them. Charge at

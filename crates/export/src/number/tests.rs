@@ -39,7 +39,7 @@ fn a_gauge_is_never_exported_as_a_staleness_marker() {
     // The NaN with which Prometheus marks a series as ended.
     let stale = 0x7ff0_0000_0000_0002;
     assert!(f64::from_bits(stale).is_nan());
-    assert_eq!(exported(stale, Kind::Gauge, Unit::None).to_bits(), NAN.to_bits());
+    assert_eq!(exported_value(stale, Kind::Gauge, Unit::None).to_bits(), NAN.to_bits());
 }
 
 #[test]
@@ -64,6 +64,6 @@ fn bounds_use_the_canonical_openmetrics_format() {
         (1e100, "1e+100"),
         (f64::INFINITY, "+Inf"),
     ] {
-        assert_eq!(canonical(bound), text);
+        assert_eq!(canonical_bound(bound), text);
     }
 }

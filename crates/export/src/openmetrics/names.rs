@@ -50,7 +50,7 @@ impl Header {
 
     /// Reserves the names that the type needs in addition to the sample names. Returns `false` if
     /// any of those names is already in `taken`.
-    fn reserve(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
+    fn try_reserve_names(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
         let suffixes: &[&str] = match self.kind {
             "counter" | "histogram" => &["", "_created"],
             "summary" => &["_created"],
@@ -78,9 +78,9 @@ pub(super) struct Headers {
 }
 
 impl Headers {
-    /// Chooses the headers for `layout`. `untyped` lists, in ascending order, the families whose
-    /// values are invalid for their type.
-    pub(super) fn choose(layout: &Layout, summaries: &Summaries, untyped: &[usize]) -> Headers {
+    /// Chooses the headers for `layout`. `invalid_families` lists, in ascending order, the families
+    /// whose values are invalid for their type.
+    pub(super) fn choose(layout: &Layout, summaries: &Summaries, invalid_families: &[usize]) -> Headers {
         let definition = |at: usize| &*layout.families[at].definition;
         let mut taken = HashSet::new();
         for Definition { name, kind, .. } in (0..layout.families.len()).map(definition) {
@@ -90,7 +90,7 @@ impl Headers {
         let is_rejected_name_free = taken.insert(rejected::NAME.to_owned());
         // Returns `candidate` if the values are allowed and its names are free, or else `unknown`.
         let mut choose = |candidate: Header, name: &str, is_allowed: bool| {
-            let is_typed = is_allowed && candidate.reserve(name, &mut taken);
+            let is_typed = is_allowed && candidate.try_reserve_names(name, &mut taken);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
         let rejected = Header::new(rejected::FAMILY, "counter");
@@ -112,13 +112,13 @@ impl Headers {
             let name = &definition(at).name;
             let candidate = match summaries.role(at) {
                 Role::Quantiles(_) => Header::new(name, "summary"),
-                Role::Total(summary) => match &families[summaries.all[summary].family] {
+                Role::SumOrCount(summary) => match &families[summaries.all[summary].family] {
                     Some(header) if header.kind == "summary" => continue,
                     _ => Header::preferred(definition(at)),
                 },
                 Role::Independent => Header::preferred(definition(at)),
             };
-            families[at] = Some(choose(candidate, name, untyped.binary_search(&at).is_err()));
+            families[at] = Some(choose(candidate, name, invalid_families.binary_search(&at).is_err()));
         }
         Headers { families, rejected }
     }

@@ -9,7 +9,7 @@
 //! position among all cells. The count of each OTLP bucket is the sum of a range of cells, and a
 //! table for the scale gives that range.
 
-use crate::exponential::{self, TABLE_KINDS, table_kind};
+use crate::exponential::{self, TABLE_COUNT, table_index};
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::{Extremes, bucket_bounds, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
@@ -89,18 +89,18 @@ pub(super) fn occupied_ends<'a>(
 ///
 /// `interval_extremes` holds the exact minimum and maximum since the engine's previous snapshot.
 /// Each is used if it lies in the corresponding end cell. Otherwise, the result is that cell's
-/// outer bound, clamped to the all-time minimum or maximum of `now`, the cumulative histogram.
-pub(super) fn extremes_between(
+/// outer bound, clamped to the all-time minimum or maximum of `current`, the cumulative histogram.
+pub(super) fn delta_extremes(
     ends: Option<(Cell, Cell)>,
-    now: &HistogramSnapshot,
+    current: &HistogramSnapshot,
     interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
-    let bounds = |(octave, index): Cell| bucket_bounds(shape_of(now.precision()), octave, index);
+    let bounds = |(octave, index): Cell| bucket_bounds(shape_of(current.precision()), octave, index);
     let (first, last) = ends?;
     let (first_low, first_high) = bounds(first);
     let (last_low, last_high) = bounds(last);
-    let mut min = first_low.max(now.min()?);
-    let mut max = last_high.min(now.max()?);
+    let mut min = first_low.max(current.min()?);
+    let mut max = last_high.min(current.max()?);
     if let Some(exact) = interval_extremes
         && !exact.is_empty()
     {
@@ -130,7 +130,7 @@ struct Table {
 
 /// The number of scales for each precision. This is enough to get from 256 buckets per power of two
 /// down to two buckets in total, one on each side of 1.
-const SHIFTS: usize = 16;
+const SCALE_COUNT: usize = 16;
 
 impl Table {
     /// Returns the finest table that `fits`, or the coarsest if none does.
@@ -139,13 +139,13 @@ impl Table {
         unit: Unit,
         fits: impl Fn(&Table) -> bool,
     ) -> &'static Table {
-        static TABLES: [[OnceBox<Table>; SHIFTS]; TABLE_KINDS] =
-            [const { [const { OnceBox::new() }; SHIFTS] }; TABLE_KINDS];
-        let tables = &TABLES[table_kind(precision, unit)];
+        static TABLES: [[OnceBox<Table>; SCALE_COUNT]; TABLE_COUNT] =
+            [const { [const { OnceBox::new() }; SCALE_COUNT] }; TABLE_COUNT];
+        let tables = &TABLES[table_index(precision, unit)];
         let table = |shift: usize| {
             tables[shift].get_or_init(|| Box::new(Table::new(precision, unit, shift as i32)))
         };
-        (0..SHIFTS).map(table).find(|table| fits(table)).unwrap_or_else(|| table(SHIFTS - 1))
+        (0..SCALE_COUNT).map(table).find(|table| fits(table)).unwrap_or_else(|| table(SCALE_COUNT - 1))
     }
 
     fn new(precision: Precision, unit: Unit, shift: i32) -> Table {
@@ -227,7 +227,7 @@ mod tests {
     fn every_cell_is_within_the_range_of_its_bucket() {
         for precision in [Precision::One, Precision::Two, Precision::Three] {
             for unit in [Unit::None, Unit::Nanoseconds] {
-                for shift in 0..SHIFTS as i32 {
+                for shift in 0..SCALE_COUNT as i32 {
                     let table = Table::new(precision, unit, shift);
                     for (ordinal, &index) in table.indexes.iter().enumerate() {
                         let bucket = (index - table.indexes[0]) as usize;

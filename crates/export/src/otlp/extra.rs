@@ -60,7 +60,7 @@ impl EndMarkers {
             match summaries.role(index) {
                 Role::Independent => {}
                 // A summary's data point has ended if its `_count` series has.
-                Role::Total(at) if summaries.all[at].counts == index => {
+                Role::SumOrCount(at) if summaries.all[at].count_family == index => {
                     let summary = &summaries.all[at];
                     let points: Vec<_> =
                         positions.iter().map(|ended| summary.points[ended.at].clone()).collect();

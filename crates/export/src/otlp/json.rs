@@ -10,7 +10,7 @@ use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::escape::comma_separated;
-use crate::exemplars::ids;
+use crate::exemplars::hex_ids;
 use crate::summaries::Scalar;
 use crate::{escape, number};
 use std::io::Write as _;
@@ -79,7 +79,7 @@ impl Format for Json {
 
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, is_first: bool) {
         write_separator(out, is_first);
-        out.extend_from_slice(&self.metrics[metric.text.clone()]);
+        out.extend_from_slice(&self.metrics[metric.rendered_range.clone()]);
     }
 
     fn close_metric(&self, out: &mut Vec<u8>, _: &Metric, _: usize) {
@@ -89,13 +89,13 @@ impl Format for Json {
     fn write_number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>) {
         let (_, is_first) = place;
         write_separator(out, is_first);
-        out.extend_from_slice(&self.metrics[point.text.clone()]);
+        out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
         end_point(out, point.start, point.time, Some(point.number));
     }
 
     fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>) {
         write_separator(out, is_first);
-        out.extend_from_slice(&self.metrics[point.text.clone()]);
+        out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
         write_times(out, Some(point.start), point.time);
         write_quoted_integer(out, b",\"count\":\"", point.count);
         write_float(out, b",\"sum\":", point.sum);
@@ -158,7 +158,7 @@ impl Format for Json {
             // List the buckets of an ended histogram, so that Prometheus marks each one as stale.
             if metric.definition.kind == Kind::FloatHistogram {
                 out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
-                write_explicit(out, Explicit::ended(&metric.definition));
+                write_explicit(out, Explicit::for_end_marker(&metric.definition));
                 out.push(b',');
             }
             let start = point.created.map(|created| created.min(time));
@@ -249,7 +249,7 @@ fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Nu
 fn write_exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
     write_quoted_integer(out, b"{\"timeUnixNano\":\"", time);
     write_value(out, number);
-    let (trace, span) = ids(exemplar);
+    let (trace, span) = hex_ids(exemplar);
     // A span ID of all zeros means that there is no span.
     if exemplar.span_id != [0; 8] {
         out.extend_from_slice(b",\"spanId\":\"");

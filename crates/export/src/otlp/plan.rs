@@ -49,7 +49,7 @@ pub(super) struct Metric {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
     /// The position of the pre-rendered bytes in the format's buffer.
-    pub(super) text: Range<usize>,
+    pub(super) rendered_range: Range<usize>,
     /// A range of [`RequestPlan::points`].
     pub(super) points: Range<usize>,
 }
@@ -59,9 +59,9 @@ pub(super) struct Metric {
 pub(super) struct Point {
     /// The position of the pre-rendered bytes in the format's buffer. For a scalar in protobuf, the
     /// range instead runs from the start of the metric to the end of this point.
-    pub(super) text: Range<usize>,
+    pub(super) rendered_range: Range<usize>,
     /// The index of the point's value among the snapshot's scalars, or among its histograms.
-    pub(super) value: usize,
+    pub(super) value_index: usize,
     /// The start time of the series, in nanoseconds since the Unix epoch.
     pub(super) created: u64,
 }
@@ -175,15 +175,15 @@ impl RequestPlan {
             let all = Vec::from_iter(&family.series);
             for series in split_into_metrics(&family.definition, &all, settings) {
                 let from = points.len();
-                let mut texts = Vec::with_capacity(series.len());
-                let text =
-                    format.render_metric(&family.definition, temporality, series, &mut texts);
-                points.extend(series.iter().zip(texts).map(|(series, text)| Point {
-                    text,
-                    value: series.value_index,
+                let mut point_ranges = Vec::with_capacity(series.len());
+                let rendered_range =
+                    format.render_metric(&family.definition, temporality, series, &mut point_ranges);
+                points.extend(series.iter().zip(point_ranges).map(|(series, rendered_range)| Point {
+                    rendered_range,
+                    value_index: series.value_index,
                     created: nanoseconds(series.created()),
                 }));
-                metrics.push(Metric { kind, unit, text, points: from..points.len() });
+                metrics.push(Metric { kind, unit, rendered_range, points: from..points.len() });
             }
         }
         RequestPlan { metrics, points, summaries }

@@ -124,7 +124,7 @@ impl Format for Protobuf {
         if is_histogram(metric.kind) {
             open_padded(out, field::METRICS);
         }
-        out.extend_from_slice(&self.metrics[metric.text.clone()]);
+        out.extend_from_slice(&self.metrics[metric.rendered_range.clone()]);
     }
 
     #[inline]
@@ -134,7 +134,7 @@ impl Format for Protobuf {
             set_length(out, at + 1);
             // The pre-rendered prefix follows that length. The prefix ends with the length of the
             // histogram message and a two-byte temporality field.
-            set_length(out, at + 1 + PADDED_LEN + metric.text.len() - 2 - PADDED_LEN);
+            set_length(out, at + 1 + PADDED_LEN + metric.rendered_range.len() - 2 - PADDED_LEN);
         }
     }
 
@@ -142,7 +142,7 @@ impl Format for Protobuf {
     fn write_number(&self, out: &mut Vec<u8>, (at, _): (usize, bool), point: NumberPoint<'_>) {
         // `open_metric` has copied the whole metric. Overwrite the placeholders at the end of this
         // point: the start time (if any), the time and the value.
-        let end = at + point.text.end;
+        let end = at + point.rendered_range.end;
         let fields = &mut out[end - 3 * FIXED64_LEN..end];
         if let Some(start) = point.start {
             fields[1..FIXED64_LEN].copy_from_slice(&start.to_le_bytes());
@@ -164,13 +164,13 @@ impl Format for Protobuf {
         times: [u64; 2],
     ) -> bool {
         let begin = out.len();
-        if !self.cache.append_cached(snapshot, point.value, out) {
+        if !self.cache.append_cached(snapshot, point.value_index, out) {
             return false;
         }
         // The two timestamps follow the tag, the length and the attributes.
         let has_continuation_bit = |byte: &&u8| **byte >= 0x80;
         let length_bytes = 1 + out[begin + 1..].iter().take_while(has_continuation_bit).count();
-        let at = begin + 1 + length_bytes + point.text.len();
+        let at = begin + 1 + length_bytes + point.rendered_range.len();
         for (field, time) in out[at..].chunks_exact_mut(FIXED64_LEN).zip(times) {
             field[1..].copy_from_slice(&time.to_le_bytes());
         }
@@ -188,9 +188,9 @@ impl Format for Protobuf {
             PointBuckets::Explicit(buckets) => 2 * size_of_val(buckets.bounds),
         };
         // The seven 64-bit fields are two times, the count, sum, zero count, minimum and maximum.
-        let estimated_len = point.text.len() + bucket_bytes + 7 * FIXED64_LEN;
+        let estimated_len = point.rendered_range.len() + bucket_bytes + 7 * FIXED64_LEN;
         out.message_with_hint(field::POINTS, estimated_len, |out| {
-            out.extend_from_slice(&self.metrics[point.text.clone()]);
+            out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
             out.fixed64(field::START, point.start);
             out.fixed64(field::TIME, point.time);
             out.fixed64(field::COUNT, point.count);
@@ -214,7 +214,7 @@ impl Format for Protobuf {
             }
         });
         if point.is_cumulative {
-            self.cache.insert(point.snapshot, point.at, &out[begin..]);
+            self.cache.insert(point.snapshot, point.value_index, &out[begin..]);
         }
     }
 
@@ -265,7 +265,7 @@ impl Format for Protobuf {
                 if kind == Kind::FloatHistogram {
                     out.fixed64(field::COUNT, 0);
                     out.double(field::HISTOGRAM_SUM, 0.0);
-                    write_explicit_buckets(out, Explicit::ended(&extra.definition));
+                    write_explicit_buckets(out, Explicit::for_end_marker(&extra.definition));
                 }
                 match point.count.map(Number::from) {
                     Some(Number::Int(count)) => out.fixed64(field::NUMBER_AS_INT, count as u64),

@@ -109,7 +109,7 @@ impl OtlpRequests {
         for lost in self.requests.iter().filter(|request| !request.is_delivered) {
             for metric in &plan.metrics[lost.metrics.clone()] {
                 for point in &plan.points[metric.points.clone()] {
-                    cursor.rollback_series(metric.kind, point.value);
+                    cursor.rollback_series(metric.kind, point.value_index);
                 }
             }
         }

@@ -3,7 +3,7 @@
 //! The points are written in *parts*. Each part is a `ResourceMetrics` message, and can be flushed
 //! once it is closed. A *scalar* is a series with a single number, such as a counter or a gauge.
 
-use super::buckets::{Buckets, extremes_between, occupied_ends};
+use super::buckets::{Buckets, delta_extremes, occupied_ends};
 use super::extra::{EndMarkers, rejected_handles};
 use super::plan::{Format, Metric, Point, RequestPlan, nanoseconds};
 use super::{Settings, Sink, Temporality};
@@ -31,8 +31,8 @@ impl From<u64> for Number {
 /// A scalar data point. Times are in nanoseconds since the Unix epoch.
 #[derive(Debug)]
 pub(super) struct NumberPoint<'a> {
-    /// The point's pre-rendered bytes; see `Point::text`.
-    pub(super) text: &'a Range<usize>,
+    /// The point's pre-rendered bytes; see `Point::rendered_range`.
+    pub(super) rendered_range: &'a Range<usize>,
     /// The start time, or `None` for a gauge.
     pub(super) start: Option<u64>,
     pub(super) time: u64,
@@ -43,8 +43,8 @@ pub(super) struct NumberPoint<'a> {
 /// epoch.
 #[derive(Debug)]
 pub(super) struct HistogramPoint<'a> {
-    /// The point's pre-rendered bytes; see `Point::text`.
-    pub(super) text: &'a Range<usize>,
+    /// The point's pre-rendered bytes; see `Point::rendered_range`.
+    pub(super) rendered_range: &'a Range<usize>,
     pub(super) start: u64,
     pub(super) time: u64,
     pub(super) count: u64,
@@ -54,7 +54,7 @@ pub(super) struct HistogramPoint<'a> {
     pub(super) buckets: PointBuckets<'a>,
     pub(super) snapshot: &'a Snapshot,
     /// Index among the snapshot's histograms.
-    pub(super) at: usize,
+    pub(super) value_index: usize,
     /// Whether the point covers the series' whole lifetime, and so changes only when the histogram
     /// does.
     pub(super) is_cumulative: bool,
@@ -81,7 +81,7 @@ pub(super) struct Explicit<'a> {
 impl Explicit<'_> {
     /// Returns empty buckets for the point that marks a series as ended. That point needs them,
     /// because Prometheus marks a bucket as stale only if the final point lists it.
-    pub(super) fn ended(definition: &Definition) -> Explicit<'static> {
+    pub(super) fn for_end_marker(definition: &Definition) -> Explicit<'static> {
         Explicit { bounds: definition.buckets.bounds(definition.unit), cumulative: &[], count: 0 }
     }
 
@@ -100,7 +100,7 @@ impl HistogramPoint<'_> {
     /// Returns the point's exemplars with their times and values, or `None` if the histogram has no
     /// exemplars.
     pub(super) fn exemplars(&self) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)>> {
-        let all = self.snapshot.columns().exemplars[self.at].as_ref()?;
+        let all = self.snapshot.columns().exemplars[self.value_index].as_ref()?;
         Some(all.iter().filter_map(|exemplar| {
             let time = nanoseconds(exemplar.unix_time);
             let is_in_range = self.exemplars_after.is_none_or(|after| time > after);
@@ -150,30 +150,30 @@ impl<F: Format> Walk<'_, F> {
         self.scratch.part_start = None;
         self.scratch.parts.clear();
         for (index, metric) in plan.metrics.iter().enumerate() {
-            let is_first = self.open_part(sink.buffer);
+            let is_first = self.ensure_part_is_open(sink.buffer);
             self.write_metric(sink.buffer, metric, time, is_first);
-            self.close_part(sink, Sink::FULL, index + 1)?;
+            self.close_part_if_at_least(sink, Sink::FULL, index + 1)?;
         }
         let live = plan.summaries.iter().map(|metric| (metric, Some(snapshot)));
         let summaries = live.chain(ended.summaries.iter().map(|metric| (metric, None)));
         for (metric, snapshot) in summaries {
-            let is_first = self.open_part(sink.buffer);
+            let is_first = self.ensure_part_is_open(sink.buffer);
             self.format.write_summary(sink.buffer, is_first, time, metric, snapshot);
-            self.close_part(sink, Sink::FULL, plan.metrics.len())?;
+            self.close_part_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
         }
         for metric in ended.metrics.iter().chain(&rejected_handles(snapshot)) {
-            let is_first = self.open_part(sink.buffer);
+            let is_first = self.ensure_part_is_open(sink.buffer);
             self.format.write_extra(sink.buffer, is_first, time, metric);
-            self.close_part(sink, Sink::FULL, plan.metrics.len())?;
+            self.close_part_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
         }
-        self.close_part(sink, 0, plan.metrics.len())?;
+        self.close_part_if_at_least(sink, 0, plan.metrics.len())?;
         sink.buffer.extend_from_slice(F::CLOSE);
         Ok(())
     }
 
     /// Opens a part unless one is open. Returns `true` if the part is new.
     #[inline]
-    fn open_part(&mut self, out: &mut Vec<u8>) -> bool {
+    fn ensure_part_is_open(&mut self, out: &mut Vec<u8>) -> bool {
         if self.scratch.part_start.is_some() {
             return false;
         }
@@ -185,7 +185,7 @@ impl<F: Format> Walk<'_, F> {
     /// Closes the open part if it has at least `min_bytes` bytes, so that the sink can flush it.
     /// `metrics` is the number of the plan's metrics that have been written so far.
     #[inline]
-    fn close_part(
+    fn close_part_if_at_least(
         &mut self,
         sink: &mut Sink<'_>,
         min_bytes: usize,
@@ -209,7 +209,7 @@ impl<F: Format> Walk<'_, F> {
             } else {
                 let (start, number) = self.start_and_value(metric, point);
                 let start = start.map(|start| start.min(time));
-                let point = NumberPoint { text: &point.text, start, time, number };
+                let point = NumberPoint { rendered_range: &point.rendered_range, start, time, number };
                 self.format.write_number(out, (at, index == 0), point);
             }
         }
@@ -219,16 +219,16 @@ impl<F: Format> Walk<'_, F> {
     /// Returns the start time and value of a scalar.
     #[inline]
     fn start_and_value(&self, metric: &Metric, point: &Point) -> (Option<u64>, Number) {
-        let bits = self.snapshot.columns().scalars[point.value];
+        let bits = self.snapshot.columns().scalars[point.value_index];
         let divisor = metric.unit.divisor() as f64;
         match metric.kind {
             Kind::Counter => {
-                let increase = self.diff.counter(point.value);
+                let increase = self.diff.counter(point.value_index);
                 let number = exported_count(increase.amount(), metric.unit);
                 (Some(self.start_time(increase.change, point)), number)
             }
             Kind::FloatCounter => {
-                let increase = self.diff.float_counter(point.value);
+                let increase = self.diff.float_counter(point.value_index);
                 let number = Number::Double(normalize_nan(increase.amount()));
                 (Some(self.start_time(increase.change, point)), number)
             }
@@ -260,39 +260,39 @@ impl<F: Format> Walk<'_, F> {
     ) {
         let (snapshot, diff) = (self.snapshot, self.diff);
         let time = nanoseconds(snapshot.unix_time());
-        let now = &snapshot.columns().histograms[point.value];
+        let current = &snapshot.columns().histograms[point.value_index];
         let is_cumulative = self.settings.temporality == Temporality::Cumulative;
         let times = [point.created.min(time), time];
         if is_cumulative && self.format.copy_unchanged(out, snapshot, point, times) {
             return;
         }
-        let change = diff.histogram(point.value, &mut self.scratch.increase);
+        let change = diff.histogram(point.value_index, &mut self.scratch.increase);
         let start = self.start_time(change, point);
         let Scratch { buckets: exponential, increase, .. } = &mut *self.scratch;
         let (count, octaves) = (increase.count(), increase.octaves());
-        let (ends, buckets) = match now.explicit() {
+        let (ends, buckets) = match current.explicit() {
             Some(explicit) => {
                 let (bounds, cumulative) = (explicit.bounds(), increase.cumulative());
                 let ends = occupied_ends(octaves).filter(|_| increase.has_detail());
                 (ends, PointBuckets::Explicit(Explicit { bounds, cumulative, count }))
             }
             None => {
-                let shape = (now.precision(), metric.unit);
+                let shape = (current.precision(), metric.unit);
                 let ends = exponential.fill(shape, octaves, self.settings.max_buckets);
                 (ends, PointBuckets::Exponential(exponential))
             }
         };
         let extremes = if change.is_continued() {
             let interval_extremes =
-                diff.is_consecutive().then(|| snapshot.columns().extremes[point.value]);
-            extremes_between(ends, &now.detail(), interval_extremes)
+                diff.is_consecutive().then(|| snapshot.columns().extremes[point.value_index]);
+            delta_extremes(ends, &current.detail(), interval_extremes)
         } else {
-            now.min().zip(now.max())
+            current.min().zip(current.max())
         };
         let divisor = metric.unit.divisor() as f64;
         let extremes = extremes.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
         let point = HistogramPoint {
-            text: &point.text,
+            rendered_range: &point.rendered_range,
             start: start.min(time),
             time,
             count,
@@ -300,7 +300,7 @@ impl<F: Format> Walk<'_, F> {
             extremes,
             buckets,
             snapshot,
-            at: point.value,
+            value_index: point.value_index,
             is_cumulative,
             exemplars_after: change.is_continued().then_some(start),
             unit: metric.unit,

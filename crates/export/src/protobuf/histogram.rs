@@ -1,10 +1,10 @@
 //! Encodes a histogram as a `Metric` message, with `le` buckets, native buckets and exemplars.
 
 use super::{family, metric, write_timestamp};
-use crate::exemplars::{SPAN_ID, TRACE_ID, ids, latest_in_bucket};
+use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
-use crate::number::{exported, normalize_nan};
-use crate::wire::{Scratch, Wire, short_varint};
+use crate::number::{exported_value, normalize_nan};
+use crate::wire::{PaddedBuffer, Wire, varint_as_word};
 use tachometer_engine::columns::{FamilyLayout, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
@@ -23,7 +23,7 @@ const DOUBLE_LEN: usize = 9;
 pub(super) struct Writer {
     native: NativeWriter,
     /// The encoded `le` buckets of a histogram that has no exemplars.
-    classic: Scratch,
+    classic: PaddedBuffer,
     /// The encoded fields of the `Histogram` message.
     body: Vec<u8>,
 }
@@ -90,9 +90,9 @@ impl Writer {
 
 /// Writes a `Bucket` without an exemplar.
 #[inline]
-fn write_bucket(out: &mut Scratch, bound: f64, count: u64) {
+fn write_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
     let Ok(count) = u32::try_from(count) else { return write_large_bucket(out, bound, count) };
-    let (varint, len) = short_varint(count);
+    let (varint, len) = varint_as_word(count);
     // `bytes` receives the bucket's tag and length, the count's tag, the count, the bound's tag and
     // the eight-byte bound. That makes 12 bytes plus the length of the count.
     let mut bytes = [0; 24];
@@ -107,7 +107,7 @@ fn write_bucket(out: &mut Scratch, bound: f64, count: u64) {
 
 /// Like [`write_bucket`], for a count that does not fit in 32 bits.
 #[cold]
-fn write_large_bucket(out: &mut Scratch, bound: f64, count: u64) {
+fn write_large_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
     let mut bytes = Vec::with_capacity(24);
     bytes.message(BUCKET, |out| {
         out.uint_always(1, count);
@@ -126,12 +126,12 @@ const BOUND_TAG: u8 = 2 << 3 | 1;
 
 /// Writes an `Exemplar` as field `number`. Its fields are labels (1), a value (2) and a time (3).
 fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Unit) {
-    let (trace, span) = ids(exemplar);
+    let (trace, span) = hex_ids(exemplar);
     out.message(number, |out| {
         for (name, value) in [(TRACE_ID, &trace[..]), (SPAN_ID, &span)] {
             out.pair(1, name.as_bytes(), value);
         }
-        out.double(2, exported(exemplar.value, Kind::Counter, unit));
+        out.double(2, exported_value(exemplar.value, Kind::Counter, unit));
         out.message(3, |out| write_timestamp(out, exemplar.unix_time));
     });
 }

@@ -9,7 +9,7 @@
 
 use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade};
 use crate::fields::{Fields, Value};
-use crate::number::canonical;
+use crate::number::canonical_bound;
 use crate::wire::Wire as _;
 use tachometer_engine::columns::Layout;
 
@@ -21,7 +21,7 @@ pub fn fall_back_to_classic(
     body: &[u8],
     version: RemoteWriteVersion,
 ) -> Option<Vec<u8>> {
-    encoder.messages.format.classic = true;
+    encoder.messages.format.classic_histograms = true;
     let layout = &encoder.messages.layout;
     let is_v2 = version == RemoteWriteVersion::V2;
     let message = downgrade::decompress(body)?;
@@ -117,7 +117,7 @@ impl<'a> Series<'a> {
                 let count =
                     cumulative[..cumulative.partition_point(|(upper, _)| *upper <= bound)].last();
                 let count = value(count.map_or(0, |last| last.1));
-                self.write_sample(out, "_bucket", Some(&canonical(bound)), count, time);
+                self.write_sample(out, "_bucket", Some(&canonical_bound(bound)), count, time);
             }
         }
         self.write_sample(out, "_bucket", Some("+Inf"), value(count), time);

@@ -7,10 +7,10 @@ use tachometer_engine::columns::{Diff, Layout};
 
 /// A remote write series that needs a staleness marker, unless a live series has the same labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ended {
+pub(crate) struct EndedSeries {
     pub(super) labels: Vec<(String, String)>,
     /// Whether the series held native histograms rather than float samples.
-    pub(super) native: bool,
+    pub(super) is_native: bool,
 }
 
 /// Returns the series that were sent earlier and are absent from `layout`, the current set of
@@ -21,10 +21,10 @@ pub(super) fn find_ended(
     layout: &Layout,
     sent_format: SeriesFormat,
     format: SeriesFormat,
-) -> Vec<Ended> {
+) -> Vec<EndedSeries> {
     let earlier = diff.earlier_layout();
     let mut markers = Vec::new();
-    if earlier.id == layout.id && sent_format.classic == format.classic {
+    if earlier.id == layout.id && sent_format.classic_histograms == format.classic_histograms {
         return markers;
     }
     let mut positions = diff.ended().iter().map(|ended| ended.position).peekable();
@@ -48,7 +48,7 @@ pub(super) fn find_ended(
             markers.extend(parts.iter().map(|part| {
                 let labels = part.labels(&family.series[at]).into_iter();
                 let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
-                Ended { labels: labels.collect(), native: part.native }
+                EndedSeries { labels: labels.collect(), is_native: part.is_native }
             }));
         }
     }

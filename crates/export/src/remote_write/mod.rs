@@ -21,7 +21,7 @@ pub use classic::fall_back_to_classic;
 pub use once::SentOnce;
 pub use version::{RemoteWriteAnswer, RemoteWriteVersion};
 
-use ends::Ended;
+use ends::EndedSeries;
 use ledger::ExemplarLedger;
 use plan::{SeriesFormat, SeriesPlan};
 use request::{Context, Request};
@@ -116,14 +116,14 @@ struct MessageEncoder {
     cursor: Cursor,
     /// The series that get a staleness marker in the requests for the last snapshot. They either
     /// ended in that snapshot, or ended earlier and had their marker lost.
-    ended: Vec<Ended>,
+    ended: Vec<EndedSeries>,
     /// The layout of the last snapshot.
     layout: Arc<Layout>,
     last_requests: Option<LastRequests>,
     /// When metadata was last sent, since the Unix epoch.
     metadata_sent_at: Option<Duration>,
     /// Series whose staleness markers must be resent.
-    pending_markers: Vec<Ended>,
+    pending_markers: Vec<EndedSeries>,
     request: Request,
 }
 
@@ -167,7 +167,7 @@ impl RemoteWriteEncoder {
         };
         RemoteWriteEncoder {
             messages: MessageEncoder {
-                format: SeriesFormat { version, classic: false },
+                format: SeriesFormat { version, classic_histograms: false },
                 limits,
                 plan: SeriesPlan::default(),
                 ledger: ExemplarLedger::default(),
@@ -190,7 +190,7 @@ impl RemoteWriteEncoder {
     /// Use this for receivers that do not support native histograms, such as VictoriaMetrics, which
     /// silently drops them.
     pub fn classic_histograms(mut self, classic: bool) -> Self {
-        self.messages.format.classic = classic;
+        self.messages.format.classic_histograms = classic;
         self
     }
 
@@ -244,7 +244,7 @@ impl RemoteWriteEncoder {
     /// Encodes `snapshot` and returns the compressed request bodies.
     pub fn encode(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
         self.messages.prepare(snapshot);
-        self.compress(snapshot)
+        self.write_bodies(snapshot)
     }
 
     /// Like [`encode`](RemoteWriteEncoder::encode), but passes each message to `send` uncompressed
@@ -263,13 +263,13 @@ impl RemoteWriteEncoder {
         let empty =
             Snapshot::none(tachometer_engine::Moment { unix: unix_time, elapsed: Duration::ZERO });
         self.messages.prepare_end(&empty);
-        self.compress(&empty);
+        self.write_bodies(&empty);
         self.messages.plan = SeriesPlan::default();
         self.bodies.iter()
     }
 
     /// Encodes the prepared requests for `snapshot`, and returns their compressed bodies.
-    fn compress(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
+    fn write_bodies(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
         let RemoteWriteEncoder { messages, snappy, bodies } = self;
         bodies.bytes.clear();
         bodies.ends.clear();
@@ -345,7 +345,7 @@ impl MessageEncoder {
             request.push_item(&context, item, send);
         }
         if has_metadata && format.version == RemoteWriteVersion::V1 {
-            for &family in plan.families.iter().filter(|family| !family.is_summary_total) {
+            for &family in plan.families.iter().filter(|family| !family.is_summary_sum_or_count) {
                 request.push_metadata(&context, family, send);
             }
         }

@@ -1,6 +1,6 @@
 //! Resends data that is normally sent only once, if its request is lost.
 
-use super::ends::Ended;
+use super::ends::EndedSeries;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
 use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 
@@ -8,7 +8,7 @@ use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 /// markers, which tell the receiver that series have ended, and in version 1.0 also the metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentOnce {
-    ended: Vec<Ended>,
+    ended: Vec<EndedSeries>,
     has_metadata: bool,
 }
 
@@ -48,15 +48,15 @@ mod tests {
 
     #[test]
     fn pending_markers_are_bounded_and_sent_once() {
-        let marker = |at: usize| Ended {
+        let marker = |at: usize| EndedSeries {
             labels: vec![
                 ("__name__".to_owned(), "n".to_owned()),
                 ("at".to_owned(), at.to_string()),
             ],
-            native: at.is_multiple_of(2),
+            is_native: at.is_multiple_of(2),
         };
         let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
-        let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
+        let all: Vec<EndedSeries> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
         SentOnce { ended: all[..100].to_vec(), has_metadata: false }.send_again(&mut encoder);
         SentOnce { ended: all[100..].to_vec(), has_metadata: false }.send_again(&mut encoder);
         assert!(encoder.messages.pending_markers == all[5..], "the oldest markers are dropped");

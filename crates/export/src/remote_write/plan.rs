@@ -4,10 +4,10 @@
 //! A series that has ended is sent once more with a *staleness marker*, which is a special NaN.
 
 use super::RemoteWriteVersion;
-use super::ends::Ended;
+use super::ends::EndedSeries;
 use super::symbols::SYMBOLS;
 use crate::exemplars::{SPAN_ID, TRACE_ID};
-use crate::number::canonical;
+use crate::number::canonical_bound;
 use crate::summaries::{Role, Summaries};
 use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
@@ -26,7 +26,7 @@ pub(super) struct SeriesPlan {
     pub(super) families: Vec<Family>,
     pub(super) items: Vec<Item>,
     /// The series that get staleness markers. Their items are at the end of `items`.
-    pub(super) markers: Vec<Ended>,
+    pub(super) markers: Vec<EndedSeries>,
     /// Where the labels of each remote write series end.
     label_ends: Vec<LabelEnds>,
     /// Name and value of each label, as indexes of symbols.
@@ -80,7 +80,7 @@ impl SymbolTable {
 pub(super) struct SeriesFormat {
     pub(super) version: RemoteWriteVersion,
     /// Whether histograms are sent as series of `le` buckets, sum and count.
-    pub(super) classic: bool,
+    pub(super) classic_histograms: bool,
 }
 
 /// The metadata of a family. Its name, help text and unit are indexes of symbols.
@@ -92,7 +92,7 @@ pub(super) struct Family {
     pub(super) metric_type: u64,
     /// Whether this family holds the sums or counts of a summary. In 1.0, the summary's metadata
     /// covers them.
-    pub(super) is_summary_total: bool,
+    pub(super) is_summary_sum_or_count: bool,
 }
 
 /// A scalar (a series with a single number) or histogram of the snapshot, or a staleness marker. An
@@ -100,10 +100,10 @@ pub(super) struct Family {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Item {
     /// The index of the item's first remote write series.
-    pub(super) series: usize,
+    pub(super) first_series: usize,
     pub(super) kind: ItemKind,
     /// The index among the snapshot's scalars, or among its histograms. Unused for a marker.
-    pub(super) at: usize,
+    pub(super) value_index: usize,
     /// The index of the item's family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
     /// The start time in Unix milliseconds, or zero for a gauge.
@@ -113,9 +113,9 @@ pub(super) struct Item {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ItemKind {
     Scalar(Kind, Unit),
-    /// A native histogram. `reset` is set if it replaces an ended series with the same labels.
+    /// A native histogram. `is_reset` is set if it replaces an ended series with the same labels.
     Native {
-        reset: bool,
+        is_reset: bool,
     },
     /// A classic histogram with this number of finite `bounds`. It is sent as one series for each
     /// bound, and three more for `+Inf`, the sum and the count.
@@ -124,7 +124,7 @@ pub(super) enum ItemKind {
     },
     /// A staleness marker for a series of samples or of native histograms.
     Stale {
-        native: bool,
+        is_native: bool,
     },
 }
 
@@ -133,7 +133,7 @@ impl SeriesFormat {
     /// always sent in that way.
     pub(super) fn classic_bounds(self, definition: &Definition) -> Option<&'static [f64]> {
         let is_classic =
-            is_histogram(definition.kind) && (self.classic || definition.kind != Kind::Histogram);
+            is_histogram(definition.kind) && (self.classic_histograms || definition.kind != Kind::Histogram);
         is_classic.then(|| definition.buckets.bounds(definition.unit))
     }
 }
@@ -145,18 +145,18 @@ pub(super) struct Part {
     name: String,
     le: Option<String>,
     /// Whether the part holds native histograms rather than float samples.
-    pub(super) native: bool,
+    pub(super) is_native: bool,
 }
 
 impl Part {
     /// Returns the parts of a metric, in the order in which they are sent.
     pub(super) fn all(definition: &Definition, format: SeriesFormat) -> Vec<Part> {
         let part =
-            |suffix, le, native| Part { name: format!("{}{suffix}", definition.name), le, native };
+            |suffix, le, is_native| Part { name: format!("{}{suffix}", definition.name), le, is_native };
         let Some(bounds) = format.classic_bounds(definition) else {
             return vec![part("", None, is_histogram(definition.kind))];
         };
-        let le_values = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
+        let le_values = bounds.iter().map(|&bound| canonical_bound(bound)).chain(["+Inf".to_owned()]);
         let buckets = le_values.map(|le| part("_bucket", Some(le), false));
         buckets.chain([part("_sum", None, false), part("_count", None, false)]).collect()
     }
@@ -181,7 +181,7 @@ struct LabelEnds {
 
 impl Item {
     /// Returns the number of remote write series that the item is sent as.
-    pub(super) fn len(&self) -> usize {
+    pub(super) fn series_count(&self) -> usize {
         match self.kind {
             ItemKind::Classic { bounds } => bounds + 3,
             _ => 1,
@@ -197,7 +197,7 @@ impl SeriesPlan {
 
     /// Builds the plan for `layout`, with a staleness marker for each `ended` series, unless a live
     /// series has the same labels.
-    pub(super) fn new(layout: &Layout, format: SeriesFormat, ended: &[Ended]) -> SeriesPlan {
+    pub(super) fn new(layout: &Layout, format: SeriesFormat, ended: &[EndedSeries]) -> SeriesPlan {
         let plan =
             SeriesPlan { layout_id: layout.id, format: Some(format), ..SeriesPlan::default() };
         let mut builder = PlanBuilder::new(plan, ended);
@@ -212,7 +212,7 @@ impl SeriesPlan {
         let markers = unreplaced.into_iter().map(|at| &ended[at]);
         // Skip the markers of native histograms if the receiver accepts only classic ones, because
         // it has stored no native histograms.
-        for marker in markers.filter(|marker| !(format.classic && marker.native)) {
+        for marker in markers.filter(|marker| !(format.classic_histograms && marker.is_native)) {
             builder.push_marker(marker);
         }
         builder.plan
@@ -224,14 +224,14 @@ impl SeriesPlan {
         names.eq(layout.families.iter().map(|family| family.definition.name.as_str()))
     }
 
-    /// Removes the staleness markers and clears the `reset` flags of native histograms, because
+    /// Removes the staleness markers and clears the `is_reset` flags of native histograms, because
     /// both are sent with only one snapshot.
     pub(super) fn clear_markers_and_resets(&mut self) {
         self.items.truncate(self.items.len() - self.markers.len());
         self.markers = Vec::new();
         for item in &mut self.items {
-            if let ItemKind::Native { reset } = &mut item.kind {
-                *reset = false;
+            if let ItemKind::Native { is_reset } = &mut item.kind {
+                *is_reset = false;
             }
         }
     }
@@ -275,15 +275,15 @@ struct PlanBuilder {
 }
 
 impl PlanBuilder {
-    fn new(plan: SeriesPlan, ended_series: &[Ended]) -> Self {
+    fn new(plan: SeriesPlan, ended_series: &[EndedSeries]) -> Self {
         let mut ended = [HashMap::new(), HashMap::new()];
-        for (at, Ended { labels, native }) in ended_series.iter().enumerate() {
+        for (at, EndedSeries { labels, is_native }) in ended_series.iter().enumerate() {
             let mut v1_labels = Vec::new();
             for (name, value) in labels {
                 v1_labels.pair(1, name.as_bytes(), value.as_bytes());
             }
             // A resent marker may duplicate another marker. Keep the first.
-            ended[usize::from(*native)].entry(v1_labels).or_insert(at);
+            ended[usize::from(*is_native)].entry(v1_labels).or_insert(at);
         }
         let (symbols, seen_labels) = (HashMap::new(), HashSet::new());
         let mut builder = PlanBuilder { plan, symbols, seen_labels, ended };
@@ -314,7 +314,7 @@ impl PlanBuilder {
         // 5, info 6 and state set 7.
         let (metric_type, has_start_time) = match (role, definition.kind) {
             (Role::Quantiles(_), _) => (5, false),
-            (Role::Total(_), _) => (5, true),
+            (Role::SumOrCount(_), _) => (5, true),
             (_, kind) if is_counter(kind) => (1, true),
             (_, kind) if is_histogram(kind) => (3, true),
             (_, Kind::Info) => (6, false),
@@ -325,13 +325,13 @@ impl PlanBuilder {
         let name = self.intern(&definition.name);
         let help = self.intern(&definition.help);
         let unit = self.intern(definition.unit.suffix().unwrap_or_default());
-        let is_summary_total = matches!(role, Role::Total(_));
-        self.plan.families.push(Family { name, help, unit, metric_type, is_summary_total });
+        let is_summary_sum_or_count = matches!(role, Role::SumOrCount(_));
+        self.plan.families.push(Family { name, help, unit, metric_type, is_summary_sum_or_count });
         for series in &family.series {
             let first = self.plan.label_ends.len();
             let mut kind = match format.classic_bounds(definition) {
                 Some(bounds) => ItemKind::Classic { bounds: bounds.len() },
-                None if is_histogram(definition.kind) => ItemKind::Native { reset: false },
+                None if is_histogram(definition.kind) => ItemKind::Native { is_reset: false },
                 None => ItemKind::Scalar(definition.kind, definition.unit),
             };
             for part in &parts {
@@ -342,14 +342,14 @@ impl PlanBuilder {
                 continue;
             }
             for (at, part) in (first..).zip(&parts) {
-                let replaced = self.ended[usize::from(part.native)].remove(self.plan.v1_labels(at));
-                if let ItemKind::Native { reset } = &mut kind {
-                    *reset = replaced.is_some();
+                let replaced = self.ended[usize::from(part.is_native)].remove(self.plan.v1_labels(at));
+                if let ItemKind::Native { is_reset } = &mut kind {
+                    *is_reset = replaced.is_some();
                 }
             }
             let created = if has_start_time { series.created().as_millis() as u64 } else { 0 };
             let item =
-                Item { series: first, kind, at: series.value_index, family: Some(index), created };
+                Item { first_series: first, kind, value_index: series.value_index, family: Some(index), created };
             self.plan.items.push(item);
         }
     }
@@ -366,11 +366,11 @@ impl PlanBuilder {
     }
 
     /// Adds a staleness marker.
-    fn push_marker(&mut self, ended: &Ended) {
+    fn push_marker(&mut self, ended: &EndedSeries) {
         let series = self.plan.label_ends.len();
         self.push_series(ended.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())));
-        let kind = ItemKind::Stale { native: ended.native };
-        self.plan.items.push(Item { series, kind, at: 0, family: None, created: 0 });
+        let kind = ItemKind::Stale { is_native: ended.is_native };
+        self.plan.items.push(Item { first_series: series, kind, value_index: 0, family: None, created: 0 });
         self.plan.markers.push(ended.clone());
     }
 }

@@ -6,10 +6,10 @@ use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
 use crate::cache::HistogramCache;
-use crate::exemplars::{SPAN_ID, TRACE_ID, ids};
+use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids};
 use crate::native::{FieldNumbers, NativeWriter};
-use crate::number::{exported, normalize_nan};
-use crate::wire::{Scratch, Wire, varint_len};
+use crate::number::{exported_value, normalize_nan};
+use crate::wire::{PaddedBuffer, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
 use tachometer_engine::columns::{Layout, SnapshotExt as _};
@@ -59,7 +59,7 @@ pub(super) struct Request {
     cache: HistogramCache,
     template: SampleTemplate,
     /// The labels of the current series.
-    labels: Scratch,
+    labels: PaddedBuffer,
 }
 
 /// The encoded fields that follow the labels in a series with one sample. Apart from the sample's
@@ -123,7 +123,7 @@ impl Request {
         item: &Item,
         send: &mut dyn FnMut(&[u8]),
     ) {
-        if self.series_count + item.len() > context.limits.series {
+        if self.series_count + item.series_count() > context.limits.series {
             self.flush(context, send);
         }
         // The item's size is known only after writing it. If it makes the request too large, undo
@@ -136,7 +136,7 @@ impl Request {
             self.body.truncate(previous_len);
             self.symbols.undo(checkpoint);
             self.template.key = None;
-            self.series_count -= item.len();
+            self.series_count -= item.series_count();
             self.flush(context, send);
             self.write(context, item);
         }
@@ -181,15 +181,15 @@ impl Request {
     fn write(&mut self, context: &Context<'_>, item: &Item) {
         match item.kind {
             ItemKind::Scalar(kind, unit) => {
-                let value = exported(context.snapshot.columns().scalars[item.at], kind, unit);
-                self.write_sample_series(context, item, item.series, value);
+                let value = exported_value(context.snapshot.columns().scalars[item.value_index], kind, unit);
+                self.write_sample_series(context, item, item.first_series, value);
             }
             ItemKind::Classic { bounds } => self.write_classic(context, item, bounds),
-            ItemKind::Native { reset } => self.write_native(context, item, reset),
-            ItemKind::Stale { native: false } => {
-                self.write_sample_series(context, item, item.series, STALE);
+            ItemKind::Native { is_reset } => self.write_native(context, item, is_reset),
+            ItemKind::Stale { is_native: false } => {
+                self.write_sample_series(context, item, item.first_series, STALE);
             }
-            ItemKind::Stale { native: true } => {
+            ItemKind::Stale { is_native: true } => {
                 self.histogram.clear();
                 // A count of zero (field 1), with the marker as the sum (field 3).
                 self.histogram.uint_always(1, 0);
@@ -203,17 +203,17 @@ impl Request {
     /// finite bounds.
     fn write_classic(&mut self, context: &Context<'_>, item: &Item, bounds: usize) {
         let columns = context.snapshot.columns();
-        let values = &columns.histograms[item.at];
+        let values = &columns.histograms[item.value_index];
         let count = values.count();
-        let cumulative = columns.cumulative(item.at).iter().take(bounds);
+        let cumulative = columns.cumulative(item.value_index).iter().take(bounds);
         // The bounds in the recorded unit, which is also the unit of the exemplars' values.
         let raw_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
         let raw_bounds = raw_bounds.unwrap_or_default();
         let bucket_of = |value: u64| raw_bounds.partition_point(|&bound| bound < value);
-        let mut series = item.series;
+        let mut series = item.first_series;
         for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {
             let value = cumulative_count as f64;
-            let due = context.ledger.due(item.at);
+            let due = context.ledger.due(item.value_index);
             let mut due = due.filter(|entry| bucket_of(entry.exemplar.value) == bucket).peekable();
             if due.peek().is_none() {
                 self.write_sample_series(context, item, series, value);
@@ -272,19 +272,19 @@ impl Request {
         self.series_count += 1;
     }
 
-    /// Writes a native histogram. `reset` is set if its counts have restarted from zero.
-    fn write_native(&mut self, context: &Context<'_>, item: &Item, reset: bool) {
+    /// Writes a native histogram. `is_reset` is set if its counts have restarted from zero.
+    fn write_native(&mut self, context: &Context<'_>, item: &Item, is_reset: bool) {
         let Request { cache, native, histogram, .. } = self;
-        let values = &*context.snapshot.columns().histograms[item.at];
+        let values = &*context.snapshot.columns().histograms[item.value_index];
         histogram.clear();
         // Field 1 is the count, field 3 the sum, and field 14 the reset hint.
-        cache.append(context.snapshot, item.at, histogram, |out| {
+        cache.append(context.snapshot, item.value_index, histogram, |out| {
             out.uint_always(1, values.count());
             out.double(3, values.sum_exported());
             native.write(out, values, &FieldNumbers::REMOTE_WRITE, context.limits.buckets);
         });
-        histogram.uint(14, if reset { RESET_YES } else { 0 });
-        self.write_native_series(context, item, context.ledger.due(item.at));
+        histogram.uint(14, if is_reset { RESET_YES } else { 0 });
+        self.write_native_series(context, item, context.ledger.due(item.value_index));
     }
 
     /// Writes the series of the histogram in `self.histogram`.
@@ -302,7 +302,7 @@ impl Request {
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
         };
         let size_hint = self.histogram.len();
-        self.write_series(context, item, item.series, size_hint, exemplars, |out, histogram| {
+        self.write_series(context, item, item.first_series, size_hint, exemplars, |out, histogram| {
             out.bytes(field, histogram);
         });
     }
@@ -320,7 +320,7 @@ impl Request {
     ) {
         let Request { body, symbols, histogram, .. } = self;
         // `unit` is called only for exemplars. Only a histogram has them, so the index is valid.
-        let unit = || snapshot.columns().histograms[item.at].unit();
+        let unit = || snapshot.columns().histograms[item.value_index].unit();
         match format.version {
             RemoteWriteVersion::V1 => {
                 let labels = plan.v1_labels(series);
@@ -395,7 +395,7 @@ fn write_series_tail(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols
 
 /// Writes a 1.0 exemplar.
 fn write_v1_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
-    let (trace, span) = ids(&entry.exemplar);
+    let (trace, span) = hex_ids(&entry.exemplar);
     out.message(v1::EXEMPLARS, |out| {
         for (name, value) in [(SPAN_ID, &span[..]), (TRACE_ID, &trace)] {
             out.pair(1, name.as_bytes(), value);
@@ -406,6 +406,6 @@ fn write_v1_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
 
 /// Writes the fields that follow an exemplar's labels in both versions.
 fn write_exemplar_tail(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
-    out.double(2, exported(entry.exemplar.value, Kind::Counter, unit));
+    out.double(2, exported_value(entry.exemplar.value, Kind::Counter, unit));
     out.uint(3, entry.time);
 }

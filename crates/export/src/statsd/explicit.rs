@@ -21,7 +21,7 @@ impl Dialect {
                 format!("le:{bound}")
             }
         };
-        bounds.map(|bound| label(number::canonical(*bound))).collect()
+        bounds.map(|bound| label(number::canonical_bound(*bound))).collect()
     }
 
     /// Writes the `_bucket`, `_sum` and `_count` lines. `sum` is the histogram's current sum, and

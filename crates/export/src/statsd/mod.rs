@@ -226,7 +226,7 @@ impl Dialect {
     fn write_scalar(&self, snapshot: &Snapshot, diff: Diff<'_>, row: &Row, line: &mut Line<'_>) {
         match row.kind {
             Kind::Counter => {
-                let increase = diff.counter(row.at);
+                let increase = diff.counter(row.value_index);
                 // For whole counters, round both totals down to the exported unit before
                 // subtracting, which carries the remainder over. Otherwise, scale the difference.
                 let (step, divisor) = if self.whole_counters {
@@ -240,13 +240,13 @@ impl Dialect {
                 }
             }
             Kind::FloatCounter => {
-                let increase = diff.float_counter(row.at);
+                let increase = diff.float_counter(row.value_index);
                 let delta = self.float_amount(increase.amount(), increase.from, increase.to);
                 if let Some(delta) = delta {
                     line.write("c", |out| number::write_float(out, delta));
                 }
             }
-            _ => self.write_gauge(snapshot.columns().scalars[row.at], row, line),
+            _ => self.write_gauge(snapshot.columns().scalars[row.value_index], row, line),
         }
     }
 
@@ -258,7 +258,7 @@ impl Dialect {
     }
 
     fn write_gauge(&self, bits: u64, row: &Row, line: &mut Line<'_>) {
-        let value = number::exported(bits, row.kind, row.unit);
+        let value = number::exported_value(bits, row.kind, row.unit);
         if !value.is_finite() {
             return;
         }
@@ -269,18 +269,18 @@ impl Dialect {
         line.write("g", |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
     }
 
-    /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `now` is the
-    /// current histogram.
+    /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `current` is
+    /// the cumulative histogram.
     fn write_histogram<'a>(
         &self,
-        now: &HistogramSnapshot,
+        current: &HistogramSnapshot,
         octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
         line: &mut Line<'_>,
     ) {
-        let detail = now.detail();
+        let detail = current.detail();
         let Some(extremes) = detail.min().zip(detail.max()) else { return };
         // The timers of plain StatsD are in milliseconds.
-        let divisor = match now.unit() {
+        let divisor = match current.unit() {
             Unit::Nanoseconds if self.is_plain => 1_000_000,
             unit => unit.divisor(),
         };
@@ -292,9 +292,9 @@ impl Dialect {
             len += 1;
         };
         if self.is_plain {
-            bins::by_rank(now.precision(), octaves, extremes, keep);
+            bins::by_rank(current.precision(), octaves, extremes, keep);
         } else {
-            bins::by_bucket(now.precision(), octaves, extremes, keep);
+            bins::by_bucket(current.precision(), octaves, extremes, keep);
         }
         // Telegraf computes percentiles from the latest values, so avoid sending them in order.
         for (value, count) in bins::bit_reversed(&lines).filter(|(_, count)| *count > 0) {
@@ -329,12 +329,12 @@ impl Encoder for StatsdEncoder {
             let name_len = columns.layout.families[row.family].definition.name.len();
             let line = &mut dialect.line(sink.buffer, identity, name_len);
             if is_histogram(row.kind) {
-                let now = &columns.histograms[row.at];
-                diff.histogram(row.at, increase);
+                let current = &columns.histograms[row.value_index];
+                diff.histogram(row.value_index, increase);
                 if increase.count() > 0 && increase.has_detail() {
-                    dialect.write_histogram(now, increase.octaves(), line);
+                    dialect.write_histogram(current, increase.octaves(), line);
                 }
-                if let Some(explicit) = now.explicit() {
+                if let Some(explicit) = current.explicit() {
                     let labels = &self.bucket_labels[row.family];
                     dialect.write_explicit(increase, explicit.sum(), labels, line);
                 }

@@ -2,11 +2,11 @@ use super::*;
 
 /// Returns a log whose entries of 10 bytes were appended one by one, `RESOLUTION_NS` apart.
 fn history_with_entries(entries: u64) -> AppendHistory {
-    let mut marks = AppendHistory::default();
+    let mut history = AppendHistory::default();
     for index in 1..=entries {
-        marks.append(index, 1, 10, at(index * RESOLUTION_NS));
+        history.append(index, 1, 10, at(index * RESOLUTION_NS));
     }
-    marks
+    history
 }
 
 /// Returns a timestamp that is at least `ns` nanoseconds after zero. A `Stamp` counts clock ticks,
@@ -19,75 +19,75 @@ fn at(ns: u64) -> Stamp {
 
 #[test]
 fn the_size_follows_appends_truncation_and_purges() {
-    let mut marks = history_with_entries(10);
-    marks.append(11, 4, 100, at(11 * RESOLUTION_NS));
-    assert_eq!(marks.size(), (14, 200));
+    let mut history = history_with_entries(10);
+    history.append(11, 4, 100, at(11 * RESOLUTION_NS));
+    assert_eq!(history.entries_and_bytes(), (14, 200));
     // Truncation keeps two of the last four entries, which have 25 bytes each.
-    marks.truncate(13);
-    assert_eq!(marks.size(), (12, 150));
-    marks.purge(11);
-    assert_eq!(marks.size(), (1, 25));
-    marks.purge(20);
-    assert_eq!(marks.size(), (0, 0));
-    assert_eq!(marks.appended_at(1), None);
+    history.truncate(13);
+    assert_eq!(history.entries_and_bytes(), (12, 150));
+    history.purge(11);
+    assert_eq!(history.entries_and_bytes(), (1, 25));
+    history.purge(20);
+    assert_eq!(history.entries_and_bytes(), (0, 0));
+    assert_eq!(history.appended_at(1), None);
 }
 
 #[test]
 fn marks_are_bounded_and_cover_every_entry() {
     let entries = 20 * MAX_OPENRAFT_MARKS as u64;
-    let mut marks = history_with_entries(entries);
-    assert!(marks.list.capacity() <= MAX_OPENRAFT_MARKS, "{}", marks.list.capacity());
-    assert_eq!(marks.size(), (entries, 10 * entries));
-    marks.purge(entries / 2);
-    assert_eq!(marks.size(), (entries / 2, 5 * entries));
+    let mut history = history_with_entries(entries);
+    assert!(history.marks.capacity() <= MAX_OPENRAFT_MARKS, "{}", history.marks.capacity());
+    assert_eq!(history.entries_and_bytes(), (entries, 10 * entries));
+    history.purge(entries / 2);
+    assert_eq!(history.entries_and_bytes(), (entries / 2, 5 * entries));
 }
 
 #[test]
 fn timed_entries_represent_all_commits() {
-    let mut marks = AppendHistory::default();
+    let mut history = AppendHistory::default();
     let (mut count, mut timed) = (0, 0);
     // Append 100 batches of 7 entries in quick succession, so that they share marks. Each commit
     // stops 2 entries short of the end of the log.
     for batch in 0..100 {
-        marks.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
-        marks.committed(5 + batch * 7, at((batch + 1) * RESOLUTION_NS / 100), |_, weight| {
+        history.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
+        history.sample_commit_latencies(5 + batch * 7, at((batch + 1) * RESOLUTION_NS / 100), |_, weight| {
             count += weight;
             timed += 1;
         });
     }
     assert!(timed < 100, "{timed}");
-    assert_eq!(count + marks.untimed_commits, 5 + 99 * 7);
+    assert_eq!(count + history.untimed_commits, 5 + 99 * 7);
     // Skipping commits, as a follower does, records no latency and resets `untimed_commits`.
-    marks.skip_commits(700);
-    marks.committed(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
-    assert_eq!(marks.untimed_commits, 0);
+    history.skip_commits(700);
+    history.sample_commit_latencies(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
+    assert_eq!(history.untimed_commits, 0);
 }
 
 #[test]
 fn preexisting_entries_have_the_mean_size_of_appended_ones() {
-    let mut marks = AppendHistory::default();
+    let mut history = AppendHistory::default();
     // The 100 preexisting entries are first assumed to have 8 bytes each. After the append, they
     // have the mean size of the new entries, which is 30 bytes.
-    marks.open(10..110, 8, at(0));
-    assert_eq!((marks.size(), marks.appended_at(5)), ((100, 800), Some(at(0))));
-    marks.append(110, 2, 60, at(1));
-    assert_eq!(marks.size(), (102, 3_060));
-    marks.committed(110, at(2), |_, weight| assert_eq!(weight, 1));
-    marks.purge(59);
-    marks.truncate(111);
-    assert_eq!((marks.size(), marks.appended_at(110)), ((51, 1_530), Some(at(1))));
-    marks.purge(110);
-    assert_eq!((marks.size(), marks.appended_at(5)), ((0, 0), None));
+    history.start_with_entries(10..110, 8, at(0));
+    assert_eq!((history.entries_and_bytes(), history.appended_at(5)), ((100, 800), Some(at(0))));
+    history.append(110, 2, 60, at(1));
+    assert_eq!(history.entries_and_bytes(), (102, 3_060));
+    history.sample_commit_latencies(110, at(2), |_, weight| assert_eq!(weight, 1));
+    history.purge(59);
+    history.truncate(111);
+    assert_eq!((history.entries_and_bytes(), history.appended_at(110)), ((51, 1_530), Some(at(1))));
+    history.purge(110);
+    assert_eq!((history.entries_and_bytes(), history.appended_at(5)), ((0, 0), None));
 }
 
 #[test]
 fn appended_at_returns_the_time_of_the_append() {
-    let mut marks = AppendHistory::default();
-    marks.append(5, 2, 0, Stamp::now());
-    let appended = marks.appended_at(6).expect("entry 6 was appended");
-    assert_eq!(marks.appended_at(7), None);
+    let mut history = AppendHistory::default();
+    history.append(5, 2, 0, Stamp::now());
+    let appended = history.appended_at(6).expect("entry 6 was appended");
+    assert_eq!(history.appended_at(7), None);
     // An entry before the start of the log gets the time of the oldest entry in the log.
-    assert_eq!(marks.appended_at(1), Some(appended));
+    assert_eq!(history.appended_at(1), Some(appended));
 }
 
 #[test]
@@ -96,31 +96,31 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
     // `Some(bits)` appends an entry every `1 << bits` nanoseconds, for logs that span from seconds
     // to months. `None` uses random gaps of every magnitude, which need the most marks.
     for gap_bits in [Some(20), Some(30), Some(38), None] {
-        let (mut marks, mut times, mut now) = (AppendHistory::default(), Vec::new(), 0);
+        let (mut history, mut times, mut now) = (AppendHistory::default(), Vec::new(), 0);
         for index in 0..20_000 {
             now += gap_bits.map_or_else(|| random.magnitude(40), |bits| 1 << bits);
-            marks.append(index, 1, 10, at(now));
+            history.append(index, 1, 10, at(now));
             times.push(at(now));
             // Check a random entry that is already in the log.
             let entry = index - random.magnitude(15).min(index);
             // Compare in ticks, because the tick rate can be recalibrated between two conversions.
-            let [age, reported_age] = [times[entry as usize], marks.appended_at(entry).unwrap()]
+            let [age, reported_age] = [times[entry as usize], history.appended_at(entry).unwrap()]
                 .map(|time| at(now).to_bits() - time.to_bits());
             assert!(
                 reported_age <= age && age - reported_age <= age / 8 + at(RESOLUTION_NS).to_bits(),
                 "{reported_age} for {age}"
             );
         }
-        assert_eq!(marks.size(), (20_000, 200_000));
+        assert_eq!(history.entries_and_bytes(), (20_000, 200_000));
     }
 }
 
 #[test]
 fn a_restart_keeps_the_marks_only_if_they_cover_the_log() {
-    let mut marks = history_with_entries(10);
-    marks.open(3..9, 1, at(20 * RESOLUTION_NS));
-    assert_eq!((marks.size(), marks.appended_at(3)), ((6, 60), Some(at(3 * RESOLUTION_NS))));
+    let mut history = history_with_entries(10);
+    history.start_with_entries(3..9, 1, at(20 * RESOLUTION_NS));
+    assert_eq!((history.entries_and_bytes(), history.appended_at(3)), ((6, 60), Some(at(3 * RESOLUTION_NS))));
     // If the log differs from the marks, its entries get the mean size of the earlier appends.
-    marks.open(1..21, 1, at(30 * RESOLUTION_NS));
-    assert_eq!((marks.size(), marks.appended_at(3)), ((20, 200), Some(at(30 * RESOLUTION_NS))));
+    history.start_with_entries(1..21, 1, at(30 * RESOLUTION_NS));
+    assert_eq!((history.entries_and_bytes(), history.appended_at(3)), ((20, 200), Some(at(30 * RESOLUTION_NS))));
 }

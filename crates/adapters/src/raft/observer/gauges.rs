@@ -22,11 +22,11 @@ impl Observer {
         let purged = log.first_index() - 1;
         let last = log.last_index();
         let mut retained = self.probe.shared.retained.lock();
-        if purged > self.purged {
+        if purged > self.purged_index {
             retained.append_history.purge(purged);
             metrics.log_compactions.inc();
         }
-        self.purged = purged;
+        self.purged_index = purged;
         let leader = if raft.leader_id == INVALID_ID { NO_LEADER } else { raft.leader_id as f64 };
         metrics.running.set(1.0);
         metrics.current_term.set(raft.term as f64);
@@ -37,7 +37,7 @@ impl Observer {
         // `purged`, even if the application has not reported that snapshot.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
         metrics.log_entries.set(last.saturating_sub(purged) as f64);
-        let (_, log_bytes) = retained.append_history.size();
+        let (_, log_bytes) = retained.append_history.entries_and_bytes();
         metrics.log_bytes.set(log_bytes as f64);
         drop(retained);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);

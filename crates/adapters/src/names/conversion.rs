@@ -1,11 +1,11 @@
 //! Converts the floats of other libraries to the integers of a histogram.
 
-use super::sanitize::clean_name;
+use super::sanitize::sanitize_metric_name;
 use tachometer_engine::Unit;
 
 /// How a caller's float values are converted to the integers that a histogram records.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Measure {
+pub(crate) struct Conversion {
     /// The unit of the recorded integers.
     pub(crate) unit: Unit,
     /// The factor from the caller's values to the recorded integers, such as 1e9 from seconds to
@@ -13,30 +13,30 @@ pub(crate) struct Measure {
     pub(crate) scale: f64,
 }
 
-impl Measure {
+impl Conversion {
     /// For whole numbers.
-    pub(crate) const PLAIN: Measure = Measure { unit: Unit::None, scale: 1.0 };
+    pub(crate) const INTEGERS: Conversion = Conversion { unit: Unit::None, scale: 1.0 };
     /// For fractional values. They are recorded in billionths, so a `u64` holds up to 18 billion.
-    pub(crate) const FRACTION: Measure = Measure { unit: Unit::Billionths, scale: 1e9 };
+    pub(crate) const BILLIONTHS: Conversion = Conversion { unit: Unit::Billionths, scale: 1e9 };
 
     /// For durations. `nanoseconds` is the length of the caller's unit, such as 1e6 for
     /// milliseconds.
-    pub(crate) const fn time(nanoseconds: f64) -> Measure {
-        Measure { unit: Unit::Nanoseconds, scale: nanoseconds }
+    pub(crate) const fn time(nanoseconds: f64) -> Conversion {
+        Conversion { unit: Unit::Nanoseconds, scale: nanoseconds }
     }
 
     /// For sizes. `bytes` is the size of the caller's unit, such as 1024 for kibibytes.
-    pub(crate) const fn size(bytes: f64) -> Measure {
-        Measure { unit: Unit::Bytes, scale: bytes }
+    pub(crate) const fn size(bytes: f64) -> Conversion {
+        Conversion { unit: Unit::Bytes, scale: bytes }
     }
 
-    /// Infers the measure from the suffix of `name`. Returns `fallback` if the suffix is unknown.
-    pub(crate) fn from_name(name: &str, fallback: Measure) -> Measure {
-        match clean_name(name, true) {
-            name if name.ends_with("_seconds") => Measure::time(1e9),
-            name if name.ends_with("_bytes") => Measure::size(1.0),
-            // Nanosecond values are too large for `FRACTION`, and have no meaningful fractions.
-            name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Measure::PLAIN,
+    /// Infers the conversion from the suffix of `name`. Returns `fallback` for other suffixes.
+    pub(crate) fn from_name(name: &str, fallback: Conversion) -> Conversion {
+        match sanitize_metric_name(name) {
+            name if name.ends_with("_seconds") => Conversion::time(1e9),
+            name if name.ends_with("_bytes") => Conversion::size(1.0),
+            // Nanosecond values are too large for `BILLIONTHS`, and have no meaningful fractions.
+            name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Conversion::INTEGERS,
             _ => fallback,
         }
     }
@@ -46,9 +46,9 @@ impl Measure {
     /// Returns `None` if `value` is negative, infinite or NaN, or if the result exceeds `u64::MAX`.
     /// With a scale of 1, a result that is too large saturates instead.
     #[inline]
-    pub(crate) fn recorded(self, value: f64) -> Option<u64> {
+    pub(crate) fn to_integer(self, value: f64) -> Option<u64> {
         const TWO_POW_64: f64 = 18_446_744_073_709_551_616.0;
-        self.recorded_fast(value).or_else(|| {
+        self.to_integer_fast(value).or_else(|| {
             let scaled = value * self.scale;
             // The cast saturates, which is only acceptable if the value is not scaled.
             let fits = scaled < TWO_POW_64 || scaled == value;
@@ -56,9 +56,9 @@ impl Measure {
         })
     }
 
-    /// Like `recorded`, but returns `None` unless the result is below 2⁵².
+    /// Like `to_integer`, but returns `None` unless the result is below 2⁵².
     #[inline(always)]
-    pub(crate) fn recorded_fast(self, value: f64) -> Option<u64> {
+    pub(crate) fn to_integer_fast(self, value: f64) -> Option<u64> {
         /// Floats of at least this magnitude are whole numbers, so adding this constant rounds to
         /// the nearest integer, with ties to even.
         const TWO_POW_52: f64 = (1_u64 << 52) as f64;
@@ -97,7 +97,7 @@ mod tests {
         let magnitudes = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
         for value in boundaries.into_iter().chain(magnitudes) {
             let expected = value.round_ties_even() as u64;
-            assert_eq!(Measure::PLAIN.recorded(value), Some(expected), "{value}");
+            assert_eq!(Conversion::INTEGERS.to_integer(value), Some(expected), "{value}");
         }
     }
 }
