@@ -41,7 +41,12 @@ impl Config {
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
-        parse(text, None, None, std::iter::empty()).map(|loaded| (loaded.config, loaded.shared))
+        // Without overrides, no `toml::Table` is needed. A table cannot hold every `u64`.
+        let schema = toml::from_str::<Schema>(text);
+        let (config, shared) =
+            schema.map_err(|error| ConfigError::from_toml_error(text, &error))?.into_views();
+        config.check_sections(Inputs::Skip).map_err(|error| error.in_text(text))?;
+        Ok((config, shared))
     }
 
     /// Loads the configuration file at `path` and applies overrides from the environment.

@@ -142,3 +142,9 @@ fn a_new_target_can_have_a_bearer_token() {
     assert_eq!(config.targets.len(), 1);
     assert!(config.targets["store"].bearer_token.is_some());
 }
+
+#[test]
+fn a_variable_whose_name_is_only_the_prefix_is_ignored() {
+    let (config, names) = Config::parse_with("", [("TACHOMETER_", "1")]).unwrap();
+    assert_eq!((config, names), (Config::default(), Vec::new()));
+}

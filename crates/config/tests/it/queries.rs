@@ -50,3 +50,9 @@ fn rules_and_listeners_use_the_configured_limits() {
         );
     });
 }
+
+#[test]
+fn parse_all_accepts_the_largest_sample_limit() {
+    let text = format!("[queries]\nmax_samples = {}\n", u64::MAX);
+    assert_eq!(Config::parse_all(&text).unwrap().1.queries.max_samples, u64::MAX);
+}
