@@ -70,15 +70,21 @@ impl Socket {
                 // would make each scrape wait for a delayed ACK. An error is ignored, because the
                 // only consequence is that delay.
                 let _ = stream.set_nodelay(true);
-                registry.register(&mut stream, token, interests)?;
+                registry.register(&mut stream, token, interests).map_err(aborted)?;
                 Ok(Some(Box::new(stream)))
             }
             #[cfg(unix)]
             Socket::Unix(socket, _) => {
                 let (mut stream, _) = socket.accept()?;
-                registry.register(&mut stream, token, interests)?;
+                registry.register(&mut stream, token, interests).map_err(aborted)?;
                 Ok(Some(Box::new(stream)))
             }
         }
     }
+}
+
+/// Wraps an error that affects only the connection that was just accepted, so that the listener
+/// goes on accepting others without a pause.
+pub(crate) fn aborted(error: io::Error) -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionAborted, error)
 }

@@ -18,7 +18,7 @@ use crate::metrics::Limit;
 use crate::request::Route;
 use crate::scrape::ScrapeKey;
 use crate::service::Service;
-use crate::transport::{Encryption, Socket, Stream};
+use crate::transport::{Encryption, Socket, Stream, aborted};
 use mio::{Events, Poll, Token, Waker};
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, ErrorKind};
@@ -200,7 +200,7 @@ impl Worker {
                     self.service.metrics.record_closed(Limit::Network);
                     continue;
                 }
-                // The client disconnected before it was accepted.
+                // The client disconnected early, or its connection could not be set up.
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => {
@@ -230,7 +230,7 @@ impl Worker {
     /// Accepts one connection. Returns `None` if the client is not in the allow list.
     fn accept_stream(&self, token: Token) -> io::Result<Option<Box<dyn Stream>>> {
         match (self.socket.accept(self.poll.registry(), token)?, &self.encryption) {
-            (Some(stream), Some(encrypt)) => encrypt(stream).map(Some),
+            (Some(stream), Some(encrypt)) => encrypt(stream).map(Some).map_err(aborted),
             (stream, _) => Ok(stream),
         }
     }
