@@ -1,5 +1,5 @@
 //! Runs loom models of the kernel, tachometer's lock-free core. Also runs mutation tests, which
-//! *weaken* one step of the protocol, called a [`Site`], by skipping it or relaxing its ordering.
+//! *weaken* one step of the protocol, called a `Site`, by skipping it or relaxing its ordering.
 //! The model must then fail.
 //!
 //! The crate documentation of `tachometer-kernel` defines the terms (cut, shard, bank, guest,
