@@ -33,11 +33,11 @@ impl Config {
     /// or a section needs the history while that is disabled.
     pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
         self.check()?;
-        self.check_startup(shared).map_err(KeyError::without_position)
+        self.check_startup_requirements(shared).map_err(KeyError::without_position)
     }
 
     /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
-    pub(super) fn check_startup(&self, shared: &SharedConfig) -> Result<(), KeyError> {
+    pub(super) fn check_startup_requirements(&self, shared: &SharedConfig) -> Result<(), KeyError> {
         shared.check()?;
         if self.history.enabled
             && let Some(path) = &self.history.directory

@@ -14,7 +14,7 @@ use tachometer_net::settings::{HasSettings, Scheme};
 
 /// The values of one table's connection keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Connection {
+pub(super) struct ConnectionKeys {
     pub(super) headers: BTreeMap<String, Secret>,
     pub(super) user: Option<String>,
     pub(super) password: Option<Secret>,
@@ -27,9 +27,9 @@ pub(super) struct Connection {
     pub(super) proxy: Option<Secret>,
 }
 
-impl Connection {
+impl ConnectionKeys {
     /// Returns the keys that are stored in the first of `urls`.
-    pub(super) fn stored_in<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> Connection {
+    pub(super) fn stored_in<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> ConnectionKeys {
         urls.into_iter().next().map(|url| (*url.connection).clone()).unwrap_or_default()
     }
 
@@ -41,7 +41,7 @@ impl Connection {
         url_key: &str,
     ) -> Result<(), String> {
         let mut urls = urls.into_iter().peekable();
-        if urls.peek().is_none() && self != Connection::default() {
+        if urls.peek().is_none() && self != ConnectionKeys::default() {
             return Err(format!(
                 "a proxy, certificate or user is set, but there is no `{url_key}`"
             ));
@@ -54,10 +54,10 @@ impl Connection {
 
     /// Returns these keys, without the certificate files if `inputs` is [`Inputs::Skip`]. Some
     /// components read those files as soon as they are built, which a check must then avoid.
-    pub(super) fn with_files_for(self, inputs: Inputs) -> Connection {
+    pub(super) fn without_files_if_skipped(self, inputs: Inputs) -> ConnectionKeys {
         match inputs {
             Inputs::Read => self,
-            Inputs::Skip => Connection { ca_file: None, client_certificate: None, ..self },
+            Inputs::Skip => ConnectionKeys { ca_file: None, client_certificate: None, ..self },
         }
     }
 

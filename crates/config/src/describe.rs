@@ -102,7 +102,7 @@ impl ListenerConfig {
         }
         let scheme = if self.is_encrypted() { "https" } else { "http" };
         let prefix = self.prefix.trim_end_matches('/');
-        let mut line = match self.socket() {
+        let mut line = match self.socket_path() {
             Some(path) => format!(
                 "listener: {scheme} on the socket {path} (mode {:o}), at {prefix}/metrics",
                 self.socket_mode

@@ -71,7 +71,7 @@ impl KeyError {
 
     /// Converts to an error at the key's position in `text`. If `text` lacks the key, this uses the
     /// position of the nearest enclosing key.
-    pub(super) fn in_text(self, text: &str) -> ConfigError {
+    pub(super) fn with_position_in(self, text: &str) -> ConfigError {
         let span = DeTable::parse(text).ok().and_then(|table| span_of(table.get_ref(), &self.path));
         let place = span.map(|span| line_and_column(text, span.start));
         ConfigError { place, ..self.without_position() }

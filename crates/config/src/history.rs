@@ -1,7 +1,7 @@
 //! The `[history]` section, including the backend that can serve queries instead of the history.
 
 use super::check::Inputs;
-use super::connection::Connection;
+use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{Table as _, set_if_some, settings};
 use super::{Secret, Span, TargetUrl};
@@ -126,7 +126,7 @@ impl HistoryConfig {
     #[cfg(feature = "backend")]
     fn instantiate_backend(&self, inputs: Inputs) -> Result<Option<Backend>, KeyError> {
         let Some(url) = &self.backend else { return Ok(None) };
-        let connection = self.connection().with_files_for(inputs);
+        let connection = self.connection().without_files_if_skipped(inputs);
         let mut builder = connection.apply(Backend::builder(&*url.text), inputs, &["history"])?;
         set_if_some!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
         let invalid = |error| KeyError::from_error(&["history", "backend"], error);
@@ -134,10 +134,10 @@ impl HistoryConfig {
     }
 
     /// Returns the backend's connection keys. Those without a field here are stored in its URL.
-    fn connection(&self) -> Connection {
+    fn connection(&self) -> ConnectionKeys {
         let headers = self.backend_headers.clone();
         let bearer_token = self.backend_token.clone();
-        Connection { headers, bearer_token, ..Connection::stored_in(&self.backend) }
+        ConnectionKeys { headers, bearer_token, ..ConnectionKeys::stored_in(&self.backend) }
     }
 
     pub(super) fn check(&self, inputs: Inputs) -> Result<(), KeyError> {

@@ -32,8 +32,8 @@
 //! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
 //! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
 //! | `[scrape]` | Sums over a label in `/metrics` | `ScrapeConfig::apply`, before the listener is created |
-//! | `[worst]` | Exporting only the worst values of a label | [`WorstConfig::apply`], before the engine starts |
-//! | `[peaks]` | Recent maxima of histograms, and the window of all peaks | [`PeaksConfig::apply`], before the engine starts |
+//! | `[worst]` | Exporting separate series only for the label values that rank worst by a metric, such as the slowest Raft groups | [`WorstConfig::apply`], before the engine starts |
+//! | `[peaks]` | Which histograms export their recent maximum, and how long those maxima and the extremes of peak gauges are exported | [`PeaksConfig::apply`], before the engine starts |
 //! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
 //! | `[listener]` | The address, TLS, credentials, allowed networks and limits | `ListenerConfig::bind` (feature `http`) |
 //! | `[rules]`, `[alerts]` | Rule files and alert thresholds | `Config::rule_manager` (features `history` and `rules`) |
@@ -127,7 +127,11 @@ use std::collections::BTreeMap;
 /// An example configuration that documents every key and its default.
 pub const EXAMPLE: &str = include_str!("example.toml");
 
-/// All operator settings except those in [`SharedConfig`].
+/// The operator's settings, with a field for most sections of the configuration file.
+///
+/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]` and
+/// `[rules.external_labels]` are in [`SharedConfig`] instead, because adding fields to this struct
+/// would break programs that build it with a struct literal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Schema")]
 pub struct Config {

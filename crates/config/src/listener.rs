@@ -69,7 +69,7 @@ pub struct ListenerTls {
 
 impl ListenerConfig {
     /// Returns the socket path, if the address is a Unix socket.
-    pub(super) fn socket(&self) -> Option<&str> {
+    pub(super) fn socket_path(&self) -> Option<&str> {
         self.address.strip_prefix(UNIX_PREFIX)
     }
 
@@ -86,7 +86,7 @@ impl ListenerConfig {
     pub(super) fn check(&self, inputs: Inputs) -> Result<(), KeyError> {
         let invalid = |key: &str, reason: &str| Err(KeyError::at(&["listener", key], reason));
         let is_port = |port: &str| port.parse::<u16>().is_ok();
-        let is_valid = match self.socket() {
+        let is_valid = match self.socket_path() {
             Some(path) => !path.is_empty(),
             None => self.address.rsplit_once(':').is_some_and(|(host, port)| {
                 let bracketed = host.starts_with('[') && host.ends_with(']');
@@ -202,7 +202,7 @@ impl ListenerConfig {
         builder: ListenerBuilder,
         engine: &Engine,
     ) -> Result<Listener, Error> {
-        match self.socket() {
+        match self.socket_path() {
             Some(path) => builder.bind_unix(engine, path),
             None => builder.bind(engine, self.address.as_str()),
         }

@@ -45,7 +45,7 @@ impl Config {
         let schema = toml::from_str::<Schema>(text);
         let (config, shared) =
             schema.map_err(|error| ConfigError::from_toml_error(text, &error))?.into_views();
-        config.check_sections(Inputs::Skip).map_err(|error| error.in_text(text))?;
+        config.check_sections(Inputs::Skip).map_err(|error| error.with_position_in(text))?;
         Ok((config, shared))
     }
 
@@ -147,8 +147,8 @@ fn load(path: Option<&Path>, address: Option<&str>, inputs: Inputs) -> Result<Lo
     let loaded = parse(&text, path.and_then(Path::parent), address, std::env::vars_os())
         .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
     if inputs == Inputs::Read {
-        let checked = loaded.config.check_startup(&loaded.shared);
-        checked.map_err(|error| in_file(error.in_text(&text)))?;
+        let checked = loaded.config.check_startup_requirements(&loaded.shared);
+        checked.map_err(|error| in_file(error.with_position_in(&text)))?;
     }
     Ok(loaded)
 }
@@ -161,17 +161,17 @@ fn parse(
     address: Option<&str>,
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Loaded, ConfigError> {
-    let in_text = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
+    let to_config_error = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
     // Deserialize `text` directly first, only to report its errors with line numbers. The
     // `toml::Table` that is deserialized below no longer has them.
-    toml::from_str::<Schema>(text).map_err(in_text)?;
-    let mut table: toml::Table = toml::from_str(text).map_err(in_text)?;
+    toml::from_str::<Schema>(text).map_err(to_config_error)?;
+    let mut table: toml::Table = toml::from_str(text).map_err(to_config_error)?;
     if let Some(directory) = directory {
         resolve_paths(directory, Schema::SHAPE, &mut table);
     }
     let overrides = apply_environment(&mut table, environment)?;
     let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
-    let (mut config, shared) = Schema::deserialize(table).map_err(in_text)?.into_views();
+    let (mut config, shared) = Schema::deserialize(table).map_err(to_config_error)?.into_views();
     if !has_address && let Some(address) = address {
         address.clone_into(&mut config.listener.address);
     }

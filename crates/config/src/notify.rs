@@ -1,7 +1,7 @@
 //! The `[notify.NAME]` sections, which configure alert handlers.
 
 use super::check::Inputs;
-use super::connection::Connection;
+use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{check_type, set_if_some, settings, types};
 use super::{Config, Secret, Span, TargetUrl};
@@ -63,10 +63,10 @@ types! {
 
 impl NotifyConfig {
     /// Returns the connection keys. Those without a field here are stored in the URLs.
-    fn connection(&self) -> Connection {
-        let stored = Connection::stored_in(&self.urls);
+    fn connection(&self) -> ConnectionKeys {
+        let stored = ConnectionKeys::stored_in(&self.urls);
         let NotifyConfig { headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        Connection { headers, user, password, bearer_token, ca_file, ..stored }
+        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..stored }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {

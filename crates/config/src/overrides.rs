@@ -78,7 +78,7 @@ fn is_service_variable(name: &str, value: &str) -> bool {
 pub(super) fn attribute_error(error: KeyError, overrides: &[Override], text: &str) -> ConfigError {
     let sets_key = overrides.iter().find(|variable| error.path.starts_with(&variable.path));
     let sets_inner_key = overrides.iter().find(|variable| variable.path.starts_with(&error.path));
-    let error = error.in_text(text);
+    let error = error.with_position_in(text);
     // If the error is about a whole table, a variable that sets a key in that table is blamed only
     // if the error has no position in `text`. The table was then created by variables alone.
     match sets_key.or(sets_inner_key.filter(|_| error.place.is_none())) {

@@ -17,7 +17,7 @@ use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 /// Requires the `history` and `rules` features.
 impl RulesConfig {
     /// Like [`load`](Self::load), but returns a [`KeyError`] for the key `rules.files`.
-    pub(super) fn read(&self) -> Result<Vec<RuleFile>, KeyError> {
+    pub(super) fn read_files(&self) -> Result<Vec<RuleFile>, KeyError> {
         let invalid = |reason| KeyError::at(&["rules", "files"], reason);
         // Limit the total memory of the rules, which YAML aliases can make much larger than the
         // files.
@@ -54,7 +54,7 @@ impl RulesConfig {
     /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
     /// problem with its line number.
     pub fn load(&self) -> Result<Vec<RuleFile>, Error> {
-        self.read().map_err(|error| error.into_setting_error("rules"))
+        self.read_files().map_err(|error| error.into_setting_error("rules"))
     }
 
     /// Returns a manager builder with the settings of this section, but without its files.

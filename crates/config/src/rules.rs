@@ -43,7 +43,7 @@ impl RulesConfig {
         // Read the rule files only to check that they are valid.
         #[cfg(all(feature = "history", feature = "rules"))]
         if inputs == Inputs::Read {
-            self.read()?;
+            self.read_files()?;
         }
         Ok(())
     }

@@ -195,8 +195,10 @@ macro_rules! settings {
         $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($added)+ } }
         $crate::schema::settings! { $(#[$attribute])* pub struct $name { $($keys)+ } views $schema }
     };
-    // With `adds to url`, the newer keys must be fields of `Connection`. Their values are stored
-    // inside the `TargetUrl` in the view's field `url`, so converting to the view loses nothing.
+    // `adds to url` is for newer keys that configure the connection to a URL, such as `proxy`. The
+    // view has no fields for them, so the `TargetUrl` in its field `url` carries their values next
+    // to the URL's text, and converting to the view loses nothing. Each such key must be a field of
+    // `connection::ConnectionKeys`, which the calling module must import.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
         $($added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
@@ -210,7 +212,7 @@ macro_rules! settings {
             type Error = String;
 
             fn try_from(mut schema: $schema) -> Result<Self, String> {
-                let added = Connection { $($added: schema.$added.take(),)+ ..Default::default() };
+                let added = ConnectionKeys { $($added: schema.$added.take(),)+ ..Default::default() };
                 added.store_in(&mut schema.$url, stringify!($url))?;
                 Ok(schema.into_view())
             }
@@ -218,7 +220,7 @@ macro_rules! settings {
 
         impl From<$name> for $schema {
             fn from(view: $name) -> Self {
-                let added = Connection::stored_in(&view.$url);
+                let added = ConnectionKeys::stored_in(&view.$url);
                 $schema { $($added: added.$added,)+ ..$schema::from_view(view) }
             }
         }
@@ -231,7 +233,9 @@ macro_rules! view_conversions {
     ($view:ident $keys:tt) => {};
     ($view:ident { $($key:ident)+ } $schema:ident) => {
         impl $schema {
-            #[allow(dead_code, reason = "`[rules]` is serialized without its newer keys")]
+            // Only serializing a view through its schema calls this. `[rules]` is serialized
+            // directly, so the function is unused for that table.
+            #[allow(dead_code, reason = "unused for `[rules]`")]
             fn from_view(view: $view) -> Self {
                 $schema { $($key: view.$key,)+ ..Default::default() }
             }
@@ -290,14 +294,14 @@ pub(crate) use {first, set_if_some, settings, types, view_conversions};
 /// no key that is only for other types. `kind` is the value of `type`, and `all_kinds` lists its
 /// valid values.
 ///
-/// `misplaced` formats the error for a key of another type, given the table's type and the types
-/// that accept the key.
+/// `describe_misplaced` formats the error for a key of another type, given the table's type and the
+/// types that accept the key.
 pub(crate) fn check_type<T: Setting + Table>(
     table: &T,
     path: &[&str],
     kind: Option<&str>,
     all_kinds: &[&str],
-    misplaced: fn(&str, &str) -> String,
+    describe_misplaced: fn(&str, &str) -> String,
 ) -> Result<(), KeyError> {
     let quoted = |names: &[&str]| format!("\"{}\"", names.join("\", \""));
     let Some(kind) = kind else {
@@ -309,7 +313,7 @@ pub(crate) fn check_type<T: Setting + Table>(
     for key in T::SHAPE.keys() {
         let accepted_by = key.accepted_by.unwrap_or(all_kinds);
         if present.contains(&key.name) && !accepted_by.contains(&kind) {
-            return Err(KeyError::in_table(path, key.name, misplaced(kind, &quoted(accepted_by))));
+            return Err(KeyError::in_table(path, key.name, describe_misplaced(kind, &quoted(accepted_by))));
         }
     }
     for key in T::SHAPE.keys() {

@@ -28,7 +28,7 @@ pub struct SharedConfig {
     pub formats: FormatsConfig,
     /// What `/metrics` returns.
     pub scrape: ScrapeConfig,
-    /// Exporting only the worst values of a label.
+    /// Exporting separate series only for the label values that rank worst by a metric.
     pub worst: WorstConfig,
     /// Recent extremes of histograms and gauges.
     pub peaks: PeaksConfig,

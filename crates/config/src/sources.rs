@@ -1,7 +1,7 @@
 //! The `[sources.NAME]` sections, which configure external sources to poll.
 
 use super::check::Inputs;
-use super::connection::Connection;
+use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{check_type, set_if_some, settings, types};
 use super::{Config, Secret, Span, TargetUrl};
@@ -125,9 +125,9 @@ pub enum SourceMetricType {
 
 impl SourceConfig {
     /// Returns the connection keys. Those without a field here are stored in the URL.
-    fn connection(&self) -> Connection {
+    fn connection(&self) -> ConnectionKeys {
         let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        Connection { headers, user, password, bearer_token, ca_file, ..Connection::stored_in(&url) }
+        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..ConnectionKeys::stored_in(&url) }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
@@ -204,7 +204,7 @@ impl SourceConfig {
     fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Box<dyn Source>, KeyError> {
         let invalid = |error| attribute_error(name, error);
         let path = ["sources", name];
-        let connection = self.connection().with_files_for(inputs);
+        let connection = self.connection().without_files_if_skipped(inputs);
         let url = self.url.as_ref().map_or("", |url| &url.text);
         Ok(match (self.kind, self.command.split_first()) {
             (Some(SourceType::Host), _) => {

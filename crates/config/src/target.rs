@@ -1,7 +1,7 @@
 //! The `[push]` and `[targets.NAME]` sections, and the keys that each target type accepts.
 
 use super::check::Inputs;
-use super::connection::Connection;
+use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{check_type, settings, types};
 use super::{Secret, Span, TargetUrl};
@@ -205,9 +205,9 @@ pub enum TargetVersion {
 
 impl TargetConfig {
     /// Returns the connection keys. `proxy` has no field here, and is stored in the URL.
-    pub(super) fn connection(&self) -> Connection {
+    pub(super) fn connection(&self) -> ConnectionKeys {
         let target = self.clone();
-        Connection {
+        ConnectionKeys {
             headers: target.headers,
             user: target.user,
             password: target.password,
@@ -216,7 +216,7 @@ impl TargetConfig {
             ca_file: target.ca_file,
             client_certificate: target.client_certificate,
             client_key: target.client_key,
-            proxy: Connection::stored_in(&self.url).proxy,
+            proxy: ConnectionKeys::stored_in(&self.url).proxy,
         }
     }
 

@@ -1,7 +1,7 @@
 //! URLs that are displayed without their credentials and query string, and the connection settings
 //! that they carry.
 
-use super::connection::Connection;
+use super::connection::ConnectionKeys;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
@@ -13,7 +13,7 @@ use std::fmt;
 pub struct TargetUrl {
     /// The whole URL, which must not be displayed.
     pub(super) text: String,
-    pub(super) connection: Box<Connection>,
+    pub(super) connection: Box<ConnectionKeys>,
 }
 
 impl TargetUrl {

@@ -8,8 +8,9 @@ use tachometer_engine::runtime::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, con
 use tachometer_engine::{Combine, Error, Worst};
 
 settings! {
-    /// The `[worst]` section: exports separate series only for the worst values of a label, and
-    /// combines the series of all other values into a *remainder*. See [`Worst`].
+    /// The `[worst]` section: ranks the values of a label by a metric, such as Raft groups by their
+    /// commit latency. Separate series are exported only for the worst values, and the series of
+    /// all other values are combined into a *remainder*. See [`Worst`].
     #[non_exhaustive]
     pub struct WorstConfig {
         /// The label whose values are ranked. If unset, every series is exported.

@@ -162,9 +162,9 @@ impl Dashboard {
         let (mut panels, mut last_id, mut y) = (Vec::new(), 0, 0);
         let columns = GRID_WIDTH / PANEL_WIDTH;
         for row in &self.rows {
-            let expanded: Vec<_> = row.panels.iter().flat_map(panel::expand).collect();
+            let grafana_panels: Vec<_> = row.panels.iter().flat_map(panel::grafana_panels).collect();
             let mut row_panels = Vec::new();
-            for (index, panel) in expanded.iter().enumerate() {
+            for (index, panel) in grafana_panels.iter().enumerate() {
                 let left = index % columns * PANEL_WIDTH;
                 let top = y + 1 + index / columns * PANEL_HEIGHT;
                 let position = json!({"x": left, "y": top, "w": PANEL_WIDTH, "h": PANEL_HEIGHT});
@@ -178,8 +178,8 @@ impl Dashboard {
                 "gridPos": {"x": 0, "y": y, "w": GRID_WIDTH, "h": 1}, "panels": nested,
             }));
             panels.extend(following);
-            last_id += 1 + expanded.len();
-            y += 1 + expanded.len().div_ceil(columns) * PANEL_HEIGHT;
+            last_id += 1 + grafana_panels.len();
+            y += 1 + grafana_panels.len().div_ceil(columns) * PANEL_HEIGHT;
         }
         json!({
             "uid": self.name.uid(),

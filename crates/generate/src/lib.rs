@@ -40,7 +40,7 @@ pub fn rules<'a>(
     let (mut files, mut taken_stems) = (Vec::new(), HashSet::new());
     for bundle in bundles {
         let mut name = Name::new(bundle.title());
-        name.skip_taken(&taken_stems);
+        name.make_unique(&taken_stems);
         let file = RuleFile::of_bundles(&format!("{}.yml", name.file_stem()), [bundle])?;
         if !file.groups().is_empty() {
             taken_stems.insert(name.file_stem());

@@ -31,7 +31,7 @@ impl Name {
 
     /// Changes the name until its [file stem](Self::file_stem) is not in `taken`. This also makes
     /// the uid unique, because names with different file stems have different uids.
-    pub(crate) fn skip_taken(&mut self, taken: &HashSet<String>) {
+    pub(crate) fn make_unique(&mut self, taken: &HashSet<String>) {
         while taken.contains(&self.file_stem()) {
             self.attempt += 1;
         }

@@ -26,7 +26,7 @@ pub(super) fn data_source() -> Value {
 }
 
 /// Returns the Grafana panels for a declared panel.
-pub(super) fn expand(panel: &Panel) -> Vec<GrafanaPanel<'_>> {
+pub(super) fn grafana_panels(panel: &Panel) -> Vec<GrafanaPanel<'_>> {
     let histogram = panel.histogram.as_deref().filter(|_| panel.kind == PanelKind::Heatmap);
     let heatmap =
         histogram.map(|histogram| GrafanaPanel { panel, heatmap_histogram: Some(histogram) });
@@ -93,7 +93,7 @@ impl GrafanaPanel<'_> {
             "unit": unit_id(self.panel.unit),
             "custom": custom,
             "mappings": [],
-            "thresholds": {"mode": "absolute", "steps": steps(&self.panel.thresholds)},
+            "thresholds": {"mode": "absolute", "steps": threshold_steps(&self.panel.thresholds)},
             "color": {"mode": "palette-classic"},
         });
         if self.panel.kind == PanelKind::Timeline {
@@ -141,7 +141,7 @@ fn color(severity: Severity) -> &'static str {
 /// Returns Grafana's threshold steps, which color the values beyond each alert's bound by the
 /// alert's severity, and all other values green. Each step applies from its value upwards, and the
 /// first step has no value.
-fn steps(thresholds: &[Threshold]) -> Vec<Value> {
+fn threshold_steps(thresholds: &[Threshold]) -> Vec<Value> {
     let mut sorted: Vec<&Threshold> = thresholds.iter().collect();
     sorted.sort_by(|a, b| a.bound.value().total_cmp(&b.bound.value()));
     let (lower, upper): (Vec<&Threshold>, Vec<&Threshold>) = sorted
@@ -232,7 +232,7 @@ mod tests {
     #[test]
     fn steps_have_alert_colors_beyond_the_bounds_and_green_between() {
         let threshold = |bound, severity| Threshold { bound, severity, alert: "A" };
-        let actual = steps(&[
+        let actual = threshold_steps(&[
             threshold(Bound::Above(9.0), Severity::Critical),
             threshold(Bound::Below(2.0), Severity::Warning),
             threshold(Bound::AtLeast(8.0), Severity::Warning),
@@ -250,7 +250,7 @@ mod tests {
             (Some(9.0), "red"),
         ];
         assert_eq!(actual, expected);
-        assert_eq!(steps(&[]), [json!({"color": "green", "value": null})]);
+        assert_eq!(threshold_steps(&[]), [json!({"color": "green", "value": null})]);
     }
 
     #[test]

@@ -68,7 +68,7 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
     }
     let mut taken = HashSet::new();
     for dashboard in &mut dashboards {
-        dashboard.name.skip_taken(&taken);
+        dashboard.name.make_unique(&taken);
         taken.insert(dashboard.name.file_stem());
     }
     dashboards

@@ -50,7 +50,7 @@ struct Candidates<'a> {
 /// The components found so far, up to `MAX_HEALTH_COMPONENTS`.
 struct Components<'a, 'b> {
     /// The components that appear in every report.
-    declared: &'a BTreeSet<String>,
+    declared_components: &'a BTreeSet<String>,
     found: BTreeMap<&'b str, Candidates<'b>>,
     /// The number of components in `found` that are neither declared nor `other`.
     undeclared_count: usize,
@@ -62,9 +62,9 @@ impl<'b> Components<'_, 'b> {
     /// `name` is `None`, this returns the candidates of the component named `other`.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
-        let exists = self.found.contains_key(name) || self.declared.contains(name);
+        let exists = self.found.contains_key(name) || self.declared_components.contains(name);
         // One place within the limit is reserved for `other`.
-        let has_capacity = self.declared.len() + self.undeclared_count + 1 < MAX_HEALTH_COMPONENTS;
+        let has_capacity = self.declared_components.len() + self.undeclared_count + 1 < MAX_HEALTH_COMPONENTS;
         let fits = exists || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
         let name = if fits { name } else { OTHER };
         if !exists && fits && name != OTHER {
@@ -75,19 +75,20 @@ impl<'b> Components<'_, 'b> {
 }
 
 /// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
-/// `declared` has the components that appear in every report. `failing` holds the rules that failed
-/// in the previous evaluation, and is updated to hold those that failed in this one.
+/// `declared_components` has the components that appear in every report. `failing_since` holds the
+/// rules that failed in the previous evaluation, and is updated to hold those that failed in this
+/// one.
 pub(super) fn summarize(
     rules: &Rules,
     now_ms: i64,
     elapsed: Duration,
-    declared: &BTreeSet<String>,
-    failing: &mut FailingSince,
+    declared_components: &BTreeSet<String>,
+    failing_since: &mut FailingSince,
 ) -> RuleSummary {
     let mut summary = RuleSummary { elapsed, ..RuleSummary::default() };
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
-    let mut components = Components { declared, found: BTreeMap::new(), undeclared_count: 0 };
+    let mut components = Components { declared_components, found: BTreeMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     let has_silences = rules.silences().next().is_some();
     let mut position = 0;
@@ -112,7 +113,7 @@ pub(super) fn summarize(
             if let Some(error) = &status.last_error {
                 counts.failing_rules += 1;
                 let key = (file.to_owned(), group.name().to_owned(), index);
-                let since_ms = failing.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
+                let since_ms = failing_since.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
                 still_failing.insert(key, since_ms);
                 let kind = Kind::Failure(error);
                 let state = HealthState::Warning;
@@ -150,7 +151,7 @@ pub(super) fn summarize(
             }
         }
     }
-    *failing = still_failing;
+    *failing_since = still_failing;
     for (name, candidates) in components.found {
         summary.components.push(candidates.into_report(name));
     }

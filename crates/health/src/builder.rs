@@ -23,7 +23,7 @@ pub struct HealthBuilder {
     components: BTreeSet<String>,
     checks: Vec<Check>,
     /// The function of each of `checks`.
-    calls: Vec<CheckFn>,
+    check_fns: Vec<CheckFn>,
     rules_every: Option<Duration>,
     unhealthy_from: HealthState,
     unready_from: HealthState,
@@ -34,7 +34,7 @@ impl HealthBuilder {
         HealthBuilder {
             components: BTreeSet::from([METRICS.to_owned()]),
             checks: Vec::new(),
-            calls: Vec::new(),
+            check_fns: Vec::new(),
             rules_every: None,
             unhealthy_from: HealthState::Critical,
             unready_from: HealthState::Failing,
@@ -68,7 +68,7 @@ impl HealthBuilder {
         let component = component.into();
         self.components.insert(component.clone());
         self.checks.push(Check::new(component, name.into(), interval, time_limit));
-        self.calls.push(Box::new(check));
+        self.check_fns.push(Box::new(check));
         self
     }
 
@@ -113,34 +113,34 @@ impl HealthBuilder {
         let metrics = HealthMetrics::register(engine.registry(), &mut self.checks)?;
         let intervals: Vec<_> = self.checks.iter().map(|check| check.interval).collect();
         let is_manual = engine.handle().is_manual();
-        let manual_calls = if is_manual { std::mem::take(&mut self.calls) } else { Vec::new() };
+        let manual_check_fns = if is_manual { std::mem::take(&mut self.check_fns) } else { Vec::new() };
         let shared = Arc::new(Shared {
             engine: engine.handle(),
             rollup: Mutex::new(RollUp::new(self.components, self.checks, self.rules_every)),
-            calls: Mutex::new(manual_calls),
+            check_fns: Mutex::new(manual_check_fns),
             metrics,
             unhealthy_from: self.unhealthy_from,
             unready_from: self.unready_from,
             #[cfg(feature = "rules")]
-            failing: Mutex::default(),
+            failing_since: Mutex::default(),
         });
-        let mut callers = Vec::new();
+        let mut check_threads = Vec::new();
         // Each check has its own thread, so that a hung check cannot delay the others. A `Caller`
         // is a thread that calls `run` repeatedly, and waits for the returned delay in between.
-        // With a manual clock, `self.calls` is empty by now, so no thread is started.
-        for (index, mut call) in self.calls.into_iter().enumerate() {
+        // With a manual clock, `self.check_fns` is empty by now, so no thread is started.
+        for (index, mut check_fn) in self.check_fns.into_iter().enumerate() {
             let (shared, interval) = (shared.clone(), intervals[index]);
             let run = move || {
-                shared.run_check(index, &mut call);
+                shared.run_check(index, &mut check_fn);
                 Some(interval)
             };
             let operation = "start a health check thread";
-            callers.push(Caller::start("tachometer-check", operation, run)?);
+            check_threads.push(Caller::start("tachometer-check", operation, run)?);
         }
         if shared.metrics.is_some() {
             add_weak_collector(engine.registry(), &shared, Shared::publish_metrics);
         }
-        Ok(Health { shared, _callers: Arc::new(callers) })
+        Ok(Health { shared, _check_threads: Arc::new(check_threads) })
     }
 
     fn validate(&self) -> Result<(), Error> {

@@ -49,7 +49,7 @@ const OTHER: &str = "other";
 pub struct Health {
     shared: Arc<Shared>,
     /// The check threads, which stop when the last clone is dropped.
-    _callers: Arc<Vec<Caller>>,
+    _check_threads: Arc<Vec<Caller>>,
 }
 
 impl Health {
@@ -60,14 +60,14 @@ impl Health {
 
     /// Returns the current report, without waiting for the engine or for a check.
     pub fn report(&self) -> HealthReport {
-        let (summary, prepared) = self.shared.summary();
-        HealthReport { components: prepared.components.clone(), ..summary }
+        let (report, prepared) = self.shared.report_without_components();
+        HealthReport { components: prepared.components.clone(), ..report }
     }
 
     /// Returns the current state of the worst component.
     pub fn status(&self) -> HealthState {
-        let (summary, _) = self.shared.summary();
-        summary.status
+        let (report, _) = self.shared.report_without_components();
+        report.status
     }
 
     /// Runs all checks in sequence on the calling thread.
@@ -97,7 +97,7 @@ impl Health {
 #[cfg(feature = "rules")]
 impl RuleObserver for Health {
     fn evaluated(&self, now_ms: i64, _: &Evaluation, rules: &Rules) {
-        self.shared.evaluated(now_ms, rules);
+        self.shared.record_evaluation(now_ms, rules);
     }
 }
 

@@ -87,8 +87,8 @@ impl HealthMetrics {
             state.set(if component.no_data { f64::NAN } else { component.state.level().into() });
             states.insert(component.name.clone(), state);
         }
-        metrics.left_out.at(LeftOut::Issues).set(prepared.left_out() as f64);
-        let counts = prepared.counts.unwrap_or_default();
+        metrics.left_out.at(LeftOut::Issues).set(prepared.issues_left_out() as f64);
+        let counts = prepared.rule_counts.unwrap_or_default();
         metrics.left_out.at(LeftOut::Components).set(counts.components_left_out as f64);
         metrics.unknown_severities.set(counts.unknown_severities as f64);
     }

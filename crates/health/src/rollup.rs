@@ -19,7 +19,7 @@ use tachometer_support::limits::MAX_HEALTH_ISSUES;
 #[derive(Debug, Default)]
 pub(super) struct RollUp {
     /// The components that appear in every report.
-    pub(super) declared: Arc<BTreeSet<String>>,
+    pub(super) declared_components: Arc<BTreeSet<String>>,
     pub(super) checks: Vec<Check>,
     pub(super) rule_summary: Option<RuleSummary>,
     /// The expected interval between rule evaluations, if the application declared one.
@@ -57,7 +57,7 @@ impl RuleSummary {
 struct CacheKey {
     engine_state: &'static str,
     /// The reason the node is still starting, if it is.
-    starting: Option<String>,
+    startup_reason: Option<String>,
     rules_late: bool,
     degradations: Vec<Degradation>,
 }
@@ -72,22 +72,22 @@ pub(super) struct PreparedReport {
     pub(super) degraded: Vec<DegradationReport>,
     pub(super) since_ms: i64,
     /// The reason the node is still starting, if it is.
-    pub(super) starting: Option<String>,
+    pub(super) startup_reason: Option<String>,
     pub(super) rules_late: bool,
-    pub(super) counts: Option<RulesReport>,
+    pub(super) rule_counts: Option<RulesReport>,
     pub(super) components: Vec<ComponentReport>,
     /// The JSON of `components`, serialized on first use.
     json: OnceLock<String>,
 }
 
 impl PreparedReport {
-    pub(super) fn json(&self) -> &str {
+    pub(super) fn components_json(&self) -> &str {
         // Cannot fail: the components hold only strings and numbers.
         self.json.get_or_init(|| serde_json::to_string(&self.components).unwrap_or_default())
     }
 
     /// Returns the total number of issues omitted from the components' lists.
-    pub(super) fn left_out(&self) -> usize {
+    pub(super) fn issues_left_out(&self) -> usize {
         let omitted = |component: &ComponentReport| {
             component.issues_left_out
                 + component.pending_left_out
@@ -100,11 +100,11 @@ impl PreparedReport {
 
 impl RollUp {
     pub(super) fn new(
-        declared: BTreeSet<String>,
+        declared_components: BTreeSet<String>,
         checks: Vec<Check>,
         rules_every: Option<Duration>,
     ) -> RollUp {
-        RollUp { declared: Arc::new(declared), checks, rules_every, ..RollUp::default() }
+        RollUp { declared_components: Arc::new(declared_components), checks, rules_every, ..RollUp::default() }
     }
 
     pub(super) fn invalidate(&mut self) {
@@ -138,7 +138,7 @@ impl RollUp {
         let is_overdue = |summary: &RuleSummary| is_late(summary.age(vitals), interval);
         let key = CacheKey {
             engine_state: vitals.status.state(),
-            starting: self.startup_reason(vitals),
+            startup_reason: self.startup_reason(vitals),
             // If the engine is late or has stopped, that is the cause, so do not also report the
             // rules as late.
             rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_overdue),
@@ -184,7 +184,7 @@ impl RollUp {
         let mut by_name: BTreeMap<&str, ComponentReport> = BTreeMap::new();
         let from_rules = self.rule_summary.iter().flat_map(|summary| &summary.components);
         by_name.extend(from_rules.map(|component| (&*component.name, component.clone())));
-        for name in self.declared.iter() {
+        for name in self.declared_components.iter() {
             get_or_insert(&mut by_name, name);
         }
         let mut readiness =
@@ -196,7 +196,7 @@ impl RollUp {
             component.issues.extend(check.issue());
         }
         let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
-        if let Some(what) = vitals.issue() {
+        if let Some(what) = vitals.stale_reason() {
             readiness = HealthState::Failing;
             issues.push(Issue::new(&what, HealthState::Failing, vitals.stale_since_ms(onset_ms)));
         }
@@ -220,7 +220,7 @@ impl RollUp {
             component.no_data &= component.checks.is_empty() && component.name != METRICS;
             status = status.max(component.state);
         }
-        if key.starting.is_some() {
+        if key.startup_reason.is_some() {
             status = HealthState::Failing;
         }
         let since_ms = self.update_since(&mut components, status, onset_ms);
@@ -230,9 +230,9 @@ impl RollUp {
             readiness,
             degraded: degradations.map(DegradationReport::new).collect(),
             since_ms,
-            starting: key.starting.clone(),
+            startup_reason: key.startup_reason.clone(),
             rules_late: key.rules_late,
-            counts,
+            rule_counts: counts,
             components,
             json: OnceLock::new(),
         }

@@ -19,14 +19,14 @@ pub(super) struct Shared {
     pub(super) rollup: Mutex<RollUp>,
     /// The check functions, if the engine has a manual clock. Otherwise this is empty, and each
     /// function is owned by its thread.
-    pub(super) calls: Mutex<Vec<CheckFn>>,
+    pub(super) check_fns: Mutex<Vec<CheckFn>>,
     /// `None` if self-monitoring is disabled.
     pub(super) metrics: Option<HealthMetrics>,
     pub(super) unhealthy_from: HealthState,
     pub(super) unready_from: HealthState,
     /// The rules that failed in the last evaluation, and when each began to fail.
     #[cfg(feature = "rules")]
-    pub(super) failing: Mutex<super::alerts::FailingSince>,
+    pub(super) failing_since: Mutex<super::alerts::FailingSince>,
 }
 
 impl Shared {
@@ -45,19 +45,19 @@ impl Shared {
         let onset_ms = onset_ms.unwrap_or_else(|| unix_ms(vitals.now));
         if self.engine.is_inherited() {
             // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
-            let declared = BTreeSet::from([METRICS.to_owned()]);
-            return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms);
+            let declared_components = BTreeSet::from([METRICS.to_owned()]);
+            return RollUp::new(declared_components, Vec::new(), None).prepare(vitals, onset_ms);
         }
         self.rollup.lock().prepare(vitals, onset_ms)
     }
 
     /// Returns the report without its components, and the prepared report that holds them.
-    pub(super) fn summary(&self) -> (HealthReport, Arc<PreparedReport>) {
+    pub(super) fn report_without_components(&self) -> (HealthReport, Arc<PreparedReport>) {
         let vitals = self.vitals();
         let prepared = self.prepare(&vitals, None);
         // The prepared report is reused after an evaluation that changes nothing, so its evaluation
         // time may be old. Take the time from the latest evaluation instead.
-        let rules = prepared.counts.and_then(|counts| {
+        let rules = prepared.rule_counts.and_then(|counts| {
             let rollup = self.rollup.lock();
             let latest = rollup.rule_summary.as_ref()?;
             let evaluated_at_ms = latest.counts.evaluated_at_ms;
@@ -65,16 +65,16 @@ impl Shared {
         });
         let why = vitals
             .why()
-            .or_else(|| prepared.starting.clone())
+            .or_else(|| prepared.startup_reason.clone())
             .or_else(|| describe_unhealthy(&prepared));
         let engine_state =
-            if prepared.starting.is_some() { "starting" } else { vitals.status.state() };
+            if prepared.startup_reason.is_some() { "starting" } else { vitals.status.state() };
         let report = HealthReport {
             status: prepared.status,
             engine: engine_state,
             why,
-            ready: prepared.starting.is_none() && prepared.readiness < self.unready_from,
-            ok: prepared.starting.is_none() && prepared.status < self.unhealthy_from,
+            ready: prepared.startup_reason.is_none() && prepared.readiness < self.unready_from,
+            ok: prepared.startup_reason.is_none() && prepared.status < self.unhealthy_from,
             since_ms: prepared.since_ms,
             generated_at_ms: unix_ms(vitals.now),
             generation: vitals.generation,
@@ -90,7 +90,7 @@ impl Shared {
     /// Returns the report without its components, and its JSON. The JSON includes the components
     /// only if `with_details` is set.
     pub(super) fn report_with_json(&self, with_details: bool) -> (HealthReport, String) {
-        let (mut report, prepared) = self.summary();
+        let (mut report, prepared) = self.report_without_components();
         if !with_details {
             // Remove the descriptions, which can contain paths and addresses, because a summary is
             // served without authentication.
@@ -102,7 +102,7 @@ impl Shared {
         if with_details {
             // Insert the cached JSON of the components before the closing brace.
             json.pop();
-            json = [json.as_str(), ",\"components\":", prepared.json(), "}"].concat();
+            json = [json.as_str(), ",\"components\":", prepared.components_json(), "}"].concat();
         }
         (report, json)
     }
@@ -120,16 +120,16 @@ impl Shared {
 
     /// Records the result of the rule evaluation at `now_ms`.
     #[cfg(feature = "rules")]
-    pub(super) fn evaluated(&self, now_ms: i64, rules: &tachometer_rules::Rules) {
+    pub(super) fn record_evaluation(&self, now_ms: i64, rules: &tachometer_rules::Rules) {
         if self.engine.is_inherited() {
             return;
         }
         let vitals = self.vitals();
-        let declared = self.rollup.lock().declared.clone();
-        let mut failing = self.failing.lock();
+        let declared_components = self.rollup.lock().declared_components.clone();
+        let mut failing_since = self.failing_since.lock();
         // Do not hold the `rollup` lock here, because this is slow with thousands of alerts.
         let summary =
-            super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared, &mut failing);
+            super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared_components, &mut failing_since);
         // The previous summary is freed after the lock has been released.
         let previous = self.rollup.lock().set_rule_summary(summary);
         drop(previous);
@@ -138,10 +138,10 @@ impl Shared {
     }
 
     /// Runs the check at `index` and records its result.
-    pub(super) fn run_check(&self, index: usize, call: &mut CheckFn) {
+    pub(super) fn run_check(&self, index: usize, check_fn: &mut CheckFn) {
         let now = self.vitals().now;
         self.rollup.lock().checks[index].begin(now);
-        let (outcome, panicked) = call_check(call);
+        let (outcome, panicked) = call_check(check_fn);
         let vitals = self.vitals();
         let mut rollup = self.rollup.lock();
         rollup.checks[index].finish(vitals.now, outcome, panicked);
@@ -158,9 +158,9 @@ impl Shared {
         }
         // Return at once if the checks are already running. Waiting would deadlock if a check
         // itself calls this method.
-        let Some(mut calls) = self.calls.try_lock() else { return };
-        for (index, call) in calls.iter_mut().enumerate() {
-            self.run_check(index, call);
+        let Some(mut check_fns) = self.check_fns.try_lock() else { return };
+        for (index, check_fn) in check_fns.iter_mut().enumerate() {
+            self.run_check(index, check_fn);
         }
     }
 }

@@ -90,7 +90,7 @@ impl Vitals {
 
     /// Describes why the data is stale, or returns `None` if it is fresh. Unlike the text of
     /// [`why`](Self::why), this text does not vary with time, so a cached report can contain it.
-    pub(super) fn issue(&self) -> Option<String> {
+    pub(super) fn stale_reason(&self) -> Option<String> {
         match self.status {
             EngineStatus::Late(_) => Some(format!(
                 "the data is stale: no snapshot for more than three intervals of {:?}",

@@ -15,9 +15,9 @@ use tachometer_rules::{RuleFile, RuleManager, RuleObserver};
 #[derive(Default)]
 pub(crate) struct AlertingOptions {
     /// Rules that are evaluated in addition to the configured or default ones.
-    pub(crate) files: Vec<RuleFile>,
+    pub(crate) app_files: Vec<RuleFile>,
     /// The rules to use if none are configured. `None` selects the rules of the registry's bundles.
-    pub(crate) defaults: Option<Vec<RuleFile>>,
+    pub(crate) default_files: Option<Vec<RuleFile>>,
     /// Notification handlers, each with its name.
     pub(crate) handlers: Vec<(String, Handler)>,
     pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
@@ -31,7 +31,7 @@ pub(crate) struct Alerting {
     pub(crate) history: History,
     /// Watches for newly registered bundles (sets of metrics that are declared with their alerts).
     /// `None` if the application has set its own default rules.
-    pub(crate) bundles: Option<Arc<BundleWatch>>,
+    pub(crate) bundle_watch: Option<Arc<BundleWatch>>,
     /// `None` if no rule files are configured.
     _file_watch: Option<FileWatch>,
 }
@@ -48,7 +48,7 @@ impl Alerting {
         let Some(history) = config.history.start(engine).map_err(in_section("history"))? else {
             return Ok(None);
         };
-        let AlertingOptions { files, defaults, mut handlers, mut observers } = options;
+        let AlertingOptions { app_files, default_files, mut handlers, mut observers } = options;
         if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
@@ -64,23 +64,23 @@ impl Alerting {
         // Configured rules replace the application's default rules, which replace the rules of the
         // bundles. If configured rules apply, the bundles are watched only to log that their alerts
         // are not evaluated.
-        let watches_bundles = defaults.is_none();
+        let watches_bundles = default_files.is_none();
         let evaluates_bundles = watches_bundles && configured.is_none();
-        let mut bundle_rules = evaluates_bundles.then(|| BundleRules::new(engine, files.clone()));
+        let mut bundle_rules = evaluates_bundles.then(|| BundleRules::new(engine, app_files.clone()));
         let mut builder = configured
-            .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
+            .unwrap_or_else(|| config.rules.builder().files(default_files.unwrap_or_default()))
             // Load the bundles' rules now. If they were added later, their alerts would not be
             // restored from the state file.
-            .files(bundle_rules.as_mut().map_or_else(|| files.clone(), BundleRules::files))
+            .files(bundle_rules.as_mut().map_or_else(|| app_files.clone(), BundleRules::files))
             .external_labels(&shared.external_labels);
         for observer in observers {
             builder = builder.observer(observer);
         }
         let rules = Arc::new(builder.start(engine, &history).map_err(&in_rules)?);
         let file_watch =
-            FileWatch::start(config, fingerprint, files, &rules, engine).map_err(in_rules)?;
-        let bundles = watches_bundles.then(|| BundleWatch::start(engine, &rules, bundle_rules));
-        Ok(Some(Alerting { rules, notifier, history, bundles, _file_watch: file_watch }))
+            FileWatch::start(config, fingerprint, app_files, &rules, engine).map_err(in_rules)?;
+        let bundle_watch = watches_bundles.then(|| BundleWatch::start(engine, &rules, bundle_rules));
+        Ok(Some(Alerting { rules, notifier, history, bundle_watch, _file_watch: file_watch }))
     }
 }
 

@@ -117,12 +117,13 @@ impl MonitorBuilder {
     }
 
     tachometer_engine::setters! {
-        /// Exports separate series only for the [worst](Worst) values of a label, and combines the
-        /// other values into a remainder. If the configuration sets `worst.label`, that setting
-        /// takes precedence.
+        /// Exports separate series only for the label values that rank [worst](Worst) by a metric,
+        /// and combines the other values into a remainder. If the configuration sets `worst.label`,
+        /// that setting takes precedence.
         export_worst(worst: Worst) => worst;
-        /// Selects the histograms that export their recent maximum, and sets how long all
-        /// [peaks](Peaks) are exported. `[peaks]` can add histograms and change that time.
+        /// Selects the histograms that export their recent maximum, and sets how long those maxima
+        /// and the extremes of peak gauges are exported (see [`Peaks`]). `[peaks]` can add
+        /// histograms and change that time.
         peaks(peaks: Peaks) => peaks;
         /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` on
         /// Unix. These metrics are not supported on Windows.
@@ -149,7 +150,7 @@ impl MonitorBuilder {
 
     /// Evaluates these rules in addition to the configured or the default ones.
     pub fn rules(mut self, file: RuleFile) -> Self {
-        self.alerting.files.push(file);
+        self.alerting.app_files.push(file);
         self
     }
 
@@ -158,7 +159,7 @@ impl MonitorBuilder {
     /// The default is the rules of the registry's bundles, including bundles that are
     /// registered later, [adapted](RuleFile::sampled_every) to the engine's interval.
     pub fn default_rules(mut self, files: impl IntoIterator<Item = RuleFile>) -> Self {
-        self.alerting.defaults = Some(files.into_iter().collect());
+        self.alerting.default_files = Some(files.into_iter().collect());
         self
     }
 
@@ -212,7 +213,7 @@ impl MonitorBuilder {
             }
         };
         check_features(&config)?;
-        if !config.history.enabled && !self.alerting.files.is_empty() {
+        if !config.history.enabled && !self.alerting.app_files.is_empty() {
             let reason = "the application has rules, which need the history; set `enabled = true` \
                           under [history]";
             return Err(invalid_setting("history", "enabled", reason));
@@ -264,7 +265,7 @@ impl MonitorBuilder {
             config,
             clock: self.clock,
             started_at: None,
-            flushed: Default::default(),
+            stop_result: Default::default(),
         })
     }
 }

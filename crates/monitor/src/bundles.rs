@@ -148,14 +148,14 @@ impl BundleWatch {
         let (reloader, registry) = (self.reloader.clone(), self.registry.clone());
         let (finished, reload_finished) = channel();
         let run = move || {
-            reloader.lock().run(&registry);
+            reloader.lock().reload_or_log(&registry);
             let _ = finished.send(());
         };
         // If no thread can be started, reload on this thread.
         if in_background && spawn_thread("tachometer-reload", run).is_ok() {
             *self.reload_finished.lock() = Some(reload_finished);
         } else {
-            self.reloader.lock().run(&self.registry);
+            self.reloader.lock().reload_or_log(&self.registry);
         }
     }
 }
@@ -169,7 +169,7 @@ impl Subscriber for BundleWatch {
 }
 
 impl Reloader {
-    fn run(&mut self, registry: &Registry) {
+    fn reload_or_log(&mut self, registry: &Registry) {
         if let Some(bundle_rules) = &mut self.bundle_rules {
             self.rules.replace(bundle_rules.files());
             return;

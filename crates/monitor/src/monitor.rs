@@ -46,7 +46,7 @@ pub struct Monitor {
     /// [`MonitorBuilder::start_without_listener`]. An early drop then logs no warning.
     pub(crate) started_at: Option<Instant>,
     /// The result of the first call of [`Monitor::stop`].
-    pub(crate) flushed: OnceLock<bool>,
+    pub(crate) stop_result: OnceLock<bool>,
 }
 
 impl Monitor {
@@ -176,7 +176,7 @@ impl Monitor {
     /// logs a warning if the flush did not finish in that time. Call this before
     /// [`std::process::exit`], which runs no destructors. Further calls return the same result.
     pub fn stop(&self) -> bool {
-        *self.flushed.get_or_init(|| {
+        *self.stop_result.get_or_init(|| {
             // Stop the listener first, so that no health probe sees the stopped engine as a
             // failure.
             if let Some(listener) = &self.listener {
@@ -186,11 +186,11 @@ impl Monitor {
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();
             // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
-            // Skip the loading in a forked child, where the inherited engine is "foreign".
-            if let Some(bundles) = self.alerting.as_ref().and_then(|it| it.bundles.as_ref())
+            // Skip the loading in a forked child, which has only inherited the engine.
+            if let Some(bundle_watch) = self.alerting.as_ref().and_then(|it| it.bundle_watch.as_ref())
                 && !self.engine.handle().is_inherited()
             {
-                bundles.load_new_bundles(timeout / 4);
+                bundle_watch.load_new_bundles(timeout / 4);
             }
             if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
                 // Evaluate the rules first, so that the final snapshot stores the alerts that the
@@ -215,7 +215,7 @@ impl Monitor {
 impl Drop for Monitor {
     fn drop(&mut self) {
         let is_early = self.started_at.is_some_and(|start| start.elapsed() < EARLY_DROP_WINDOW);
-        let is_unintended = is_early && self.flushed.get().is_none() && !std::thread::panicking();
+        let is_unintended = is_early && self.stop_result.get().is_none() && !std::thread::panicking();
         self.stop();
         if is_unintended {
             warn_unless_process_exits();

@@ -117,16 +117,16 @@ impl Asset {
             Reply::new(Code::NotModified, String::new())
         } else {
             coding.add_header(
-                Reply::new(Code::Ok, Body::Bytes(bytes)).with("Content-Type", content_type),
+                Reply::new(Code::Ok, Body::Bytes(bytes)).with_header("Content-Type", content_type),
             )
         };
         reply
-            .with("ETag", etag)
-            .with("Cache-Control", "no-cache")
-            .with("Vary", "Accept-Encoding")
-            .with("Content-Security-Policy", CONTENT_SECURITY_POLICY)
-            .with("X-Content-Type-Options", "nosniff")
-            .with("Referrer-Policy", "no-referrer")
+            .with_header("ETag", etag)
+            .with_header("Cache-Control", "no-cache")
+            .with_header("Vary", "Accept-Encoding")
+            .with_header("Content-Security-Policy", CONTENT_SECURITY_POLICY)
+            .with_header("X-Content-Type-Options", "nosniff")
+            .with_header("Referrer-Policy", "no-referrer")
     }
 }
 

@@ -68,10 +68,10 @@ impl ListenerBuilder {
             paths.extend(["/api/v1/{*rest}", "/metrics/aggregated"]);
         }
         let matches_api_wildcard = |path: &str| has_api && path.starts_with("/api/v1/");
-        paths.extend(config.custom.paths().filter(|path| !matches_api_wildcard(path)));
+        paths.extend(config.custom_endpoints.paths().filter(|path| !matches_api_wildcard(path)));
         if config.has_dashboard() {
             paths.push("/page/{file}");
-            if !config.custom.has("/graph") {
+            if !config.custom_endpoints.contains("/graph") {
                 paths.push("/graph");
             }
         }
@@ -110,9 +110,9 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
     let guard = Arc::new(());
     let requester = Arc::downgrade(&guard);
     let respond = move || {
-        let (head, mut route) = route(&responder, &parts);
+        let (request_info, mut route) = route(&responder, &parts);
         route.set_body(form);
-        responder.answer(head.path, route, Some(requester))
+        responder.answer(request_info.path_label, route, Some(requester))
     };
     match tokio::task::spawn_blocking(respond).await {
         Ok(answer) => to_response(answer),
@@ -122,7 +122,7 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
 }
 
 /// Determines which endpoint a request is for, and the label under which the request is counted.
-fn route(responder: &Responder, parts: &Parts) -> (request::Head, Route) {
+fn route(responder: &Responder, parts: &Parts) -> (request::RequestInfo, Route) {
     let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
     let request = request::Request {
         method: parts.method.as_str(),

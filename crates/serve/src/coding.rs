@@ -38,7 +38,7 @@ impl Coding {
     /// Adds the `Content-Encoding` header, unless the coding is identity.
     pub(super) fn add_header(self, reply: Reply) -> Reply {
         match self.name() {
-            Some(name) => reply.with("Content-Encoding", name),
+            Some(name) => reply.with_header("Content-Encoding", name),
             None => reply,
         }
     }

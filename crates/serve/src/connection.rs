@@ -42,7 +42,7 @@ use crate::live::LiveStream;
 use crate::metrics::{Code, Limit};
 use crate::outbox::Outbox;
 use crate::reply::Reply;
-use crate::request::{Head, Parsed, Route, parse};
+use crate::request::{RequestInfo, Parsed, Route, parse};
 use crate::service::Service;
 use crate::transport::Stream;
 use std::io::ErrorKind;
@@ -73,12 +73,12 @@ pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     /// one request, so that a listener at its limit still answers health probes.
     pub(crate) is_extra: bool,
     /// The properties of the current request that determine how its response is sent.
-    pub(crate) head: Head,
+    pub(crate) request_info: RequestInfo,
     /// The route of a request that has just been read. The worker takes it and must respond.
     pub(crate) route: Option<Route>,
     /// Whether the connection has a query that is queued, running or being sent.
-    pub(crate) is_query: bool,
-    pub(crate) output: Outbox,
+    pub(crate) has_query: bool,
+    pub(crate) outbox: Outbox,
     state: State,
     /// Bytes of the next request, and of any pipelined ones.
     input: Vec<u8>,
@@ -99,9 +99,9 @@ enum State {
     Reading,
     /// A request has been read, and the worker has yet to act on it.
     Pending,
-    /// The pool is handling a call. `is_live` is set if the call is a dashboard's first tick.
+    /// The pool is handling a call. `is_first_tick` is set if the call starts a dashboard's stream.
     Evaluating {
-        is_live: bool,
+        is_first_tick: bool,
     },
     Sending,
     /// Sending alert events.
@@ -117,10 +117,10 @@ impl<S: Stream + ?Sized> Connection<S> {
             stream,
             deadline: now + service.config.limits.request_time,
             is_extra: false,
-            head: Head::UNKNOWN,
+            request_info: RequestInfo::UNKNOWN,
             route: None,
-            is_query: false,
-            output: Outbox::default(),
+            has_query: false,
+            outbox: Outbox::default(),
             state: State::Reading,
             input: Vec::new(),
             request_len: None,
@@ -156,11 +156,11 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     /// Responds to the current request, and records the response in the listener's metrics.
     pub(crate) fn respond(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
-        service.metrics.record_response(self.head.path, reply.code);
+        service.metrics.record_response(self.request_info.path_label, reply.code);
         self.responses_started += 1;
-        if self.head.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
+        if self.request_info.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
             service.metrics.record_closed(Limit::Requests);
-            self.head.keep_alive = false;
+            self.request_info.keep_alive = false;
         }
         self.start_response(reply, now, service)
     }
@@ -168,7 +168,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// Responds with status 503 and closes the connection.
     pub(crate) fn reject_over_limit(&mut self, now: Instant, service: &Service) -> Progress {
         service.metrics.record_refused();
-        self.head = Head::UNKNOWN;
+        self.request_info = RequestInfo::UNKNOWN;
         self.start_response(Reply::overloaded("too many open connections"), now, service)
     }
 
@@ -176,9 +176,9 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// reference that can be upgraded only while the client is waiting.
     pub(crate) fn await_call(&mut self, call: &Call, deadline: Instant) -> Weak<()> {
         if let State::Pending = self.state {
-            self.state = State::Evaluating { is_live: call.is_tick() && !self.head.omits_body };
+            self.state = State::Evaluating { is_first_tick: call.is_tick() && !self.request_info.omits_body };
         }
-        self.is_query = call.lane() == Lane::Queries;
+        self.has_query = call.lane() == Lane::Queries;
         self.deadline = deadline;
         Arc::downgrade(self.requester.insert(Arc::new(())))
     }
@@ -195,7 +195,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             return Progress::Waiting;
         }
         match self.state {
-            State::Evaluating { is_live } if !is_live || reply.code != Code::Ok => {
+            State::Evaluating { is_first_tick } if !is_first_tick || reply.code != Code::Ok => {
                 self.respond(reply, now, service)
             }
             // This is a dashboard's successful first tick, or any later tick.
@@ -208,7 +208,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         if now < self.deadline {
             return Progress::Waiting;
         }
-        let is_flushed = self.output.buffer.is_empty();
+        let is_flushed = self.outbox.buffer.is_empty();
         match self.state {
             State::Reading if self.is_extra => self.reject_over_limit(now, service),
             State::Reading if self.input.is_empty() => {
@@ -224,11 +224,11 @@ impl<S: Stream + ?Sized> Connection<S> {
                 self.requester = None;
                 // Close the connection after responding. The call's result may still arrive, and
                 // could otherwise be mistaken for the result of a later call.
-                self.head.keep_alive = false;
+                self.request_info.keep_alive = false;
                 self.respond(expired_call_error(self.read_closed).into_reply(), now, service)
             }
             State::Streaming(_) if is_flushed => {
-                self.output.buffer.extend_from_slice(HEARTBEAT);
+                self.outbox.buffer.extend_from_slice(HEARTBEAT);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
                 self.send_events(now, service)
             }
@@ -252,32 +252,32 @@ impl<S: Stream + ?Sized> Connection<S> {
         now: Instant,
         service: &Service,
     ) -> Progress {
-        self.head = Head::UNKNOWN;
+        self.request_info = RequestInfo::UNKNOWN;
         self.respond(Reply::error(code, reason), now, service)
     }
 
     fn start_response(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
-        self.output = Outbox::new(reply, self.head);
+        self.outbox = Outbox::new(reply, self.request_info);
         self.state = State::Sending;
         self.deadline = now + HTTP_WRITE_TIMEOUT;
         self.send_response(now, service)
     }
 
     fn send_response(&mut self, now: Instant, service: &Service) -> Progress {
-        match self.output.send(&mut self.stream) {
-            Ok(()) if self.output.load_next_chunk() => return Progress::Again,
+        match self.outbox.send(&mut self.stream) {
+            Ok(()) if self.outbox.load_next_chunk() => return Progress::Again,
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
             Err(_) => return Progress::Ended,
         }
-        if self.output.scrape_id.is_some() {
+        if self.outbox.scrape_id.is_some() {
             service.metrics.record_scrape(self.last_active.elapsed());
         }
         // This releases the response's memory reservation.
-        self.output = Outbox::default();
-        self.is_query = false;
+        self.outbox = Outbox::default();
+        self.has_query = false;
         self.last_active = now;
-        if self.head.keep_alive {
+        if self.request_info.keep_alive {
             let request_time = service.config.limits.request_time;
             let timeout = if self.input.is_empty() { HTTP_IDLE_TIMEOUT } else { request_time };
             self.state = State::Reading;
@@ -297,11 +297,11 @@ impl<S: Stream + ?Sized> Connection<S> {
             // parsed again for each part of the body. Otherwise, parse as soon as there is input.
             if self.input.len() >= self.request_len.unwrap_or(1) {
                 match parse(&self.input, &service.config) {
-                    Parsed::Complete { head, route, len } => {
+                    Parsed::Complete { request_info, route, len } => {
                         self.input.drain(..len);
                         self.input.shrink_to(limits.header_bytes);
                         self.request_len = None;
-                        self.head = head;
+                        self.request_info = request_info;
                         self.route = Some(route);
                         self.state = State::Pending;
                         self.last_active = now;

@@ -39,7 +39,7 @@ pub(super) struct Events {
     /// earlier run is not mistaken for a current one.
     run_id: String,
     /// Each open dashboard holds a clone, so a reference count of 1 means that none is open.
-    watchers: Arc<()>,
+    dashboard_guard: Arc<()>,
     inner: Mutex<Inner>,
 }
 
@@ -82,7 +82,7 @@ impl Inner {
 impl Events {
     pub(super) fn new() -> Events {
         let run_id = format!("{:x}", unix_now().as_millis());
-        Events { run_id, watchers: Arc::default(), inner: Mutex::default() }
+        Events { run_id, dashboard_guard: Arc::default(), inner: Mutex::default() }
     }
 
     /// Appends the events of one rule evaluation. Wakes the subscribers if an event stream or a
@@ -99,7 +99,7 @@ impl Events {
             inner.latest_generation = generation;
         }
         inner.subscribers.retain(|subscriber| subscriber.strong_count() > 0);
-        if inner.open_streams == 0 && Arc::strong_count(&self.watchers) == 1 {
+        if inner.open_streams == 0 && Arc::strong_count(&self.dashboard_guard) == 1 {
             return;
         }
         let subscribers: Vec<_> = inner.subscribers.iter().filter_map(Weak::upgrade).collect();
@@ -119,8 +119,8 @@ impl Events {
     /// Returns a guard that makes each rule evaluation wake the subscribers, even if no event
     /// stream is open. An open dashboard holds such a guard: it reads no events, but must be
     /// updated after each new snapshot.
-    pub(super) fn watch(&self) -> Arc<()> {
-        self.watchers.clone()
+    pub(super) fn dashboard_guard(&self) -> Arc<()> {
+        self.dashboard_guard.clone()
     }
 
     /// Opens a stream of the events after `last_id`, or of new events if there is no ID.

@@ -85,7 +85,7 @@ impl Formats {
     }
 
     /// Returns the media type of each format.
-    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn media_types(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|format| &*format.text)
     }
 }

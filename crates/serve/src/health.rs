@@ -1,6 +1,6 @@
 //! Responses to the health probes: `/health`, `/health/ready` and `/health/live`.
 
-use crate::json::{self, Value, list, object, optional};
+use crate::json::{self, Value, list, object, omit_if_none};
 use crate::metrics::Code;
 use crate::reply::Reply;
 use crate::request::Probe;
@@ -70,7 +70,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     };
     // The descriptions of the problems contain paths and addresses, so they are included only in
     // the full report, which requires credentials.
-    let problems = (!problems.is_empty()).then(|| degraded(problems, probe == Probe::Report));
+    let problems = (!problems.is_empty()).then(|| degradations_json(problems, probe == Probe::Report));
     let report = object! {
         "status": status,
         "state": state,
@@ -78,18 +78,18 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
         "generation": latest.map(|snapshot| snapshot.generation()),
         "age_seconds": latest.map(|snapshot| engine.age(snapshot)),
         "interval_seconds": interval,
-        "degraded": optional(problems),
+        "degraded": omit_if_none(problems),
     };
     (is_healthy, json::to_string(report))
 }
 
 /// Returns the problems that degrade monitoring, as a JSON list. Their descriptions are included
 /// only if `with_text` is set.
-pub(crate) fn degraded(problems: Vec<Degradation>, with_text: bool) -> impl Value {
+pub(crate) fn degradations_json(problems: Vec<Degradation>, with_text: bool) -> impl Value {
     list(problems.into_iter().map(move |problem| {
         object! {
             "part": problem.part.as_str(),
-            "what": optional(with_text.then(|| problem.what.to_string())),
+            "what": omit_if_none(with_text.then(|| problem.what.to_string())),
             "since": problem.since.unix.as_millis() as f64 / 1_000.0,
         }
     }))

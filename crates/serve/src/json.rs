@@ -34,7 +34,7 @@ pub(super) fn to_string(value: impl Value) -> String {
 }
 
 impl Json {
-    /// Returns a buffer that truncates lists after about `max` bytes.
+    /// Returns a buffer that truncates lists after about `max_bytes` bytes.
     pub(super) fn new(max_bytes: usize) -> Json {
         Json { text: String::with_capacity(256), max_bytes, is_truncated: false }
     }
@@ -90,7 +90,7 @@ pub(super) fn map<'a>(pairs: impl IntoIterator<Item = (&'a str, impl Value)>) ->
 
 /// Wraps the value of a field, so that the field is left out if the value is `None`. Without this
 /// wrapper, `None` is written as null.
-pub(super) fn optional(value: Option<impl Value>) -> impl Value {
+pub(super) fn omit_if_none(value: Option<impl Value>) -> impl Value {
     struct Optional<T>(Option<T>);
 
     impl<T: Value> Value for Optional<T> {
@@ -192,9 +192,9 @@ mod tests {
             "text": text,
             "numbers": list([0.25, f64::NAN]),
             "none": None::<bool>,
-            "omitted": optional(None::<bool>),
+            "omitted": omit_if_none(None::<bool>),
             "{": list(["[", "{"]),
-            "empty": map([("none", optional(None::<bool>))]);
+            "empty": map([("none", omit_if_none(None::<bool>))]);
             ..fields([("whole", 1_u64)])
         });
         let expected = r#"{"text":"a \"b\" \\ \n \u0001 ü","numbers":[0.25,null],"none":null,"{":["[","{"],"empty":{},"whole":1}"#;

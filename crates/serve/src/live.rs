@@ -25,9 +25,9 @@ impl Pace {
     /// Returns the pace for an engine's snapshot `interval`. If the listener serves rules, each
     /// rule evaluation wakes the stream. Without rules, the stream polls once per `interval`, or
     /// once per `HTTP_LIVE_PATIENCE` if that is shorter. Ticks are further apart if queries are
-    /// forwarded to a remote server (`uses_backend`).
-    pub(super) fn new(interval: Option<Duration>, has_rules: bool, uses_backend: bool) -> Pace {
-        let min_gap = if uses_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
+    /// forwarded to a remote server (`has_backend`).
+    pub(super) fn new(interval: Option<Duration>, has_rules: bool, has_backend: bool) -> Pace {
+        let min_gap = if has_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
         let max_gap = if has_rules { HTTP_LIVE_PATIENCE } else { poll_interval };
         Pace { min_gap, max_gap: max_gap.max(min_gap) }
@@ -42,7 +42,7 @@ pub(super) struct LiveStream {
     /// The sequence number of the engine's latest snapshot at `last_tick`.
     pub(super) generation: Option<u64>,
     /// Makes each rule evaluation wake the listener.
-    _watch: Option<Arc<()>>,
+    _dashboard_guard: Option<Arc<()>>,
 }
 
 impl LiveStream {
@@ -50,7 +50,7 @@ impl LiveStream {
         LiveStream {
             next_call: Some(call),
             last_tick: now,
-            _watch: service.events.as_deref().map(Events::watch),
+            _dashboard_guard: service.events.as_deref().map(Events::dashboard_guard),
             generation: service.generation(),
         }
     }
@@ -62,8 +62,8 @@ mod tests {
 
     #[test]
     fn stream_without_rules_polls_at_the_snapshot_interval() {
-        let pace = |ms, has_rules, uses_backend| {
-            let pace = Pace::new(Some(Duration::from_millis(ms)), has_rules, uses_backend);
+        let pace = |ms, has_rules, has_backend| {
+            let pace = Pace::new(Some(Duration::from_millis(ms)), has_rules, has_backend);
             (pace.min_gap, pace.max_gap)
         };
         assert_eq!(pace(1_000, true, false), (HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE));

@@ -4,7 +4,7 @@
 use crate::events::PREAMBLE;
 use crate::metrics::Code;
 use crate::reply::{Body, Chunks, Reply};
-use crate::request::Head;
+use crate::request::RequestInfo;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
@@ -32,19 +32,19 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// Buffers a complete response to the request with this `head`.
-    pub(crate) fn new(reply: Reply, head: Head) -> Outbox {
+    /// Buffers a complete response to the request that `request_info` describes.
+    pub(crate) fn new(reply: Reply, request_info: RequestInfo) -> Outbox {
         // Omit `Content-Length` from a 304 response. The header would have to give the length of
         // the unmodified file, not of the empty body.
         let length = (reply.code != Code::NotModified).then(|| reply.body.length());
         let mut out = Outbox {
-            buffer: format_head(&reply, length, head.keep_alive),
+            buffer: format_head(&reply, length, request_info.keep_alive),
             scrape_id: reply.scrape_id,
             _reservation: reply.reservation,
             ..Outbox::default()
         };
         match reply.body {
-            _ if head.omits_body => {}
+            _ if request_info.omits_body => {}
             Body::Bytes(bytes) if bytes.len() <= MAX_INLINE_BYTES && out.scrape_id.is_none() => {
                 out.buffer.extend_from_slice(&bytes);
             }

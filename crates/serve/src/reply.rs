@@ -66,7 +66,7 @@ impl Reply {
 
     /// Creates a response with live data, which must not be cached.
     pub(crate) fn uncached(code: Code, content_type: &str, body: impl Into<Body>) -> Reply {
-        Reply::new(code, body).with("Content-Type", content_type).with("Cache-Control", "no-store")
+        Reply::new(code, body).with_header("Content-Type", content_type).with_header("Cache-Control", "no-store")
     }
 
     pub(crate) fn json(code: Code, body: impl Into<Body>) -> Reply {
@@ -80,18 +80,17 @@ impl Reply {
 
     /// Creates a 503 response for a request that was rejected at a limit but can be retried.
     pub(crate) fn overloaded(reason: &str) -> Reply {
-        Reply::error(Code::Unavailable, reason).with("Retry-After", "1")
+        Reply::error(Code::Unavailable, reason).with_header("Retry-After", "1")
     }
 
     /// Creates the response head for server-sent events.
     pub(crate) fn event_stream() -> Reply {
         // `X-Accel-Buffering` prevents proxies from buffering the events.
         Reply::uncached(Code::Ok, "text/event-stream", String::new())
-            .with("X-Accel-Buffering", "no")
+            .with_header("X-Accel-Buffering", "no")
     }
 
-    /// Adds a header.
-    pub(crate) fn with(mut self, name: &'static str, value: impl Into<String>) -> Reply {
+    pub(crate) fn with_header(mut self, name: &'static str, value: impl Into<String>) -> Reply {
         self.headers.push((name, value.into()));
         self
     }

@@ -12,19 +12,19 @@ use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
 /// The properties of a request that determine how its response is sent and counted.
 #[derive(Clone, Copy)]
-pub(crate) struct Head {
+pub(crate) struct RequestInfo {
     /// The `path` label under which the request is counted.
-    pub(crate) path: Path,
+    pub(crate) path_label: Path,
     /// Whether the method is `HEAD`.
     pub(crate) omits_body: bool,
     /// Whether the connection stays open after the response.
     pub(crate) keep_alive: bool,
 }
 
-impl Head {
+impl RequestInfo {
     /// Stands in for a request that is invalid or has not arrived.
-    pub(crate) const UNKNOWN: Head =
-        Head { path: Path::Other, omits_body: false, keep_alive: false };
+    pub(crate) const UNKNOWN: RequestInfo =
+        RequestInfo { path_label: Path::Other, omits_body: false, keep_alive: false };
 }
 
 /// What a request asks for.
@@ -38,7 +38,7 @@ pub(crate) enum Route {
     /// The event stream, with the client's `Last-Event-ID`.
     Events(Option<String>),
     /// A response that depends only on the request, such as an error or a dashboard file.
-    Ready(Reply),
+    Immediate(Reply),
 }
 
 impl Route {
@@ -46,7 +46,7 @@ impl Route {
     pub(crate) fn set_body(&mut self, body: Vec<u8>) {
         let Route::Call(call) = self else { return };
         if body.len() > MAX_HTTP_FORM_BYTES {
-            *self = Route::Ready(form_too_large());
+            *self = Route::Immediate(form_too_large());
         } else if let Some(form) = &mut call.form {
             *form = body;
         }
@@ -74,7 +74,7 @@ pub(crate) enum Parsed {
     /// have arrived.
     Partial { len: Option<usize> },
     /// A request of `len` bytes.
-    Complete { head: Head, route: Route, len: usize },
+    Complete { request_info: RequestInfo, route: Route, len: usize },
     /// An invalid request, after which the connection must close.
     Invalid(Code, &'static str),
 }
@@ -102,8 +102,8 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
         let reason = "an HTTP/1.1 request must have exactly one Host header";
         return Parsed::Invalid(Code::BadRequest, reason);
     }
-    let (mut head, mut route) = request.route(config);
-    head.keep_alive = request.keeps_alive(is_http_10);
+    let (mut request_info, mut route) = request.route(config);
+    request_info.keep_alive = request.keeps_alive(is_http_10);
     let reads_body = request.method == "POST" && matches!(route, Route::Call(_));
     let mut len = head_len;
     match request.body_len() {
@@ -116,13 +116,13 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
             route.set_body(body.to_vec());
         }
         Err(refusal) if reads_body => {
-            route = Route::Ready(refusal);
-            head.keep_alive = false;
+            route = Route::Immediate(refusal);
+            request_info.keep_alive = false;
         }
         // Close the connection after responding, instead of reading past an unused body.
-        _ => head.keep_alive = false,
+        _ => request_info.keep_alive = false,
     }
-    Parsed::Complete { head, route, len }
+    Parsed::Complete { request_info, route, len }
 }
 
 /// A request that is split into its parts.
@@ -135,13 +135,13 @@ pub(crate) struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Determines what the request asks for. The returned [`Head`] has keep-alive turned off.
-    pub(crate) fn route(&self, config: &Config) -> (Head, Route) {
+    /// Determines what the request asks for. Keep-alive is off in the returned [`RequestInfo`].
+    pub(crate) fn route(&self, config: &Config) -> (RequestInfo, Route) {
         let (path, query) = split_target(self.target, &config.prefix);
         let label = path.map_or(Path::Other, |path| config.path_label(path));
         let route = self.try_route(label, path.unwrap_or_default(), query, config);
-        let head = Head { path: label, omits_body: self.method == "HEAD", keep_alive: false };
-        (head, route.unwrap_or_else(Route::Ready))
+        let request_info = RequestInfo { path_label: label, omits_body: self.method == "HEAD", keep_alive: false };
+        (request_info, route.unwrap_or_else(Route::Immediate))
     }
 
     /// Returns the route for `path`, or the response that refuses the request. `label` is the
@@ -184,7 +184,7 @@ impl Request<'_> {
             && let Some(asset) = Asset::from_path(path, &config.prefix)
         {
             let if_none_match = self.joined_header("if-none-match");
-            return Ok(Route::Ready(asset.reply(self.coding()?, &if_none_match)));
+            return Ok(Route::Immediate(asset.reply(self.coding()?, &if_none_match)));
         }
         Ok(match path {
             "/health/live" => Route::Health(Probe::Live),
@@ -192,7 +192,7 @@ impl Request<'_> {
             "/health" if is_authorized => Route::Health(Probe::Report),
             "/health" => Route::Health(Probe::Summary),
             "/stats" => Route::Stats,
-            "/api/v1/events" if self.method == "HEAD" => Route::Ready(Reply::event_stream()),
+            "/api/v1/events" if self.method == "HEAD" => Route::Immediate(Reply::event_stream()),
             "/api/v1/events" => {
                 let id = self.header_values("last-event-id").next().filter(|id| !id.is_empty());
                 Route::Events(id.map(|id| String::from_utf8_lossy(id).into_owned()))
@@ -213,14 +213,14 @@ impl Request<'_> {
             _ if accepts_post => ("only GET, HEAD and POST are supported", "GET, HEAD, POST"),
             _ => ("only GET and HEAD are supported", "GET, HEAD"),
         };
-        Err(Reply::error(Code::MethodNotAllowed, reason).with("Allow", allowed))
+        Err(Reply::error(Code::MethodNotAllowed, reason).with_header("Allow", allowed))
     }
 
     /// Returns the client's preferred content coding, or a 406 response if it accepts none.
     fn coding(&self) -> Result<Coding, Reply> {
         accept::preferred_coding(&self.joined_header("accept-encoding")).ok_or_else(|| {
             let reason = "Accept-Encoding rejects every supported encoding, including identity";
-            Reply::error(Code::NotAcceptable, reason).with("Vary", "Accept, Accept-Encoding")
+            Reply::error(Code::NotAcceptable, reason).with_header("Vary", "Accept, Accept-Encoding")
         })
     }
 

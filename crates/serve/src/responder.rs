@@ -131,9 +131,9 @@ impl Responder {
         for (name, value) in headers {
             request.headers.push((name, value));
         }
-        let (head, mut route) = request.route(&self.0.config);
+        let (request_info, mut route) = request.route(&self.0.config);
         route.set_body(body);
-        self.answer(head.path, route, None)
+        self.answer(request_info.path_label, route, None)
     }
 
     /// Handles a routed request, and records it in the metrics under the label `path`. A query

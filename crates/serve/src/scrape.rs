@@ -69,10 +69,10 @@ impl Scrape {
         let age = self.taken_at.elapsed().as_secs_f64();
         let body = Body::Bytes(self.bytes.clone());
         let mut reply = Reply::uncached(Code::Ok, &self.content_type, body)
-            .with("Vary", "Accept, Accept-Encoding")
-            .with("X-Tachometer-Generation", self.generation.to_string())
-            .with("X-Tachometer-Age-Seconds", format!("{age:.6}"))
-            .with("X-Tachometer-Complete", self.is_complete.to_string());
+            .with_header("Vary", "Accept, Accept-Encoding")
+            .with_header("X-Tachometer-Generation", self.generation.to_string())
+            .with_header("X-Tachometer-Age-Seconds", format!("{age:.6}"))
+            .with_header("X-Tachometer-Complete", self.is_complete.to_string());
         reply.reservation = Some(self.reservation.clone());
         reply.scrape_id = Some(self.id);
         self.coding.add_header(reply)
@@ -160,7 +160,7 @@ impl ScrapeRenderer {
         } else {
             let plain = self.render_with_coding(Coding::Identity, timed, key)?;
             let Some(compressed) = coding.compress(&plain.bytes) else { return Ok(plain) };
-            let (bytes, reservation) = reserve(compressed)?;
+            let (bytes, reservation) = reserve_memory(compressed)?;
             Scrape { id: self.rendered + 1, bytes, coding, reservation, ..plain }
         };
         self.rendered += 1;
@@ -190,7 +190,7 @@ impl ScrapeRenderer {
             let mut encoder = self.formats.encoder(key.format);
             (encoder.to_vec(&filtered), encoder.content_type().into())
         };
-        let (bytes, reservation) = reserve(bytes)?;
+        let (bytes, reservation) = reserve_memory(bytes)?;
         Ok(Scrape {
             id: self.rendered + 1,
             bytes,
@@ -217,7 +217,7 @@ impl ScrapeRenderer {
 }
 
 /// Reserves memory for `bytes` in the budget for requests. Returns the bytes and the reservation.
-fn reserve(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Reservation>), ScrapeError> {
+fn reserve_memory(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Reservation>), ScrapeError> {
     // Keep only a little spare capacity: a sixteenth of the length, plus 4 KiB. The buffer is
     // reused for the next response, which is rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);

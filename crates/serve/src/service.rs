@@ -2,7 +2,7 @@
 //! share this code.
 
 use crate::ListenerBuilder;
-use crate::calls::{Calls, Requester};
+use crate::calls::{Dispatcher, Requester};
 use crate::events::{EventStream, Events};
 use crate::metrics::{Code, ListenerMetrics, Path};
 use crate::reply::Reply;
@@ -22,7 +22,7 @@ pub(crate) struct Service {
     pub(crate) engine: EngineHandle,
     pub(crate) config: Config,
     pub(crate) metrics: ListenerMetrics,
-    pub(crate) calls: Arc<Calls>,
+    pub(crate) dispatcher: Arc<Dispatcher>,
     /// The log of alert events, if rules are served.
     pub(crate) events: Option<Arc<Events>>,
     /// Locked during encoding, so that a concurrent scrape can reuse the result.
@@ -41,7 +41,7 @@ impl Service {
         Ok(Service {
             engine: engine.handle(),
             metrics,
-            calls: Arc::new(Calls::new(api, &config)),
+            dispatcher: Arc::new(Dispatcher::new(api, &config)),
             events,
             renderer: Mutex::new(ScrapeRenderer::new(&engine.handle(), &config)),
             config,
@@ -63,12 +63,12 @@ impl Service {
             }
             Route::Health(probe) => health::reply(self, probe),
             Route::Stats => Reply::json(Code::Ok, json::to_string(stats::report(self)) + "\n"),
-            Route::Call(call) => self.calls.handle_inline(&call, requester),
+            Route::Call(call) => self.dispatcher.handle_inline(&call, requester),
             Route::Events(_) => {
                 let reason = "events are streamed, which requires a listener or a router";
                 Reply::error(Code::NotImplemented, reason)
             }
-            Route::Ready(reply) => reply,
+            Route::Immediate(reply) => reply,
         }
     }
 
@@ -157,7 +157,7 @@ impl Service {
             html += &format!("<li><a href=\"{prefix}{path}\">{prefix}{path}</a>: {description}\n");
         }
         html += "</ul>\n<p>Formats, by <code>Accept</code>:\n<ul>\n";
-        for name in self.config.formats.names() {
+        for name in self.config.formats.media_types() {
             let name = name.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
             html += &format!("<li><code>{name}</code>\n");
         }

@@ -28,7 +28,7 @@ pub(super) struct Config {
     pub(super) auth: Auth,
     pub(super) limits: Limits,
     pub(super) health: Option<Arc<dyn NodeHealth>>,
-    pub(super) custom: CustomEndpoints,
+    pub(super) custom_endpoints: CustomEndpoints,
     /// Whether the query API is served.
     pub(super) serves_api: bool,
     /// Whether local rules and alerts are served.
@@ -48,7 +48,7 @@ impl Config {
 
     /// Returns the endpoint at `path`, if it is enabled.
     pub(super) fn endpoint(&self, path: &str) -> Option<Endpoint> {
-        if self.custom.has(path) {
+        if self.custom_endpoints.contains(path) {
             return Some(Endpoint::Custom);
         }
         Endpoint::from_path(path).filter(|endpoint| match endpoint {

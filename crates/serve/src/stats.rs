@@ -3,7 +3,7 @@
 //!
 //! Self-monitoring values come from the latest snapshot, and are null if self-monitoring is off.
 
-use crate::health::degraded;
+use crate::health::degradations_json;
 use crate::json::{Value, fields, list, object};
 use crate::service::Service;
 use std::sync::atomic::Ordering::Relaxed;
@@ -19,6 +19,7 @@ pub(super) fn report(service: &Service) -> impl Value {
     let usage = ShardUse::now();
     let totals = &service.metrics.totals;
     let limits = &service.config.limits;
+    let with_text = true;
     // The files that currently cannot be written. Their data is held in memory in the meantime.
     let not_written = tachometer_records::write_errors().into_iter();
     let not_written = not_written.map(|(what, reason)| object! { "what": what, "reason": reason });
@@ -46,7 +47,7 @@ pub(super) fn report(service: &Service) -> impl Value {
             "refused": totals.refused.load(Relaxed),
             "closed_at_a_limit": totals.closed.load(Relaxed),
             "authentication": service.config.auth.is_enabled(),
-            "formats": list(service.config.formats.names()),
+            "formats": list(service.config.formats.media_types()),
         },
         "limits": object! {
             "shards": usage.max_shards,
@@ -62,7 +63,7 @@ pub(super) fn report(service: &Service) -> impl Value {
         },
         "memory": memory(Memory::now()),
         "processor": cpu(Processor::now()),
-        "degraded": degraded(service.engine.degradations(), true),
+        "degraded": degradations_json(service.engine.degradations(), with_text),
         "not_written": list(not_written),
     }
 }

@@ -224,7 +224,7 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     let mut connection = connect(request, AMPLE_CAPACITY, now);
     assert_eq!(step(&mut connection, now, &service), Progress::Waiting);
     assert!(
-        connection.is_streaming() && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
+        connection.is_event_stream() && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
     );
     for _ in 0..3 {
         assert_eq!(connection.deadline, now + HTTP_EVENT_HEARTBEAT);
@@ -285,7 +285,7 @@ fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     viewer.step(now, &service);
     let Some(Route::Call(call)) = viewer.route.take() else { panic!("not a call") };
     viewer.await_call(&call, now + SECOND);
-    let tick = service.calls.handle_inline(&call, None);
+    let tick = service.dispatcher.handle_inline(&call, None);
     assert_eq!(viewer.deliver(call, tick, now, &service), Progress::Waiting);
     assert_eq!(wakes_after_a_snapshot(), 1);
     drop(viewer);

@@ -49,7 +49,7 @@ pub(crate) struct Worker {
     encryption: Option<Encryption>,
     /// When to call `accept` again. It stays set while the backlog may hold connections, because
     /// readiness is edge-triggered and no further event would report them.
-    accept_at: Option<Instant>,
+    next_accept_at: Option<Instant>,
     /// Keyed by ID, which is the connection's token. IDs increase, and are never reused.
     connections: HashMap<usize, Connection>,
     next_token: usize,
@@ -84,10 +84,10 @@ impl Worker {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKE)?);
         socket.register(poll.registry(), ACCEPT)?;
-        let pool = if service.calls.is_empty() {
+        let pool = if service.dispatcher.is_empty() {
             None
         } else {
-            Some(Pool::start(&service.calls, service.config.has_dashboard(), &waker)?)
+            Some(Pool::start(&service.dispatcher, service.config.has_dashboard(), &waker)?)
         };
         if let Some(events) = &service.events {
             events.subscribe(&waker);
@@ -97,7 +97,7 @@ impl Worker {
             waker,
             socket,
             encryption,
-            accept_at: None,
+            next_accept_at: None,
             connections: HashMap::new(),
             next_token: FIRST_CONNECTION,
             runnable: Vec::new(),
@@ -125,8 +125,8 @@ impl Worker {
             for event in &events {
                 match event.token() {
                     WAKE if mailbox.is_stopping() => return Ok(()),
-                    WAKE => ready.extend(self.ids_where(Connection::is_streaming)),
-                    ACCEPT => self.accept_at = Some(now),
+                    WAKE => ready.extend(self.ids_where(Connection::is_event_stream)),
+                    ACCEPT => self.next_accept_at = Some(now),
                     Token(id) => ready.push(id),
                 }
             }
@@ -140,13 +140,13 @@ impl Worker {
             return Some(Duration::ZERO);
         }
         let deadlines = self.connections.values().map(|connection| connection.deadline);
-        let next = deadlines.chain(self.accept_at).min()?;
+        let next = deadlines.chain(self.next_accept_at).min()?;
         Some(next.saturating_duration_since(Instant::now()))
     }
 
     /// Runs one turn of the event loop. `ready` holds the IDs of the connections to step.
     fn run_turn(&mut self, mut ready: Vec<usize>, now: Instant) {
-        if self.accept_at.is_some_and(|at| at <= now) {
+        if self.next_accept_at.is_some_and(|at| at <= now) {
             self.accept(&mut ready, now);
         }
         ready.sort_unstable();
@@ -156,7 +156,7 @@ impl Worker {
         }
         let mut calls = Vec::new();
         for id in ready {
-            match self.take_request(id, now) {
+            match self.take_admitted_request(id, now) {
                 None => {}
                 Some(Route::Scrape(key)) => self.queue_scrape(id, key),
                 Some(Route::Call(call)) => calls.push((id, call)),
@@ -206,7 +206,7 @@ impl Worker {
                 Err(error) => {
                     // If descriptors or memory ran out, retry after a backoff.
                     let needs_retry = error.kind() != ErrorKind::WouldBlock;
-                    self.accept_at = needs_retry.then(|| now + HTTP_ACCEPT_PAUSE);
+                    self.next_accept_at = needs_retry.then(|| now + HTTP_ACCEPT_PAUSE);
                     return;
                 }
             };
@@ -240,7 +240,7 @@ impl Worker {
     ///
     /// An extra connection becomes a regular one if there is now room within the limit, or if an
     /// idle connection can be closed to make room. Otherwise, only a health probe is answered.
-    fn take_request(&mut self, id: usize, now: Instant) -> Option<Route> {
+    fn take_admitted_request(&mut self, id: usize, now: Instant) -> Option<Route> {
         let connection = self.connections.get_mut(&id)?;
         let route = connection.route.take()?;
         if !connection.is_extra {
@@ -250,7 +250,7 @@ impl Worker {
         if admitted < self.service.config.limits.connections || self.close_longest_idle(now) {
             self.connections.get_mut(&id)?.is_extra = false;
         } else if matches!(route, Route::Health(_)) {
-            self.connections.get_mut(&id)?.head.keep_alive = false;
+            self.connections.get_mut(&id)?.request_info.keep_alive = false;
         } else {
             self.with_connection(id, |extra, service| extra.reject_over_limit(now, service));
             return None;
@@ -287,15 +287,15 @@ impl Worker {
         if calls.is_empty() {
             return;
         }
-        let timeout = self.service.calls.time_limit.saturating_add(HTTP_QUERY_GRACE);
+        let timeout = self.service.dispatcher.time_limit.saturating_add(HTTP_QUERY_GRACE);
         // The addition overflows only if the configured timeout is practically unlimited.
         let deadline = now.checked_add(timeout).unwrap_or(now + HTTP_IDLE_TIMEOUT);
-        let mut queries = self.ids_where(|connection| connection.is_query).len();
-        let mut viewers = self.ids_where(Connection::is_live).len();
+        let mut queries = self.ids_where(|connection| connection.has_query).len();
+        let mut viewers = self.ids_where(Connection::is_tick_stream).len();
         for (id, call) in calls {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
             // A viewer is an open dashboard. A `HEAD` request does not open one.
-            let is_viewer = call.is_tick() && !connection.head.omits_body;
+            let is_viewer = call.is_tick() && !connection.request_info.omits_body;
             let is_query = call.lane() == Lane::Queries;
             let refusal = if is_viewer && viewers >= MAX_HTTP_LIVE_STREAMS {
                 too_many_viewers()
@@ -319,7 +319,7 @@ impl Worker {
     /// Submits the dashboard updates (*ticks*) that are due.
     fn submit_ticks(&mut self, now: Instant) {
         let Some(pool) = &self.pool else { return };
-        if !self.connections.values().any(Connection::is_live) {
+        if !self.connections.values().any(Connection::is_tick_stream) {
             return;
         }
         let generation = self.service.generation();
@@ -375,11 +375,11 @@ impl Worker {
     fn evict_oldest_scrapes(&mut self, additional: usize) {
         let connections = self.connections.values();
         let mut in_flight: BTreeSet<u64> =
-            connections.filter_map(|connection| connection.output.scrape_in_flight()).collect();
+            connections.filter_map(|connection| connection.outbox.scrape_in_flight()).collect();
         while in_flight.len() + additional > MAX_HTTP_PAGES
             && let Some(oldest) = in_flight.pop_first()
         {
-            for id in self.ids_where(|reader| reader.output.scrape_in_flight() == Some(oldest)) {
+            for id in self.ids_where(|reader| reader.outbox.scrape_in_flight() == Some(oldest)) {
                 self.connections.remove(&id);
                 self.service.metrics.record_closed(Limit::Scrapes);
                 self.service.metrics.report_failed_scrape(

@@ -5,7 +5,7 @@
 
 use super::parameters::{client_settings, limit, parse_range, query, time};
 use super::write::{
-    JsonResult, number, plain, points, quoted, response_too_large, timestamped, to_json,
+    JsonResult, number, decimal_number, points, quoted, response_too_large, timestamped, to_json,
 };
 use super::{Api, ApiError, Form, warn_if_truncated};
 use crate::json::{Json, Value, raw};
@@ -18,20 +18,20 @@ use tachometer_support::limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 
 impl Api {
     /// Evaluates the query of a call to `/api/v1/query`.
-    pub(super) fn instant(
+    pub(super) fn evaluate_instant(
         &self,
         source: &dyn Source,
         context: &Context,
         form: &Form,
     ) -> Result<Answer, ApiError> {
-        let time = time(form, "time")?.unwrap_or_else(|| self.now());
+        let time = time(form, "time")?.unwrap_or_else(|| self.now_ms());
         let context = context.with_settings(client_settings(context.settings(), form)?);
         let limit = limit(form)?;
         Ok(truncate(query(form)?.instant_in(source, time, &context)?, limit))
     }
 
     /// Evaluates the query of a call to `/api/v1/query_range`.
-    pub(super) fn range(
+    pub(super) fn evaluate_range(
         &self,
         source: &dyn Source,
         context: &Context,
@@ -107,7 +107,7 @@ fn write_data(answer: &Answer, from: Position, size: usize, out: &mut Json) -> O
     match answer {
         Answer::Scalar { time_ms, value } => {
             begin("scalar", "");
-            timestamped(*time_ms, quoted(plain, *value)).write(out);
+            timestamped(*time_ms, quoted(decimal_number, *value)).write(out);
         }
         Answer::Text { time_ms, value } => {
             begin("string", "");

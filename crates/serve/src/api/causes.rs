@@ -6,11 +6,11 @@
 //! ```
 //!
 //! `groups` is the number of affected consensus groups. `alerts` holds positions in the update's
-//! list of alerts, rule by rule, with each rule's worst alert first. A [`Listing`] can omit alerts
-//! from that list, but the other fields always describe all alerts of the cause.
+//! list of alerts, rule by rule, with each rule's worst alert first. An [`AlertFilter`] can omit
+//! alerts from that list, but the other fields always describe all alerts of the cause.
 
 use super::write::to_json;
-use super::{ActiveAlerts, ApiError, Listing};
+use super::{ActiveAlerts, ApiError, AlertFilter};
 use crate::json::{Value, list, object};
 use serde_json::Value as Parsed;
 use tachometer_query::Labels;
@@ -18,7 +18,7 @@ use tachometer_query::calendar::{parse_rfc3339, rfc3339};
 use tachometer_rules::{AlertState, Cause, causes_by_state};
 
 /// A pending or firing alert.
-pub(super) struct Entry<'a> {
+pub(super) struct AlertEntry<'a> {
     pub(super) labels: &'a Labels,
     pub(super) state: AlertState,
     /// The time at which the alert entered its state.
@@ -34,16 +34,16 @@ struct RuleAlerts<'a> {
     alerts: Vec<usize>,
 }
 
-/// Groups `entries` by cause, and serializes the causes and the alerts that `listing` selects.
+/// Groups `entries` by cause, and serializes the causes and the alerts that `alert_filter` selects.
 /// `alert_json` serializes the entry with the given index.
 pub(super) fn summarize<V: Value>(
-    entries: &[Entry<'_>],
-    listing: Listing<'_>,
+    entries: &[AlertEntry<'_>],
+    alert_filter: AlertFilter<'_>,
     alert_json: impl Fn(usize) -> V,
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
     let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
-    let is_wanted = |index: &usize| match (listing.group, labels[*index].get("group")) {
+    let is_wanted = |index: &usize| match (alert_filter.group, labels[*index].get("group")) {
         (Some(wanted), Some(actual)) => wanted == actual,
         _ => true,
     };
@@ -52,7 +52,7 @@ pub(super) fn summarize<V: Value>(
         let rules = group_by_rule(&cause, entries);
         let start = listed.len();
         for rule in &rules {
-            listed.extend(rule.alerts.iter().copied().filter(is_wanted).take(listing.per_rule));
+            listed.extend(rule.alerts.iter().copied().filter(is_wanted).take(alert_filter.max_per_rule));
         }
         let positions = start..listed.len();
         let groups = cause.group_count(&labels);
@@ -76,7 +76,7 @@ pub(super) fn summarize<V: Value>(
 }
 
 /// Splits a cause's alerts by rule, in the order of each rule's first alert.
-fn group_by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
+fn group_by_rule<'a>(cause: &Cause, entries: &[AlertEntry<'a>]) -> Vec<RuleAlerts<'a>> {
     let mut rules: Vec<RuleAlerts<'a>> = Vec::new();
     for &index in &cause.alerts {
         let name = entries[index].labels.get("alertname").unwrap_or_default();
@@ -95,7 +95,7 @@ fn group_by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>
     rules
 }
 
-fn counts_json(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
+fn counts_json(rule: &RuleAlerts<'_>, entries: &[AlertEntry<'_>]) -> impl Value {
     let firing = rule.alerts.partition_point(|index| entries[*index].state == AlertState::Firing);
     object! { "name": rule.name, "firing": firing, "pending": rule.alerts.len() - firing }
 }
@@ -104,7 +104,7 @@ fn counts_json(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
 /// `text` is not such a list.
 pub(super) fn summarize_json(
     text: &str,
-    listing: Listing<'_>,
+    alert_filter: AlertFilter<'_>,
 ) -> Option<Result<ActiveAlerts, ApiError>> {
     let alerts: Vec<Parsed> = serde_json::from_str(text).ok()?;
     let labels_of = |alert: &Parsed| {
@@ -112,13 +112,13 @@ pub(super) fn summarize_json(
         Some(Labels::new(pairs.filter_map(|(name, value)| Some((name, value.as_str()?)))))
     };
     let labels: Vec<Labels> = alerts.iter().map(labels_of).collect::<Option<_>>()?;
-    let entries = alerts.iter().zip(&labels).map(|(alert, labels)| Entry {
+    let entries = alerts.iter().zip(&labels).map(|(alert, labels)| AlertEntry {
         labels,
         state: if alert["state"] == "pending" { AlertState::Pending } else { AlertState::Firing },
         since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
         badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),
     });
-    Some(summarize(&entries.collect::<Vec<_>>(), listing, |index| alerts[index].clone()))
+    Some(summarize(&entries.collect::<Vec<_>>(), alert_filter, |index| alerts[index].clone()))
 }
 
 #[cfg(test)]
@@ -134,13 +134,13 @@ mod tests {
             json!({ "labels": labels, "state": "firing", "activeAt": since, "value": value })
         };
         let text = Parsed::from_iter((0..40).map(alert)).to_string();
-        let listing = Listing { per_rule: 1, group: None };
-        let Some(Ok(active)) = summarize_json(&text, listing) else { panic!("a summary") };
+        let alert_filter = AlertFilter { max_per_rule: 1, group: None };
+        let Some(Ok(active)) = summarize_json(&text, alert_filter) else { panic!("a summary") };
         let parse = |text: &str| serde_json::from_str::<Parsed>(text).unwrap();
         // Only one alert is listed, and the last one has the highest value.
         assert_eq!(parse(&active.alerts), json!([alert(39)]));
         let causes = parse(&active.causes);
         assert_eq!((&causes[0]["node"], &causes[0]["groups"]), (&json!("node 3"), &json!(40)));
-        assert!(summarize_json("null", listing).is_none());
+        assert!(summarize_json("null", alert_filter).is_none());
     }
 }

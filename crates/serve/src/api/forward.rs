@@ -23,11 +23,11 @@ fn validate(call: &Call, form: &Form) -> Result<Option<Forwarding>, ApiError> {
     let forwarding: Forwarding = match call.endpoint {
         Query => {
             time(form, "time")?;
-            (Shape::Result, &["query", "time", "limit", "stats", "lookback_delta"])
+            (Shape::QueryResult, &["query", "time", "limit", "stats", "lookback_delta"])
         }
         QueryRange => {
             parse_range(form)?;
-            (Shape::Result, &["query", "start", "end", "step", "limit", "stats", "lookback_delta"])
+            (Shape::QueryResult, &["query", "start", "end", "step", "limit", "stats", "lookback_delta"])
         }
         Series | Labels | LabelValues => {
             // The name goes into a URL path, so accept only a plain label name. A client must
@@ -94,14 +94,14 @@ pub(super) fn answer(
     }
     let mut time_limit = settings.time_limit;
     let timeout;
-    if shape == Shape::Result {
+    if shape == Shape::QueryResult {
         // Make the backend time out when this request does.
         time_limit = client_settings(settings, form)?.time_limit;
         timeout = format!("{}ms", time_limit.as_millis().max(1));
         parameters.push(("timeout", &timeout));
     }
     let is_post = call.endpoint.accepts_post();
-    match backend.call(&call.path, &parameters, is_post, time_limit, |text| shape.check(text)) {
+    match backend.fetch_text(&call.path, &parameters, is_post, time_limit, |text| shape.check(text)) {
         Ok(body) => Ok(Some(Reply::json(Code::Ok, body))),
         Err(failure) => match (failure.error, failure.body) {
             (BackendError::Answered { status, .. }, Some(body)) => {

@@ -4,7 +4,7 @@
 //! - `heatmap` (repeated): histogram expressions, each returned as one [`heatmap`](super::heatmap)
 //!   column.
 //! - `range` and `step`: the dashboard's time range and resolution, which determine `$window`.
-//! - `limit` and `group`: select the alerts to list (see [`Listing`]).
+//! - `limit` and `group`: select the alerts to list (see [`AlertFilter`]).
 //!
 //! The response is called a *tick*:
 //!
@@ -29,7 +29,7 @@
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
 use super::write::{JsonResult, timestamp, to_json};
-use super::{ActiveAlerts, Api, ApiError, Data, Form, Listing, answer};
+use super::{ActiveAlerts, Api, ApiError, Data, Form, AlertFilter, answer};
 use crate::json::{self, list, object, raw};
 use crate::request::Probe;
 use std::collections::HashMap;
@@ -117,7 +117,7 @@ impl Api {
         let latest = self.engine.if_alive().map(EngineHandle::latest);
         // Generation 0 is the empty placeholder that precedes the first snapshot.
         let latest = latest.as_ref().filter(|latest| latest.generation() > 0);
-        let now = self.now();
+        let now = self.now_ms();
         let spacing = self.remote.as_ref().and_then(|remote| remote.spacing(&self.engine, now));
         let time_ms = if self.remote.is_some() {
             // Round the time down to a multiple of `step`, so that viewers share results. The step
@@ -129,10 +129,10 @@ impl Api {
         } else {
             latest.and_then(|latest| latest.unix_time().as_millis().try_into().ok()).unwrap_or(now)
         };
-        let listing = Listing { per_rule: limit(form)?, group: form.first("group") };
+        let alert_filter = AlertFilter { max_per_rule: limit(form)?, group: form.first("group") };
         let (active, notes) = match &self.rules {
-            Some(rules) => (rules.active(listing)?, rules.notes()?),
-            None => (self.remote_alerts(time_ms, listing)?, "[]".to_owned()),
+            Some(rules) => (rules.alerts_by_cause(alert_filter)?, rules.notes()?),
+            None => (self.remote_alerts(time_ms, alert_filter)?, "[]".to_owned()),
         };
         // Returns the JSON result of an expression, or an object with its error.
         let evaluate = |text: &str, quantiles: Option<&[f64]>| {
@@ -155,7 +155,7 @@ impl Api {
         };
         Ok(to_json(object! {
             "time": timestamp(time_ms),
-            "now": self.now() as f64 / 1_000.0,
+            "now": self.now_ms() as f64 / 1_000.0,
             "generation": latest.map(|latest| latest.generation()),
             "age": latest.map(|latest| self.engine.age(latest)),
             "interval": self.interval(),
@@ -196,7 +196,7 @@ impl Api {
     /// if the request to the backend fails. The causes are `null` in that case too, and whenever
     /// the `history` or `rules` feature is disabled.
     #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
-    fn remote_alerts(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn remote_alerts(&self, time_ms: i64, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
         let alerts = match &self.remote {
             Some(remote) => {
                 let fetch = || remote.alerts().ok_or("null");
@@ -207,7 +207,7 @@ impl Api {
             None => Arc::from("[]"),
         };
         #[cfg(all(feature = "history", feature = "rules"))]
-        if let Some(active) = super::causes::summarize_json(&alerts, listing) {
+        if let Some(active) = super::causes::summarize_json(&alerts, alert_filter) {
             return active;
         }
         Ok(ActiveAlerts { alerts: alerts.to_string(), causes: "null".to_owned() })

@@ -72,6 +72,7 @@ fn find_all<T: Ord>(
                 retained_bytes += bytes;
             }
         }
+        // Reset the count to `bytes_before + retained_bytes`. This fails if that exceeds the limit.
         request.release_since(bytes_before, retained_bytes)?;
     }
     warn_if_truncated(all.len(), limit);

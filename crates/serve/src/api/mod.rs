@@ -75,7 +75,7 @@ use super::calls::{
 };
 use super::events::Events;
 use super::health::NodeHealth;
-use super::json::{self, fields, list, optional};
+use super::json::{self, fields, list, omit_if_none};
 use super::metrics::Code;
 use super::query::excerpt;
 use super::reply::{Body, Reply};
@@ -130,7 +130,7 @@ pub(super) trait RulesProvider: Send + Sync {
     fn alerts(&self) -> Data;
 
     /// The alerts that are pending or firing, grouped by cause.
-    fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError>;
+    fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError>;
 
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.
@@ -155,9 +155,9 @@ pub(super) struct ActiveAlerts {
 
 /// Selects the alerts that a dashboard update lists. Causes always account for all alerts.
 #[derive(Clone, Copy)]
-pub(super) struct Listing<'a> {
+pub(super) struct AlertFilter<'a> {
     /// The maximum number of alerts of one rule in each cause.
-    per_rule: usize,
+    max_per_rule: usize,
     /// Omits the alerts whose `group` label has another value.
     group: Option<&'a str>,
 }
@@ -293,7 +293,7 @@ impl QueryHandler for Api {
         request.recover(0, 0);
         let form = expanded.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
-            let text = aggregated::render(&*self.source, &request, self.now(), form)?;
+            let text = aggregated::render(&*self.source, &request, self.now_ms(), form)?;
             return Ok(Reply::uncached(Code::Ok, TextEncoder::CONTENT_TYPE, text));
         }
         // Local rules take precedence over the backend's.
@@ -309,9 +309,9 @@ impl QueryHandler for Api {
         let source = counting.as_ref().map_or(&*self.source, |counting| counting);
         // Do not wait for the persisted history to load.
         let (output, is_loading) = request.without_waiting(|| match call.endpoint {
-            Endpoint::Query => self.instant(source, &context, form).map(Output::Answer),
-            Endpoint::QueryRange => self.range(source, &context, form).map(Output::Answer),
-            _ => self.data(call, &request, &context, form).map(Output::Data),
+            Endpoint::Query => self.evaluate_instant(source, &context, form).map(Output::Answer),
+            Endpoint::QueryRange => self.evaluate_range(source, &context, form).map(Output::Answer),
+            _ => self.endpoint_data(call, &request, &context, form).map(Output::Data),
         });
         let mut notes = context.take_notes();
         if is_loading {
@@ -342,14 +342,14 @@ impl QueryHandler for Api {
 /// the closing brace.
 fn response_end(notes: &Notes) -> String {
     let lists = [("warnings", &notes.warnings), ("infos", &notes.infos)].map(|(name, texts)| {
-        (name, optional((!texts.is_empty()).then(|| list(texts.iter().map(String::as_str)))))
+        (name, omit_if_none((!texts.is_empty()).then(|| list(texts.iter().map(String::as_str)))))
     });
     json::to_string(fields(lists)) + "}"
 }
 
 impl Api {
     /// Returns the `data` of an endpoint other than the instant and range queries.
-    fn data(&self, call: &Call, request: &Request, context: &Context, form: &Form) -> Data {
+    fn endpoint_data(&self, call: &Call, request: &Request, context: &Context, form: &Form) -> Data {
         match (call.endpoint, &self.rules) {
             (Endpoint::Series, _) => self.series(request, form),
             (Endpoint::Labels | Endpoint::LabelValues, _) => {
@@ -382,7 +382,7 @@ impl Api {
     }
 
     /// Returns the current time, in milliseconds since the Unix epoch.
-    fn now(&self) -> i64 {
+    fn now_ms(&self) -> i64 {
         // With a backend, use the clock of the query settings. The backend's timestamps are
         // unrelated to the engine's clock, which may be a manual one.
         let now = match self.remote {

@@ -1,12 +1,12 @@
 //! `/api/v1/rules`, `/api/v1/alerts` and the serialization of alert events. Responses reflect the
 //! last evaluation and never wait for the next evaluation.
 
-use super::causes::{Entry, summarize};
+use super::causes::{AlertEntry, summarize};
 use super::parameters::{matches_any, selectors, time_range};
-use super::write::{plain, quoted, to_json};
-use super::{ActiveAlerts, ApiError, Data, Form, Listing, RulesProvider};
+use super::write::{decimal_number, quoted, to_json};
+use super::{ActiveAlerts, ApiError, Data, Form, AlertFilter, RulesProvider};
 use crate::events::{Events, LazyEvent};
-use crate::json::{self, Json, Value, list, object, optional};
+use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query::excerpt;
 use std::sync::Arc;
 use tachometer_query::calendar::rfc3339;
@@ -57,7 +57,7 @@ impl RulesProvider for RulesApi {
         groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
         let next_token = filter.paginate(&mut groups)?;
         let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
-        Ok(to_json(object! { "groups": groups, "groupNextToken": optional(next_token) })?)
+        Ok(to_json(object! { "groups": groups, "groupNextToken": omit_if_none(next_token) })?)
     }
 
     fn notes(&self) -> Data {
@@ -73,7 +73,7 @@ impl RulesProvider for RulesApi {
         Ok(to_json(object! { "alerts": list(alerts.map(alert_json)) })?)
     }
 
-    fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
         let view = self.evaluator.view();
         let (mut alerts, mut entries) = (Vec::new(), Vec::new());
         for (rule, state) in view.iter().flat_map(rules_of) {
@@ -81,7 +81,7 @@ impl RulesProvider for RulesApi {
             let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
             for alert in active_alerts(state) {
                 alerts.push(alert);
-                entries.push(Entry {
+                entries.push(AlertEntry {
                     labels: &alert.labels,
                     state: alert.state,
                     since_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
@@ -89,7 +89,7 @@ impl RulesProvider for RulesApi {
                 });
             }
         }
-        summarize(&entries, listing, |index| alert_json(alerts[index]))
+        summarize(&entries, alert_filter, |index| alert_json(alerts[index]))
     }
 }
 
@@ -253,17 +253,17 @@ fn rule_json(rule: &Rule, state: &RuleState, filter: &RuleFilter<'_>) -> impl Va
         _ => "unknown",
     };
     object! {
-        "state": optional(is_alert.then_some(worst.unwrap_or(AlertState::Inactive).as_str())),
+        "state": omit_if_none(is_alert.then_some(worst.unwrap_or(AlertState::Inactive).as_str())),
         "name": rule.name(),
         "query": formatted(rule),
-        "duration": optional(is_alert.then_some(rule.hold())),
-        "keepFiringFor": optional(is_alert.then_some(rule.keep_firing())),
-        "labels": optional(has_labels.then_some(&Labels::new(rule.labels()))),
-        "annotations": optional(is_alert.then_some(&Labels::new(rule.annotations()))),
-        "alerts": optional(is_alert.then_some(list(alerts.map(alert_json)))),
+        "duration": omit_if_none(is_alert.then_some(rule.hold())),
+        "keepFiringFor": omit_if_none(is_alert.then_some(rule.keep_firing())),
+        "labels": omit_if_none(has_labels.then_some(&Labels::new(rule.labels()))),
+        "annotations": omit_if_none(is_alert.then_some(&Labels::new(rule.annotations()))),
+        "alerts": omit_if_none(is_alert.then_some(list(alerts.map(alert_json)))),
         "health": health,
-        "note": optional(state.note()),
-        "lastError": optional(status.last_error.as_deref()),
+        "note": omit_if_none(state.note()),
+        "lastError": omit_if_none(status.last_error.as_deref()),
         "evaluationTime": status.duration,
         "lastEvaluation": evaluation_time(status.last_ms),
         "type": if is_alert { "alerting" } else { "recording" },
@@ -277,12 +277,12 @@ fn alert_json(alert: &Alert) -> impl Value {
 
 /// Writes the fields of an alert except `state`, because an event has `from` and `to` instead.
 fn alert_fields(alert: &Alert) -> impl Value {
-    let write = if alert.value.is_finite() { scientific } else { plain };
+    let write = if alert.value.is_finite() { scientific } else { decimal_number };
     move |out: &mut Json| {
         out.field("labels", &alert.labels);
         out.field("annotations", &alert.annotations);
         out.field("activeAt", rfc3339(alert.active_at_ms));
-        out.field("keepFiringSince", optional(alert.keep_firing_since_ms.map(rfc3339)));
+        out.field("keepFiringSince", omit_if_none(alert.keep_firing_since_ms.map(rfc3339)));
         out.field("value", quoted(write, alert.value));
     }
 }

@@ -22,7 +22,7 @@ impl Api {
     pub(super) fn slowest(&self, request: &Request, form: &Form) -> Data {
         let (start, end) = (time(form, "start")?, time(form, "end")?);
         // By default, the range ends just after the current time, but never before `start`.
-        let end = end.unwrap_or_else(|| self.now().saturating_add(1).max(start.unwrap_or(0)));
+        let end = end.unwrap_or_else(|| self.now_ms().saturating_add(1).max(start.unwrap_or(0)));
         let start = start.unwrap_or(end.saturating_sub(DEFAULT_RANGE_MS));
         if end < start {
             return Err(ApiError::parameter("end", "end timestamp must not be before start time"));

@@ -45,7 +45,7 @@ impl Api {
             "startTime": rfc3339(self.started_ms),
             "CWD": &*std::env::current_dir().unwrap_or_default().to_string_lossy(),
             "hostname": host_name(),
-            "serverTime": rfc3339(self.now()),
+            "serverTime": rfc3339(self.now_ms()),
             "reloadConfigSuccess": true,
             "lastConfigTime": rfc3339(self.started_ms),
             "corruptionCount": 0,
@@ -65,7 +65,7 @@ impl Api {
             usize::MAX => DEFAULT_LIMIT,
             max => max,
         };
-        let to = self.now();
+        let to = self.now_ms();
         let from = to.saturating_sub(self.settings.lookback.as_millis() as i64);
         let bytes_before = request.bytes();
         let series = self.source.select(&[], from, to)?;

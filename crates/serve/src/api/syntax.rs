@@ -2,7 +2,7 @@
 //! its syntax tree, respectively. Both produce the same output as Prometheus 3.
 
 use super::parameters::query;
-use super::write::{plain, to_json};
+use super::write::{decimal_number, to_json};
 use super::{Data, Form};
 use serde_json::{Value, json};
 use tachometer_query::Matcher;
@@ -22,7 +22,7 @@ fn tree(node: &Node) -> Value {
     match node {
         Node::Number(value) => {
             let mut text = String::new();
-            plain(&mut text, *value);
+            decimal_number(&mut text, *value);
             json!({ "type": "numberLiteral", "val": text })
         }
         Node::Text(text) => json!({ "type": "stringLiteral", "val": text }),

@@ -29,7 +29,7 @@ impl Api {
             // Other calls have a single `time` parameter. A dashboard update also has a `range`,
             // which ends at that time.
             _ => {
-                let now = time(form, "time")?.unwrap_or_else(|| self.now());
+                let now = time(form, "time")?.unwrap_or_else(|| self.now_ms());
                 ((now.saturating_sub(duration_ms("range")?), now), duration_ms("step")?)
             }
         };
@@ -87,7 +87,7 @@ impl Api {
     /// snapshot interval.
     fn spacing(&self, range: (i64, i64)) -> Duration {
         let found = if let Some(remote) = &self.remote {
-            remote.spacing(&self.engine, self.now())
+            remote.spacing(&self.engine, self.now_ms())
         } else {
             let latest = self.engine.latest();
             // Examine the series that were registered first, because they have the longest history.

@@ -1,8 +1,8 @@
 //! Serializes values in Prometheus's JSON, with sample values as strings and times in seconds.
 
-use crate::json::{Json, Value, list, map, object, optional};
+use crate::json::{Json, Value, list, map, object, omit_if_none};
 use tachometer_query::current::{self, charge};
-pub(super) use tachometer_query::number::write_number as plain;
+pub(super) use tachometer_query::number::write_number as decimal_number;
 pub(super) use tachometer_query::number::{number, points, seconds};
 use tachometer_query::{Bucket, Distribution, Labels, QueryError};
 use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
@@ -83,7 +83,7 @@ impl Value for &Distribution {
         let histogram = object! {
             "count": quoted(number, self.count()),
             "sum": quoted(number, self.sum()),
-            "buckets": optional(buckets),
+            "buckets": omit_if_none(buckets),
         };
         histogram.write(out);
     }

@@ -62,18 +62,18 @@ pub(super) async fn handle_request(
     State(responder): State<Responder>,
     request: Request,
 ) -> Response {
-    let (head, route) = route(&responder, &request.into_parts().0);
+    let (request_info, route) = route(&responder, &request.into_parts().0);
     // If no stream is opened, the `Err` holds the route of an ordinary response, such as an error.
     let opened = match route {
-        Route::Events(last_id) => responder.0.open_events(last_id.as_deref()).map_err(Route::Ready),
+        Route::Events(last_id) => responder.0.open_events(last_id.as_deref()).map_err(Route::Immediate),
         other => Err(other),
     };
-    let events = match opened {
-        Ok(events) => events,
-        Err(route) => return to_response(responder.answer(head.path, route, None)),
+    let stream = match opened {
+        Ok(stream) => stream,
+        Err(route) => return to_response(responder.answer(request_info.path_label, route, None)),
     };
     let task = Arc::<TaskWaker>::default();
-    events.events.subscribe(&task);
-    let body = EventBody { events, task, responder, preamble: PREAMBLE.to_vec() };
+    stream.events.subscribe(&task);
+    let body = EventBody { events: stream, task, responder, preamble: PREAMBLE.to_vec() };
     to_response(Answer::new(Reply::event_stream())).map(|_| Body::from_stream(body))
 }

@@ -21,16 +21,16 @@ pub(super) struct Server {
     pub(super) max_bytes: usize,
 }
 
-/// A failed call.
-pub(crate) struct CallError {
+/// A failed request to the backend.
+pub(crate) struct FetchError {
     pub(crate) error: BackendError,
     /// The response body, if it is a Prometheus API error.
     pub(crate) body: Option<String>,
 }
 
-impl From<BackendError> for CallError {
-    fn from(error: BackendError) -> CallError {
-        CallError { error, body: None }
+impl From<BackendError> for FetchError {
+    fn from(error: BackendError) -> FetchError {
+        FetchError { error, body: None }
     }
 }
 
@@ -81,7 +81,7 @@ impl Server {
 
     /// Returns the body if the status is 200, without checking that it is JSON. Converts any other
     /// status to an error.
-    fn classify(&self, status: u16, body: Vec<u8>) -> Result<String, CallError> {
+    fn classify(&self, status: u16, body: Vec<u8>) -> Result<String, FetchError> {
         let text = String::from_utf8(body);
         if status == 200 {
             return text.map_err(|_| self.malformed("the response is not UTF-8").into());
@@ -96,7 +96,7 @@ impl Server {
             (300..=399, _) => denied("redirects are not followed; configure the final URL"),
             (_, Some((kind, reason))) => {
                 let error = BackendError::Answered { status, kind, reason };
-                return Err(CallError { error, body: Some(text) });
+                return Err(FetchError { error, body: Some(text) });
             }
             (404 | 405, None) => {
                 denied("there is no such endpoint; check the part of the URL before /api/v1")
@@ -116,28 +116,28 @@ impl Backend {
         let mut alerts = None;
         let read = |text: &str| read::alerts(text).map(|found| alerts = Some(found));
         let is_post = false;
-        self.call("/api/v1/alerts", &[], is_post, timeout, read).ok()?;
+        self.fetch_text("/api/v1/alerts", &[], is_post, timeout, read).ok()?;
         alerts
     }
 
     /// Sends a request, validates a successful response with `check`, and returns its body. The
     /// outcome is recorded in the metrics. `timeout` is capped at the backend's configured timeout.
-    pub(crate) fn call(
+    pub(crate) fn fetch_text(
         &self,
         path: &str,
         form: &[(&str, &str)],
         is_post: bool,
         timeout: Duration,
         check: impl FnOnce(&str) -> Result<(), String>,
-    ) -> Result<String, CallError> {
+    ) -> Result<String, FetchError> {
         self.fetch(path, form, is_post, timeout, |body| {
             check(&body).map_err(|reason| format!("{reason}: {}", describe_body(&body)))?;
             Ok(body)
         })
     }
 
-    /// Like [`Backend::call`], but returns what `parse` makes of the body. If `parse` fails, the
-    /// call counts as malformed.
+    /// Like [`Backend::fetch_text`], but converts the body with `parse`. If `parse` fails, the
+    /// response counts as malformed.
     pub(super) fn fetch<T>(
         &self,
         path: &str,
@@ -145,13 +145,13 @@ impl Backend {
         is_post: bool,
         timeout: Duration,
         parse: impl FnOnce(String) -> Result<T, String>,
-    ) -> Result<T, CallError> {
+    ) -> Result<T, FetchError> {
         let started = Instant::now();
         let timeout = timeout.min(self.server.time_limit);
         let sent = self.server.send(path, form, is_post, timeout);
-        let response = sent.map_err(CallError::from).and_then(|(status, body)| {
+        let response = sent.map_err(FetchError::from).and_then(|(status, body)| {
             let body = self.server.classify(status, body)?;
-            parse(body).map_err(|reason| CallError::from(self.server.malformed(reason)))
+            parse(body).map_err(|reason| FetchError::from(self.server.malformed(reason)))
         });
         if let Some(metrics) = &self.metrics {
             let error = response.as_ref().err().map(|failure| &failure.error);

@@ -43,7 +43,6 @@ pub use error::BackendError;
 pub(crate) use read::Shape;
 
 use client::Server;
-use metrics::Calls;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,7 +89,7 @@ pub fn parse_answer(text: &str) -> Result<Answer, String> {
 #[derive(Clone)]
 pub struct Backend {
     server: Arc<Server>,
-    metrics: Option<Calls>,
+    metrics: Option<metrics::Calls>,
 }
 
 impl fmt::Debug for Backend {
@@ -224,6 +223,6 @@ impl Backend {
     /// Returns a client that records its calls in `registry`, if the engine records its own
     /// self-monitoring metrics there.
     pub(crate) fn with_metrics(self, registry: &Registry) -> Result<Backend, Error> {
-        Ok(Backend { metrics: register_own_metrics(registry, Calls::register)?, ..self })
+        Ok(Backend { metrics: register_own_metrics(registry, metrics::Calls::register)?, ..self })
     }
 }

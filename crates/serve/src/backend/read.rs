@@ -13,7 +13,7 @@ use tachometer_support::input::json::{Document, Items, Json};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// A `resultType` and a `result`.
-    Result,
+    QueryResult,
     List,
     Object,
 }
@@ -22,7 +22,7 @@ impl Shape {
     /// Checks that `text` is a successful response of this shape.
     pub(crate) fn check(self, text: &str) -> Result<(), String> {
         let check = |data: Json<'_>, _: &Allowance| match self {
-            Shape::Result => result(data).map(drop),
+            Shape::QueryResult => result(data).map(drop),
             Shape::List => list(data, "data").map(drop),
             Shape::Object => members(data, "data").map(drop),
         };

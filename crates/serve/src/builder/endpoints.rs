@@ -113,7 +113,7 @@ impl ListenerBuilder {
         + Sync
         + 'static,
     ) -> Self {
-        let added = self.config.custom.add(path.into(), Arc::new(handler));
+        let added = self.config.custom_endpoints.add(path.into(), Arc::new(handler));
         self.keep_first_error(added)
     }
 

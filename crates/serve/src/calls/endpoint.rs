@@ -123,7 +123,7 @@ impl CustomEndpoints {
         if is_reserved || Endpoint::from_path(&path).is_some() {
             return invalid(format!("{path} is a built-in route of the listener"));
         }
-        if self.has(&path) {
+        if self.contains(&path) {
             return invalid(format!("{path} is already registered"));
         }
         if self.0.len() == MAX_HTTP_ENDPOINTS {
@@ -141,7 +141,7 @@ impl CustomEndpoints {
         self.0.is_empty()
     }
 
-    pub(crate) fn has(&self, path: &str) -> bool {
+    pub(crate) fn contains(&self, path: &str) -> bool {
         self.0.contains_key(path)
     }
 

@@ -43,11 +43,11 @@ impl ApiError {
 /// Returns the response for when too many queries are in progress.
 pub(crate) fn too_many_queries() -> Reply {
     let reason = format!("{MAX_HTTP_QUERIES} requests are already in progress; try again later");
-    ApiError::new("unavailable", reason).into_reply().with("Retry-After", "1")
+    ApiError::new("unavailable", reason).into_reply().with_header("Retry-After", "1")
 }
 
 /// Returns the response for when too many dashboards are open.
 pub(crate) fn too_many_viewers() -> Reply {
     let reason = format!("{MAX_HTTP_LIVE_STREAMS} dashboards are already open; close one of them");
-    ApiError::new("unavailable", reason).into_reply().with("Retry-After", "5")
+    ApiError::new("unavailable", reason).into_reply().with_header("Retry-After", "5")
 }

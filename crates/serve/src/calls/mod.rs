@@ -45,14 +45,14 @@ pub(crate) trait QueryHandler: Send + Sync {
 }
 
 /// Dispatches each call to the query API or to a custom endpoint.
-pub(crate) struct Calls {
+pub(crate) struct Dispatcher {
     /// The timeout for evaluating one query.
     pub(crate) time_limit: Duration,
     /// Whether queries are forwarded to a backend, which is a remote Prometheus-compatible server.
     has_backend: bool,
     api: Option<Box<dyn QueryHandler>>,
-    custom: CustomEndpoints,
-    /// The number of queries that [`Calls::handle_inline`] is running.
+    custom_endpoints: CustomEndpoints,
+    /// The number of queries that [`Dispatcher::handle_inline`] is running.
     inline_queries: AtomicUsize,
 }
 
@@ -66,20 +66,20 @@ impl Drop for QuerySlot<'_> {
     }
 }
 
-impl Calls {
-    pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, config: &Config) -> Calls {
-        Calls {
+impl Dispatcher {
+    pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, config: &Config) -> Dispatcher {
+        Dispatcher {
             time_limit: api.as_ref().map_or(DEFAULT_QUERY_TIME_LIMIT, |api| api.time_limit()),
             has_backend: config.has_backend,
             api,
-            custom: config.custom.clone(),
+            custom_endpoints: config.custom_endpoints.clone(),
             inline_queries: AtomicUsize::new(0),
         }
     }
 
     /// Whether there is neither a query API nor a custom endpoint.
     pub(crate) fn is_empty(&self) -> bool {
-        self.api.is_none() && self.custom.is_empty()
+        self.api.is_none() && self.custom_endpoints.is_empty()
     }
 
     /// Handles a call on the current thread. Rejects a query if too many are in progress.
@@ -104,7 +104,7 @@ impl Calls {
             (Ok(form), Some(api)) if call.endpoint != Endpoint::Custom => {
                 api.answer(call, &form, requester, timeout)
             }
-            (Ok(form), _) => self.custom.answer(&call.path, &form),
+            (Ok(form), _) => self.custom_endpoints.answer(&call.path, &form),
         };
         answer.unwrap_or_else(ApiError::into_reply)
     }

@@ -9,7 +9,7 @@
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
 //! because a data source that hangs must not block stopping the listener.
 
-use super::{ApiError, Call, Calls, Lane};
+use super::{ApiError, Call, Dispatcher, Lane};
 use crate::reply::Reply;
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use mio::Waker;
@@ -45,7 +45,7 @@ pub(crate) struct Pool {
 impl Pool {
     /// Starts the threads. The live lane has a thread only if the dashboard is enabled.
     pub(crate) fn start(
-        calls: &Arc<Calls>,
+        dispatcher: &Arc<Dispatcher>,
         has_dashboard: bool,
         waker: &Arc<Waker>,
     ) -> io::Result<Pool> {
@@ -54,11 +54,11 @@ impl Pool {
         let start_lane = |name: &str, threads: usize| {
             let (sender, jobs) = unbounded::<Job>();
             for _ in 0..threads {
-                let (calls, jobs) = (calls.clone(), jobs.clone());
+                let (dispatcher, jobs) = (dispatcher.clone(), jobs.clone());
                 let (results, waker) = (results.clone(), waker.clone());
                 spawn_thread(name, move || {
                     for mut job in jobs.iter().filter(|job| job.requester.strong_count() > 0) {
-                        let reply = job.run(&calls);
+                        let reply = job.run(&dispatcher);
                         // Sending and waking fail only if the listener has stopped.
                         let _ = results.send((job, reply));
                         let _ = waker.wake();
@@ -71,7 +71,7 @@ impl Pool {
         // spends most of its time waiting. The status lane gets a second thread, because a request
         // for the backend's alerts can block too.
         let (query_threads, status_threads) =
-            if calls.has_backend { (HTTP_BACKEND_THREADS, 2) } else { (HTTP_QUERY_THREADS, 1) };
+            if dispatcher.has_backend { (HTTP_BACKEND_THREADS, 2) } else { (HTTP_QUERY_THREADS, 1) };
         Ok(Pool {
             queries: start_lane("tachometer-query", query_threads)?,
             status: start_lane("tachometer-known", status_threads)?,
@@ -103,7 +103,7 @@ impl Pool {
 
 impl Job {
     /// Handles the call. Returns `None` if it must be retried on the query threads.
-    fn run(&mut self, calls: &Calls) -> Option<Reply> {
+    fn run(&mut self, dispatcher: &Dispatcher) -> Option<Reply> {
         let lane = self.call.lane();
         // Attribute this thread's CPU time to queries or to other HTTP requests (`Pages`).
         let _working = Working::begin(match lane {
@@ -112,18 +112,18 @@ impl Job {
         });
         // All dashboards share the live lane's thread, so a tick that is evaluated locally times
         // out after `HTTP_LIVE_GAP`, the minimum interval between ticks.
-        let has_short_timeout = lane == Lane::Live && !calls.has_backend;
+        let has_short_timeout = lane == Lane::Live && !dispatcher.has_backend;
         let tick_timeout = if has_short_timeout { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
         let started = Instant::now();
         // Data sources are application code and may panic. The panic hook reports the panic.
-        let answer = || calls.answer(&self.call, Some(self.requester.clone()), tick_timeout);
+        let answer = || dispatcher.answer(&self.call, Some(self.requester.clone()), tick_timeout);
         let reply = catch_unwind(AssertUnwindSafe(answer)).unwrap_or_else(|_| {
             let why =
                 "the evaluation panicked; see the panic message on the server's standard error";
             ApiError::new("internal", why).into_reply()
         });
         self.call.is_slow =
-            self.call.is_tick() && !calls.has_backend && started.elapsed() >= HTTP_LIVE_GAP;
+            self.call.is_tick() && !dispatcher.has_backend && started.elapsed() >= HTTP_LIVE_GAP;
         // A slow tick may have hit the short timeout, so discard its reply and retry it.
         if has_short_timeout && self.call.is_slow { None } else { Some(reply) }
     }

@@ -24,7 +24,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     ) -> Progress {
         match service.open_events(last_id) {
             Ok(events) => {
-                self.output = Outbox::event_stream();
+                self.outbox = Outbox::event_stream();
                 self.state = State::Streaming(events);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
                 self.send_events(now, service)
@@ -38,13 +38,13 @@ impl<S: Stream + ?Sized> Connection<S> {
     pub(super) fn send_events(&mut self, now: Instant, service: &Service) -> Progress {
         let State::Streaming(events) = &mut self.state else { return Progress::Again };
         loop {
-            match self.output.send(&mut self.stream) {
+            match self.outbox.send(&mut self.stream) {
                 Ok(()) => {}
                 Err(error) if error.kind() != ErrorKind::WouldBlock => return Progress::Ended,
                 Err(_) if events.is_lagging() => break,
                 Err(_) => return Progress::Waiting,
             }
-            match events.read_batch(&mut self.output.buffer) {
+            match events.read_batch(&mut self.outbox.buffer) {
                 // Each new batch gets the full write timeout.
                 ReadOutcome::Events => self.deadline = now + HTTP_WRITE_TIMEOUT,
                 ReadOutcome::Empty => {
@@ -59,7 +59,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     }
 
     /// Whether the connection streams alert events.
-    pub(crate) fn is_streaming(&self) -> bool {
+    pub(crate) fn is_event_stream(&self) -> bool {
         matches!(self.state, State::Streaming(_))
     }
 
@@ -75,15 +75,15 @@ impl<S: Stream + ?Sized> Connection<S> {
             // Keep the call, so that it can be repeated for the next tick.
             live.next_call = Some(call);
         } else {
-            service.metrics.record_response(self.head.path, tick.code);
-            self.output = Outbox::event_stream();
+            service.metrics.record_response(self.request_info.path_label, tick.code);
+            self.outbox = Outbox::event_stream();
             self.state = State::Live(LiveStream::new(call, now, service));
         }
-        self.is_query = false;
+        self.has_query = false;
         // One `data:` line holds all of the JSON, because newlines in strings are escaped.
-        self.output.buffer.extend_from_slice(b"event: tick\ndata: ");
-        self.output.buffer.extend_from_slice(&tick.body.into_bytes());
-        self.output.buffer.extend_from_slice(b"\n\n");
+        self.outbox.buffer.extend_from_slice(b"event: tick\ndata: ");
+        self.outbox.buffer.extend_from_slice(&tick.body.into_bytes());
+        self.outbox.buffer.extend_from_slice(b"\n\n");
         self.deadline = now + HTTP_WRITE_TIMEOUT;
         self.send_live()
     }
@@ -92,15 +92,15 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// whenever it is scrolled, so a disconnect must be noticed immediately. Otherwise the previous
     /// stream would still count towards the limit on open dashboards.
     pub(super) fn send_live(&mut self) -> Progress {
-        match self.output.send(&mut self.stream) {
+        match self.outbox.send(&mut self.stream) {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Progress::Ended,
             _ => self.discard_input(),
         }
     }
 
     /// Whether the connection streams dashboard ticks, or is waiting for its first one.
-    pub(crate) fn is_live(&self) -> bool {
-        matches!(self.state, State::Live(_) | State::Evaluating { is_live: true })
+    pub(crate) fn is_tick_stream(&self) -> bool {
+        matches!(self.state, State::Live(_) | State::Evaluating { is_first_tick: true })
     }
 
     /// Returns the call for the next tick if it is due. Otherwise, if the stream is idle, sets the
@@ -116,7 +116,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     ) -> Option<Call> {
         let State::Live(live) = &mut self.state else { return None };
         // Wait until the previous tick has been evaluated and sent.
-        if live.next_call.is_none() || !self.output.buffer.is_empty() {
+        if live.next_call.is_none() || !self.outbox.buffer.is_empty() {
             return None;
         }
         let gap = if generation == live.generation { pace.max_gap } else { pace.min_gap };

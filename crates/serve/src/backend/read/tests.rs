@@ -45,9 +45,9 @@ fn parses_every_result_type_and_rejects_malformed_results() {
 fn responses_of_the_wrong_shape_are_rejected() {
     let result = success(r#"{"resultType":"vector","result":[{"anything":[1]}]}"#);
     let (list, object) = (success(r#"["a"]"#), success(r#"{"a":{}}"#));
-    assert!(Shape::Result.check(&result).is_ok() && Shape::List.check(&list).is_ok());
+    assert!(Shape::QueryResult.check(&result).is_ok() && Shape::List.check(&list).is_ok());
     assert!(Shape::Object.check(&object).is_ok());
-    assert!(Shape::Result.check(&list).is_err() && Shape::List.check(&object).is_err());
+    assert!(Shape::QueryResult.check(&list).is_err() && Shape::List.check(&object).is_err());
     for text in [
         "",
         "<html>",
