@@ -5,6 +5,6 @@
 #![cfg_attr(fuzzing, no_main)]
 
 use tachometer_fuzz::fuzz_target;
-use tachometer_fuzz::push_grpc::{Answer, run};
+use tachometer_fuzz::push_grpc::{Plan, run};
 
-fuzz_target!(|plan: Answer| run(&plan));
+fuzz_target!(|plan: Plan| run(&plan));

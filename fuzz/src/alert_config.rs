@@ -25,7 +25,7 @@ struct Thresholds {
     is_raft: bool,
     prefix: Option<String>,
     /// Durations, in microseconds.
-    spans: [Option<u32>; 3],
+    durations_us: [Option<u32>; 3],
     numbers: [Option<f64>; 8],
     counts: [Option<u64>; 2],
 }
@@ -128,7 +128,7 @@ impl DurationInput {
 impl Thresholds {
     fn config(&self) -> AlertConfig {
         let span =
-            |i: usize| self.spans[i].map(|micros| Span(Duration::from_micros(micros.into())));
+            |i: usize| self.durations_us[i].map(|micros| Span(Duration::from_micros(micros.into())));
         let consensus = if self.is_raft { ConsensusKind::Raft } else { ConsensusKind::Hotstuff2 };
         AlertConfig {
             consensus,
@@ -151,7 +151,7 @@ impl Thresholds {
 
     /// Returns the number of thresholds that are set.
     fn count(&self) -> usize {
-        self.spans.iter().flatten().count()
+        self.durations_us.iter().flatten().count()
             + self.numbers.iter().flatten().count()
             + self.counts.iter().flatten().count()
     }

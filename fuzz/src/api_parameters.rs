@@ -29,7 +29,7 @@ pub struct Input {
 enum Text {
     Raw(String),
     /// An index into `COMMON_VALUES`.
-    Known(u8),
+    Common(u8),
     Seconds(f64),
     /// A duration such as `1h30m`: two numbers, each followed by an index into `UNITS`.
     Units(u16, u8, u16, u8),
@@ -47,7 +47,7 @@ struct Timestamp {
 }
 
 /// The current time and the end of the test data, in Unix seconds.
-const END: i64 = 1_700_000_600;
+const END_SECONDS: i64 = 1_700_000_600;
 const PATHS: [&str; 10] = [
     "/api/v1/query",
     "/api/v1/query_range",
@@ -104,7 +104,7 @@ const UNITS: [&str; 8] = ["ms", "s", "m", "h", "d", "w", "y", ""];
 fn responder() -> &'static (Engine, Responder, RuleManager) {
     static RESPONDER: OnceLock<(Engine, Responder, RuleManager)> = OnceLock::new();
     RESPONDER.get_or_init(|| {
-        let clock = ManualClock::at(Duration::from_secs(END as u64));
+        let clock = ManualClock::at(Duration::from_secs(END_SECONDS as u64));
         let engine =
             Engine::builder().registry(&Registry::new()).manual(&clock).start().expect("an engine");
         let history = History::builder().start(&engine).expect("a history");
@@ -116,7 +116,7 @@ fn responder() -> &'static (Engine, Responder, RuleManager) {
         // staleness marker.
         let samples_stale_at = |stale_index: i64| -> Vec<(i64, f64)> {
             let value = |i| if i == stale_index { STALE } else { i as f64 / 3.0 };
-            (0..40).map(|i| ((END - 600 + i * 15) * 1_000, value(i))).collect()
+            (0..40).map(|i| ((END_SECONDS - 600 + i * 15) * 1_000, value(i))).collect()
         };
         let memory = Memory::default()
             .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &samples_stale_at(7))
@@ -142,7 +142,7 @@ fn percent_encoded(text: &str) -> String {
 fn value(text: &Text) -> String {
     match text {
         Text::Raw(text) => text.clone(),
-        Text::Known(which) => COMMON_VALUES[usize::from(*which) % COMMON_VALUES.len()].to_owned(),
+        Text::Common(which) => COMMON_VALUES[usize::from(*which) % COMMON_VALUES.len()].to_owned(),
         Text::Seconds(seconds) => seconds.to_string(),
         Text::Units(a, first, b, second) => {
             let unit = |which: &u8| UNITS[usize::from(*which) % UNITS.len()];

@@ -16,19 +16,19 @@ const COUNTERS: usize = 1 << 14;
 static REACHED: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
 
 /// An event in the life of a series. The values start at 1, because 0 stands for "no event" in a
-/// [`History`].
+/// [`RecentEvents`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     Recorded = 1,
     RecordedInGroup,
     /// A handle to the series was taken and kept.
-    Retained,
+    HandleRetained,
     /// A kept handle was dropped.
-    Released,
+    HandleDropped,
     /// A complete snapshot was taken.
-    Cut,
+    CompleteSnapshot,
     /// A snapshot was taken while a group of updates was open.
-    IncompleteCut,
+    IncompleteSnapshot,
     Expired,
     EngineRestarted,
     ThreadEnded,
@@ -37,9 +37,9 @@ pub enum Event {
 /// The last three events of a series, in four bits each, with the latest in the lowest bits.
 /// Consecutive equal events count once.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct History(u16);
+pub struct RecentEvents(u16);
 
-impl History {
+impl RecentEvents {
     /// Adds an event in the life of a series. `class` identifies the kind of series, so that the
     /// same events count as a new feature for each kind.
     pub fn add(&mut self, class: usize, event: Event) {

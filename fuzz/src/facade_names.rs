@@ -20,12 +20,12 @@ use tachometer::{Engine, ManualClock, Registry, TextEncoder};
 pub struct Plan {
     /// The adapter's maximum number of series per metric.
     limit: u8,
-    records: Vec<Record>,
+    updates: Vec<Update>,
 }
 
 /// One update of a metric.
 #[derive(Arbitrary, Debug)]
-struct Record {
+struct Update {
     name: Name,
     kind: Kind,
     /// An index into `UNITS`.
@@ -66,7 +66,7 @@ enum Kind {
 const MAX_NAMES: usize = 10;
 /// The maximum number of updates per metric. An update of the nth metric adds 8ⁿ, so with at most
 /// seven updates every total is unique.
-const MAX_RECORDS: u32 = 7;
+const MAX_UPDATES: u32 = 7;
 /// Each entry has a unit of the `metrics` crate, the same unit in OpenTelemetry, and the factor
 /// that converts a value to the exported unit.
 const UNITS: [(Option<metrics::Unit>, Option<&str>, f64); 5] = [
@@ -101,15 +101,15 @@ struct ModelMetric {
     /// The factor that converts `weight` to the exported unit.
     scale: f64,
     /// The number of updates so far.
-    records: u32,
+    update_count: u32,
 }
 
 /// An adapter under test.
 trait Adapter {
-    /// Adds `weight` to the metric `name`, with the labels of `record`.
-    fn record(&self, name: &str, record: &Record, kind: Kind, weight: u64);
+    /// Adds `weight` to the metric `name`, with the labels of `update`.
+    fn record(&self, name: &str, update: &Update, kind: Kind, weight: u64);
     /// Describes a metric before its first update.
-    fn describe(&self, _: &str, _: &Record) {}
+    fn describe(&self, _: &str, _: &Update) {}
     /// The key by which the adapter identifies a metric.
     fn key(&self, name: &str) -> String {
         name.to_owned()
@@ -117,8 +117,8 @@ trait Adapter {
 }
 
 impl Adapter for Recorder {
-    fn record(&self, name: &str, record: &Record, kind: Kind, weight: u64) {
-        let labels = record.labels.iter().map(|(k, v)| Label::new(k.0.clone(), v.0.clone()));
+    fn record(&self, name: &str, update: &Update, kind: Kind, weight: u64) {
+        let labels = update.labels.iter().map(|(k, v)| Label::new(k.0.clone(), v.0.clone()));
         let key = Key::from_parts(name.to_owned(), labels.collect::<Vec<_>>());
         let metadata = Metadata::new("", Level::INFO, None);
         match kind {
@@ -128,11 +128,11 @@ impl Adapter for Recorder {
         }
     }
 
-    fn describe(&self, name: &str, record: &Record) {
+    fn describe(&self, name: &str, update: &Update) {
         let name = name.to_owned().into();
-        let help = record.help.0.clone().into();
-        let unit = UNITS[usize::from(record.unit) % UNITS.len()].0;
-        match record.kind {
+        let help = update.help.0.clone().into();
+        let unit = UNITS[usize::from(update.unit) % UNITS.len()].0;
+        match update.kind {
             Kind::Counter => self.describe_counter(name, unit, help),
             Kind::Gauge => self.describe_gauge(name, unit, help),
             Kind::Histogram => self.describe_histogram(name, unit, help),
@@ -146,12 +146,12 @@ impl Adapter for Meter {
         name.to_ascii_lowercase()
     }
 
-    fn record(&self, name: &str, record: &Record, kind: Kind, weight: u64) {
+    fn record(&self, name: &str, update: &Update, kind: Kind, weight: u64) {
         let pair = |(k, v): &(LabelName, Text)| KeyValue::new(k.0.clone(), v.0.clone());
-        let attributes: Vec<_> = record.labels.iter().map(pair).collect();
+        let attributes: Vec<_> = update.labels.iter().map(pair).collect();
         let name = name.to_owned();
-        let help = record.help.0.clone();
-        let unit = UNITS[usize::from(record.unit) % UNITS.len()].1.unwrap_or_default();
+        let help = update.help.0.clone();
+        let unit = UNITS[usize::from(update.unit) % UNITS.len()].1.unwrap_or_default();
         match kind {
             Kind::Counter => self
                 .u64_counter(name)
@@ -188,30 +188,30 @@ pub fn run(plan: &Plan) {
 fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
     let mut models: BTreeMap<String, ModelMetric> = BTreeMap::new();
     // The number of updates that the adapter must count as refused because of a conflict.
-    let mut conflicts = 0;
-    for record in &plan.records {
-        let name = record.name.text();
+    let mut expected_refusals = 0;
+    for update in &plan.updates {
+        let name = update.name.text();
         let key = adapter.key(&name);
         if !models.contains_key(&key) {
             if models.len() == MAX_NAMES {
                 continue;
             }
-            adapter.describe(&name, record);
-            let scale = match record.kind {
-                Kind::Histogram => UNITS[usize::from(record.unit) % UNITS.len()].2,
+            adapter.describe(&name, update);
+            let scale = match update.kind {
+                Kind::Histogram => UNITS[usize::from(update.unit) % UNITS.len()].2,
                 _ => 1.0,
             };
             let weight = 1 << (3 * models.len());
             models
-                .insert(key.clone(), ModelMetric { kind: record.kind, weight, scale, records: 0 });
+                .insert(key.clone(), ModelMetric { kind: update.kind, weight, scale, update_count: 0 });
         }
         let entry = models.get_mut(&key).expect("inserted above");
-        if entry.kind != record.kind {
-            adapter.record(&name, record, record.kind, entry.weight);
-            conflicts += 1;
-        } else if entry.records < MAX_RECORDS {
-            adapter.record(&name, record, record.kind, entry.weight);
-            entry.records += 1;
+        if entry.kind != update.kind {
+            adapter.record(&name, update, update.kind, entry.weight);
+            expected_refusals += 1;
+        } else if entry.update_count < MAX_UPDATES {
+            adapter.record(&name, update, update.kind, entry.weight);
+            entry.update_count += 1;
         }
     }
     let clock = ManualClock::at(Duration::ZERO);
@@ -238,23 +238,23 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
     }
     // Either a metric is exported with its own total, or all of its updates are counted as refused.
     for (name, entry) in &models {
-        let expected = (entry.weight * u64::from(entry.records)) as f64 * entry.scale;
+        let expected = (entry.weight * u64::from(entry.update_count)) as f64 * entry.scale;
         let is_expected_total =
             |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
         match totals.iter().position(is_expected_total) {
             Some(index) => drop(totals.swap_remove(index)),
             None => {
                 assert!(
-                    conflicts + entry.records <= refused,
+                    expected_refusals + entry.update_count <= refused,
                     "{name:?} ({expected}) is lost: {totals:?}\n{}",
                     String::from_utf8_lossy(&bytes)
                 );
-                conflicts += entry.records;
+                expected_refusals += entry.update_count;
             }
         }
     }
     assert!(totals.is_empty(), "unexpected totals: {totals:?}");
-    assert_eq!(conflicts, refused);
+    assert_eq!(expected_refusals, refused);
 }
 
 fn pair(key: &str, value: &str) -> (String, String) {

@@ -17,12 +17,12 @@ use tachometer::{Counter, Engine, Family, ManualClock, Registry, Value, limits};
 pub struct Plan {
     /// The maximum number of series in each family, not counting the overflow series.
     limit: u8,
-    records: Vec<Record>,
+    updates: Vec<Update>,
 }
 
 /// One update of a counter in a family.
 #[derive(Arbitrary, Clone, Debug)]
-struct Record {
+struct Update {
     /// Selects one of three families, which have one, two and three labels.
     family: u8,
     values: [Text; 3],
@@ -33,7 +33,7 @@ struct Record {
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 /// Updates beyond this limit are ignored.
-const MAX_RECORDS: usize = 256;
+const MAX_UPDATES: usize = 256;
 /// The worker thread is replaced after this many inputs, to free its lookup tables for old
 /// families.
 const INPUTS_PER_THREAD: usize = 512;
@@ -118,14 +118,14 @@ fn check(plan: &Plan) {
         .expect("the registry has no engine");
     let families = Families::register(&registry, limit);
     let mut model: [BTreeMap<Labels, u64>; 3] = Default::default();
-    for record in plan.records.iter().take(MAX_RECORDS) {
-        let label_count = usize::from(record.family) % 3 + 1;
+    for update in plan.updates.iter().take(MAX_UPDATES) {
+        let label_count = usize::from(update.family) % 3 + 1;
         let values: Vec<_> =
-            record.values[..label_count].iter().map(|text| text.0.as_str()).collect();
-        let n = record.amount.count();
-        families.record(&values, record.by_handle, n);
+            update.values[..label_count].iter().map(|text| text.0.as_str()).collect();
+        let n = update.amount.count();
+        families.record(&values, update.by_handle, n);
         // Record again, so that the second lookup finds the series in the thread's cache.
-        families.record(&values, record.by_handle, n);
+        families.record(&values, update.by_handle, n);
         *expected_count(&mut model[label_count - 1], &values, limit) += 2 * n;
     }
     let snapshot = engine.refresh();

@@ -2,7 +2,7 @@
 //! exact sum and extremes, merging, subtraction, conversion, and the text format's cumulative
 //! counts.
 
-use crate::naive::{NaiveHistogram, bucket, hdr, precision};
+use crate::naive::{NaiveHistogram, bucket_range, empty_hdr, precision};
 use crate::operations::Amount;
 use crate::text_parser;
 use arbitrary::Arbitrary;
@@ -151,7 +151,7 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, expected: &NaiveHi
         (None, None) => {}
         (Some((min, max)), Some((exact_min, exact_max))) => {
             let figures = difference.precision().figures();
-            let (low, high) = (bucket(figures, exact_min).0, bucket(figures, exact_max).1);
+            let (low, high) = (bucket_range(figures, exact_min).0, bucket_range(figures, exact_max).1);
             assert!((low..=exact_min).contains(&min), "the difference's minimum");
             assert!((exact_max..=high).contains(&max), "the difference's maximum");
         }
@@ -168,7 +168,7 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, expected: &NaiveHi
 
 /// Checks the conversions to and from the `hdrhistogram` crate, and the quantiles.
 fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
-    let mut reference = hdr(figures);
+    let mut reference = empty_hdr(figures);
     for entry in plan.first.iter().chain(&plan.second) {
         reference.record_n(entry.amount.value, entry.times()).expect("in range");
     }
@@ -212,7 +212,7 @@ fn check_quantiles(
     for q in fractions.chain([-1.0, 0.0, 0.5, 0.99, 0.999, 1.0, 2.0]) {
         let expected = actual.min().zip(actual.max()).map(|(min, max)| {
             let low = hdr.lowest_equivalent(hdr.value_at_quantile(q.max(0.0)));
-            let end = if q <= 0.0 { low } else { bucket(hdr.sigfig(), low).1 };
+            let end = if q <= 0.0 { low } else { bucket_range(hdr.sigfig(), low).1 };
             end.clamp(min, max)
         });
         assert_eq!(actual.quantile(q), expected, "quantile {q}");
@@ -231,12 +231,12 @@ fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, na
     let actual = find(snapshot, name);
     assert_eq!(histogram.count, total.count);
     assert_eq!(
-        text_parser::in_units(&histogram.sum, divisor),
+        text_parser::parse_scaled(&histogram.sum, divisor),
         i128::try_from(actual.sum()).ok(),
         "sum"
     );
     for (bound, count) in histogram.buckets {
-        assert_eq!(count, expected_below(total, bound, divisor), "up to {bound}");
+        assert_eq!(count, expected_count_up_to(total, bound, divisor), "up to {bound}");
     }
 }
 
@@ -245,7 +245,7 @@ fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, na
 /// `bound` is in the exported unit, and `divisor` is the number of recorded units in one exported
 /// unit: for example 10⁹ for nanoseconds that are exported as seconds. The bound is first rounded
 /// down to a whole number of recorded units.
-pub fn expected_below(total: &NaiveHistogram, bound: f64, divisor: u64) -> u64 {
+pub fn expected_count_up_to(total: &NaiveHistogram, bound: f64, divisor: u64) -> u64 {
     if bound == f64::INFINITY {
         return total.count;
     }
@@ -255,5 +255,5 @@ pub fn expected_below(total: &NaiveHistogram, bound: f64, divisor: u64) -> u64 {
     let (whole, fraction) = printed.split_once('.').unwrap_or((&printed, ""));
     let places = divisor.ilog10() as usize;
     let digits = format!("{whole}{:0<places$}", &fraction[..fraction.len().min(places)]);
-    total.up_to(digits.parse().unwrap_or(u64::MAX))
+    total.count_up_to(digits.parse().unwrap_or(u64::MAX))
 }

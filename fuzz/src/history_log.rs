@@ -14,7 +14,7 @@ use tachometer::{Counter, Engine, Family, History, ManualClock, Registry, Summar
 use tachometer_history::formats;
 
 /// The time at which the valid log starts, in Unix seconds.
-const START: u64 = 1_700_000_000;
+const START_SECONDS: u64 = 1_700_000_000;
 /// The resolution and the retention of each tier of the history, in milliseconds.
 const TIERS: [(i64, i64); 2] = [(1_000, 60_000), (5_000, 3_600_000)];
 /// The history's memory limit, in bytes.
@@ -50,11 +50,11 @@ pub struct RowEdit {
 #[derive(Arbitrary, Debug)]
 pub enum Corruption {
     /// Truncates the segment to this length.
-    Cut(u16),
+    Truncate(u16),
     /// Inverts bits of one byte, given by its offset and a mask.
     Flip(u16, u8),
     /// Appends these bytes.
-    Grow(Vec<u8>),
+    Append(Vec<u8>),
     /// The segment is left out.
     Missing,
     /// The segment appears twice.
@@ -75,7 +75,7 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
         let mut expected = ExpectedSamples::new();
         for restart in 0..2 {
             let registry = Registry::new();
-            let clock = ManualClock::at(Duration::from_secs(START + 100 * restart));
+            let clock = ManualClock::at(Duration::from_secs(START_SECONDS + 100 * restart));
             let engine = Engine::builder().registry(&registry).manual(&clock).start();
             let engine = engine.expect("a registry of its own");
             let tier = |(step, span): (i64, i64)| {
@@ -107,7 +107,7 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
                 keys.at([["a", "b", "c"][generation as usize / 4 % 3]]).inc();
                 clock.advance(Duration::from_secs(1));
                 engine.refresh();
-                let time_ms = (START + 100 * restart + generation) as i64 * 1_000;
+                let time_ms = (START_SECONDS + 100 * restart + generation) as i64 * 1_000;
                 let counted = (generation * (generation + 1) / 2) as f64;
                 expected.insert(time_ms, (counted, generation as f64 / 4.0));
             }
@@ -156,10 +156,10 @@ fn dump(history: &History) -> Vec<String> {
 
 /// Checks that arbitrary segments load deterministically and within the memory limit.
 fn check_arbitrary(segments: &[Vec<u8>]) {
-    let (history, damaged) = read(segments);
+    let (history, damaged_count) = read(segments);
     assert!(history.bytes() <= MEMORY_LIMIT, "{} bytes", history.bytes());
-    let (again, damaged_again) = read(segments);
-    assert_eq!((dump(&history), damaged), (dump(&again), damaged_again));
+    let (again, damaged_count_again) = read(segments);
+    assert_eq!((dump(&history), damaged_count), (dump(&again), damaged_count_again));
 }
 
 /// Returns whether a segment ends at a row boundary.
@@ -178,7 +178,7 @@ fn check_corrupted(index: u8, corruption: &Corruption) {
     let mut expect_damage = None;
     let length = segments[index].len();
     match corruption {
-        Corruption::Cut(new_length) => {
+        Corruption::Truncate(new_length) => {
             segments[index].truncate(usize::from(*new_length) % length);
             expect_damage = Some(!is_intact(&segments[index]));
         }
@@ -186,7 +186,7 @@ fn check_corrupted(index: u8, corruption: &Corruption) {
             segments[index][usize::from(*byte) % length] ^= flip;
             expect_damage = Some(*flip != 0);
         }
-        Corruption::Grow(inserted) => {
+        Corruption::Append(inserted) => {
             segments[index].extend_from_slice(inserted);
             expect_damage = Some(!is_intact(&segments[index]));
         }
@@ -196,13 +196,13 @@ fn check_corrupted(index: u8, corruption: &Corruption) {
             segments.push(copy);
         }
     }
-    let (history, damaged) = read(&segments);
+    let (history, damaged_count) = read(&segments);
     if let Some(expect_damage) = expect_damage {
-        assert_eq!(damaged > 0, expect_damage, "{corruption:?} of segment {index}");
+        assert_eq!(damaged_count > 0, expect_damage, "{corruption:?} of segment {index}");
     }
     // `spent_total` grows by 0.25 per snapshot, so it has the same values as the gauge `level`.
     for (name, is_work_total) in [("work_total", true), ("level", false), ("spent_total", false)] {
-        let end = Duration::from_secs(2 * START);
+        let end = Duration::from_secs(2 * START_SECONDS);
         let Ok(window) = history.between(name, &[], Duration::ZERO, end) else { continue };
         let points = window.series().next().expect("a series").points();
         for (time, actual) in points.into_iter().filter_map(|(time, actual)| Some((time, actual?)))

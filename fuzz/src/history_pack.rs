@@ -34,7 +34,7 @@ pub enum Plan {
         /// Whether to use the dense encoding instead of the plain one.
         dense: bool,
         /// The offset of a byte to corrupt, and a mask of the bits to invert.
-        damage: Option<(u16, u8)>,
+        corruption: Option<(u16, u8)>,
     },
     /// Arbitrary bytes to decode as histograms in the dense encoding.
     Bytes { figures: u8, bytes: Vec<u8> },
@@ -51,7 +51,7 @@ pub enum Plan {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     match plan {
-        Plan::Histograms { figures, base, rows, dense, damage } => {
+        Plan::Histograms { figures, base, rows, dense, corruption } => {
             let part = |increment: &Increment| part(*figures, increment);
             let base = base.as_ref().filter(|_| *dense).map(part);
             let mut next_row = 0;
@@ -85,7 +85,7 @@ pub fn run(plan: &Plan) {
                 }
             }
             assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, numbered_rows));
-            if let Some((offset, flip_mask)) = *damage
+            if let Some((offset, flip_mask)) = *corruption
                 && *dense
                 && !bytes.is_empty()
             {

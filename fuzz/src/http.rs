@@ -42,7 +42,7 @@ struct Filter {
     /// Pairs of indexes into `KEYS` and `VALUES`.
     labels: Vec<(u8, u8)>,
     /// A bit mask that selects bytes to percent-encode even though they need no encoding.
-    encoded: u64,
+    encode_mask: u64,
 }
 
 /// A media range, and its weight in thousandths.
@@ -142,7 +142,7 @@ fn check_filter(filter: &Filter) {
         let encode = |byte: u8| {
             position += 1;
             let is_unreserved = byte.is_ascii_alphanumeric() || b"_[]".contains(&byte);
-            if is_unreserved && filter.encoded >> (position % 64) & 1 == 0 {
+            if is_unreserved && filter.encode_mask >> (position % 64) & 1 == 0 {
                 char::from(byte).to_string()
             } else {
                 format!("%{byte:02X}")

@@ -166,14 +166,14 @@ fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, output: &[u8])
 }
 
 /// Returns `output` as text, after checking that it ends with a complete line.
-fn text(output: &[u8]) -> &str {
+fn checked_text(output: &[u8]) -> &str {
     let text = std::str::from_utf8(output).expect("UTF-8");
     assert!(text.is_empty() || text.ends_with('\n'), "the last line is ended");
     text
 }
 
 /// Splits at each `separator` that no backslash precedes.
-fn split(text: &str, separator: char) -> Vec<&str> {
+fn split_unescaped(text: &str, separator: char) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut from = 0;
     let mut escaped = false;
@@ -193,13 +193,13 @@ fn split(text: &str, separator: char) -> Vec<&str> {
 fn check_influx(snapshot: &Snapshot) {
     let output = InfluxEncoder::new().with_buckets(true).to_vec(snapshot);
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
-    for line in text(&output).split_terminator('\n') {
-        let parts = split(line, ' ');
+    for line in checked_text(&output).split_terminator('\n') {
+        let parts = split_unescaped(line, ' ');
         let [key, fields, time] = parts[..] else { panic!("{line:?}") };
         assert_eq!(time, "1700000000000000000");
         assert!(keys.insert(key), "{key} appears twice");
-        let key = split(key, ',');
-        let tags: Vec<_> = key[1..].iter().map(|tag| split(tag, '=')).collect();
+        let key = split_unescaped(key, ',');
+        let tags: Vec<_> = key[1..].iter().map(|tag| split_unescaped(tag, '=')).collect();
         assert!(tags.iter().all(|tag| tag.len() == 2 && tag.iter().all(|part| !part.is_empty())));
         let names: BTreeSet<_> = tags.iter().map(|tag| tag[0]).collect();
         // InfluxDB reserves the tag name `time`.
@@ -222,7 +222,7 @@ fn check_influx(snapshot: &Snapshot) {
 fn check_graphite(snapshot: &Snapshot) {
     let output = GraphiteEncoder::new().to_vec(snapshot);
     let (mut found, mut paths) = (Numbers::new(), BTreeSet::new());
-    for line in text(&output).split_terminator('\n') {
+    for line in checked_text(&output).split_terminator('\n') {
         // Split at any whitespace, as Graphite's receiver, Carbon, does.
         let parts: Vec<_> = line.split_whitespace().collect();
         let [path, value, "1700000000"] = parts[..] else { panic!("{line:?}") };
@@ -247,7 +247,7 @@ fn has_valid_escapes(value: &str) -> bool {
 }
 
 /// Parses CSV records according to RFC 4180.
-fn records(output: &str) -> Vec<Vec<String>> {
+fn parse_csv(output: &str) -> Vec<Vec<String>> {
     let (mut rows, mut row, mut field) = (Vec::new(), Vec::new(), String::new());
     let mut chars = output.chars().peekable();
     let mut quoted = false;
@@ -274,7 +274,7 @@ fn check_csv(snapshot: &Snapshot) {
     let output = CsvEncoder::new().to_vec(snapshot);
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
     // The first row is the header: `unix_time_ns,name,type,unit,labels,statistic,value`.
-    for row in &records(text(&output))[1..] {
+    for row in &parse_csv(checked_text(&output))[1..] {
         assert_eq!(row.len(), 7);
         assert!(keys.insert(&row[1..6]), "{row:?} appears twice");
         found.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
@@ -309,7 +309,7 @@ fn check_json(snapshot: &Snapshot) {
 
 /// Parses a StatsD line, such as `name:0.5|h|@0.1|#tag:value`, into its key (name and tags), value,
 /// type and sample rate.
-fn statsd_line(line: &str) -> (String, f64, &str, f64) {
+fn parse_statsd_line(line: &str) -> (String, f64, &str, f64) {
     let (name, rest) = line.split_once(':').expect("a value");
     let mut parts = rest.split('|');
     let value = parts.next().expect("a value").parse().expect("a number");
@@ -340,7 +340,7 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     let mut histograms = BTreeMap::<_, (u64, usize)>::new();
     for datagram in datagrams {
         for line in std::str::from_utf8(datagram).expect("UTF-8").split('\n') {
-            let (key, value, kind, rate) = statsd_line(line);
+            let (key, value, kind, rate) = parse_statsd_line(line);
             match kind {
                 "c" => assert!(counters.insert(key, value).is_none(), "{line:?} appears twice"),
                 // A negative gauge is sent as zero, followed by a decrement.

@@ -18,14 +18,14 @@ pub fn precision(figures: u8) -> Precision {
 }
 
 /// An empty histogram of the `hdrhistogram` crate that covers the whole range of `u64`.
-pub fn hdr(figures: u8) -> Hdr {
+pub fn empty_hdr(figures: u8) -> Hdr {
     Hdr::new_with_bounds(1, u64::MAX, figures).expect("valid bounds")
 }
 
 /// Returns the smallest and largest value of the bucket that `value` falls into.
-pub fn bucket(figures: u8, value: u64) -> (u64, u64) {
+pub fn bucket_range(figures: u8, value: u64) -> (u64, u64) {
     static LAYOUTS: OnceLock<[Hdr; 3]> = OnceLock::new();
-    let layout = &LAYOUTS.get_or_init(|| [1, 2, 3].map(hdr))[usize::from(figures) - 1];
+    let layout = &LAYOUTS.get_or_init(|| [1, 2, 3].map(empty_hdr))[usize::from(figures) - 1];
     let low = layout.lowest_equivalent(value);
     // Avoid `highest_equivalent`, whose result is one too small in the very last bucket.
     (low, low + (layout.equivalent_range(value) - 1))
@@ -77,7 +77,7 @@ impl NaiveHistogram {
         if times == 0 {
             return;
         }
-        let (low, _) = bucket(self.figures, value);
+        let (low, _) = bucket_range(self.figures, value);
         *self.buckets.entry(low).or_default() += times;
         self.count += times;
         self.sum += u128::from(value) * u128::from(times);
@@ -111,8 +111,8 @@ impl NaiveHistogram {
     }
 
     /// How many values lie in the buckets up to the one that holds `bound`.
-    pub fn up_to(&self, bound: u64) -> u64 {
-        let (_, last) = bucket(self.figures, bound);
+    pub fn count_up_to(&self, bound: u64) -> u64 {
+        let (_, last) = bucket_range(self.figures, bound);
         self.buckets.range(..=last).map(|(_, count)| count).sum()
     }
 
@@ -132,7 +132,7 @@ impl NaiveHistogram {
         assert_eq!(actual.is_empty(), self.count == 0, "emptiness");
         let buckets: Vec<_> = actual.buckets().collect();
         let expected = self.buckets.iter().map(|(&low, &count)| {
-            let (low, high) = bucket(self.figures, low);
+            let (low, high) = bucket_range(self.figures, low);
             (low, high, count)
         });
         assert!(expected.clone().eq(buckets.iter().copied()), "buckets {buckets:?}, not {self:?}");

@@ -85,7 +85,7 @@ pub fn run(plan: &Plan) {
 }
 
 /// Derives an exemplar's trace and span IDs from its value.
-pub(crate) fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
+pub(crate) fn exemplar_ids(value: u64) -> ([u8; 16], [u8; 8]) {
     ((u128::from(value) << 64 | 1).to_be_bytes(), (!value).to_be_bytes())
 }
 
@@ -122,7 +122,7 @@ impl Metric {
                 for value in values {
                     match value % 3 {
                         0 => histogram.record(value),
-                        _ => histogram.record_with_exemplar(value, ids(value).0, ids(value).1),
+                        _ => histogram.record_with_exemplar(value, exemplar_ids(value).0, exemplar_ids(value).1),
                     }
                 }
             }
@@ -191,7 +191,7 @@ fn suffixes(kind: &str) -> &'static [&'static str] {
 }
 
 /// Returns the names that a family of type `kind` reserves.
-fn names(name: &str, kind: &str) -> BTreeSet<String> {
+fn names_reserved_by(name: &str, kind: &str) -> BTreeSet<String> {
     suffixes(kind).iter().map(|suffix| format!("{name}{suffix}")).collect()
 }
 
@@ -219,10 +219,10 @@ fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
     assert_eq!(actual, (untyped_names[0].as_str(), "unknown"), "{definition}");
     let other_families = all.iter().filter(|other| !untyped_names.contains(&other.name));
     let mut reserved_names: BTreeSet<String> =
-        other_families.flat_map(|other| names(&other.name, &other.kind)).collect();
+        other_families.flat_map(|other| names_reserved_by(&other.name, &other.kind)).collect();
     // The names of this built-in counter are reserved even when the counter is not exported.
-    reserved_names.extend(names("tachometer_rejected_records", "counter"));
-    let is_free = names(expected.0, expected.1).is_disjoint(&reserved_names);
+    reserved_names.extend(names_reserved_by("tachometer_rejected_records", "counter"));
+    let is_free = names_reserved_by(expected.0, expected.1).is_disjoint(&reserved_names);
     assert!(!is_free, "{definition} lost its type without a name conflict");
 }
 
@@ -260,7 +260,7 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
 fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exemplar, divisor: f64) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let found = series.exemplars().iter().any(|recorded| {
-        let (trace, span) = ids(recorded.value);
+        let (trace, span) = exemplar_ids(recorded.value);
         (recorded.trace_id, recorded.span_id) == (trace, span)
             && exported.labels["trace_id"] == hex(&trace)
             && exported.labels["span_id"] == hex(&span)

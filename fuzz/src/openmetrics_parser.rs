@@ -53,7 +53,7 @@ pub fn read(body: &[u8]) -> Result<Vec<Family>> {
 fn read_line(line: &str, families: &mut Vec<Family>) -> Result<()> {
     let Some(metadata) = line.strip_prefix("# ") else {
         let family = families.last_mut().ok_or("a sample before the first family")?;
-        family.samples.push(sample(line)?);
+        family.samples.push(read_sample(line)?);
         return Ok(());
     };
     let (keyword, rest) = metadata.split_once(' ').ok_or("no keyword")?;
@@ -111,7 +111,7 @@ fn unescape(text: &str, end: Option<char>) -> Result<(String, &str)> {
 }
 
 /// Parses the labels that follow `{`, and returns them with the text after `}`.
-fn labels(mut rest: &str) -> Result<(Labels, &str)> {
+fn read_labels(mut rest: &str) -> Result<(Labels, &str)> {
     let mut labels = Labels::new();
     loop {
         let (name, after) = rest.split_once("=\"").ok_or("no label")?;
@@ -127,7 +127,7 @@ fn labels(mut rest: &str) -> Result<(Labels, &str)> {
     }
 }
 
-fn number(text: &str) -> Result<f64> {
+fn read_number(text: &str) -> Result<f64> {
     match text {
         "NaN" => Ok(f64::NAN),
         "+Inf" => Ok(f64::INFINITY),
@@ -139,11 +139,11 @@ fn number(text: &str) -> Result<f64> {
     }
 }
 
-fn sample(line: &str) -> Result<Sample> {
+fn read_sample(line: &str) -> Result<Sample> {
     let (name, rest) = line.split_at(line.find(['{', ' ']).ok_or("no value")?);
     check_name(name, ":")?;
     let (series_labels, rest) = match rest.strip_prefix('{') {
-        Some(rest) => labels(rest)?,
+        Some(rest) => read_labels(rest)?,
         None => (Labels::new(), rest),
     };
     let rest = rest.strip_prefix(' ').ok_or("no blank before the value")?;
@@ -151,12 +151,12 @@ fn sample(line: &str) -> Result<Sample> {
         Some((value, rest)) => (value, Some(read_exemplar(rest)?)),
         None => (rest, None),
     };
-    Ok(Sample { name: name.to_owned(), labels: series_labels, value: number(value)?, exemplar })
+    Ok(Sample { name: name.to_owned(), labels: series_labels, value: read_number(value)?, exemplar })
 }
 
 /// Parses an exemplar from the text that follows `# {`.
 fn read_exemplar(rest: &str) -> Result<Exemplar> {
-    let (labels, rest) = labels(rest)?;
+    let (labels, rest) = read_labels(rest)?;
     let (value, time) = rest
         .strip_prefix(' ')
         .and_then(|rest| rest.split_once(' '))
@@ -164,7 +164,7 @@ fn read_exemplar(rest: &str) -> Result<Exemplar> {
     let length: usize = labels.iter().map(|(k, v)| k.chars().count() + v.chars().count()).sum();
     // The specification limits an exemplar's label names and values to 128 characters in total.
     if length <= 128 {
-        Ok(Exemplar { labels, value: number(value)?, time: number(time)? })
+        Ok(Exemplar { labels, value: read_number(value)?, time: read_number(time)? })
     } else {
         Err(format!("an exemplar's labels of {length} characters"))
     }
@@ -248,7 +248,7 @@ fn check_histograms(family: &Family) -> Result<()> {
     for sample in &family.samples {
         match &sample.name[family.name.len()..] {
             "_bucket" => {
-                let le = number(&sample.labels["le"])?;
+                let le = read_number(&sample.labels["le"])?;
                 // A canonical bound is written as a float or as `+Inf`, never as a bare integer.
                 let is_canonical = sample.labels["le"].contains(['.', 'e', 'I']);
                 let from = previous_bound.unwrap_or(f64::NEG_INFINITY);

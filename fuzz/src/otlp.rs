@@ -45,11 +45,11 @@ struct Round {
     milliseconds: u16,
     /// The updates: the index of a metric, the amount, and for an exemplar the byte that fills its
     /// trace ID.
-    records: Vec<(u8, Amount, Option<u8>)>,
+    updates: Vec<(u8, Amount, Option<u8>)>,
     /// Whether to register another series.
     adds_series: bool,
     /// A bit mask of the series to omit.
-    omitted: u16,
+    omitted_mask: u16,
     outcome: Outcome,
 }
 
@@ -81,7 +81,7 @@ const UNITS: [(Unit, &str); 5] = [
 /// Longer inputs are truncated.
 const MAX_METRICS: usize = 12;
 const MAX_ROUNDS: usize = 8;
-const MAX_RECORDS: usize = 32;
+const MAX_UPDATES: usize = 32;
 
 /// Runs one input, and panics if the receiver's state differs from the recorded values.
 pub fn run(plan: &Plan) {
@@ -102,7 +102,7 @@ pub fn run(plan: &Plan) {
                 && *key != "service.name"
         },
     ));
-    let mut pairs = [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
+    let mut encoders_and_receivers = [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
         let encoder =
             encoder.temporality(temporality).max_buckets(buckets).expect("at least the minimum");
         let encoder = attributes.iter().fold(encoder, |encoder, (key, value)| {
@@ -112,7 +112,7 @@ pub fn run(plan: &Plan) {
     });
     for (index, round) in plan.rounds.iter().take(MAX_ROUNDS).enumerate() {
         clock.advance(Duration::from_millis(round.milliseconds.into()));
-        for &(metric, amount, trace) in round.records.iter().take(MAX_RECORDS) {
+        for &(metric, amount, trace) in round.updates.iter().take(MAX_UPDATES) {
             if !handles.is_empty() {
                 handles[usize::from(metric) % handles.len()].record(amount, trace);
             }
@@ -122,11 +122,11 @@ pub fn run(plan: &Plan) {
         }
         let unfiltered = engine.refresh();
         let mut positions = 0..;
-        let mut is_included = || round.omitted >> (positions.next().unwrap_or(0) % 16) & 1 == 0;
+        let mut is_included = || round.omitted_mask >> (positions.next().unwrap_or(0) % 16) & 1 == 0;
         let filtered_snapshot =
-            (round.omitted != 0).then(|| unfiltered.filtered(|_, _| is_included()));
+            (round.omitted_mask != 0).then(|| unfiltered.filtered(|_, _| is_included()));
         let snapshot = filtered_snapshot.as_ref().unwrap_or(&unfiltered);
-        for (encoder, receiver) in &mut pairs {
+        for (encoder, receiver) in &mut encoders_and_receivers {
             let body = encoder.to_vec(snapshot);
             let mut if_delivered = receiver.clone();
             if_delivered.receive(&decode(encoder.content_type(), &body), snapshot);

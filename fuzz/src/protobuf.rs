@@ -3,7 +3,7 @@
 //! snapshot must get exactly one stale marker.
 
 use crate::exposition::Metric;
-use crate::openmetrics::ids;
+use crate::openmetrics::exemplar_ids;
 use arbitrary::Arbitrary;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub struct Plan {
 /// Longer inputs are truncated.
 const MAX_METRICS: usize = 24;
 /// The NaN with which Prometheus marks the end of a series.
-const STALE: u64 = 0x7ff0_0000_0000_0002;
+const STALE_BITS: u64 = 0x7ff0_0000_0000_0002;
 
 type Labels = Vec<(String, String)>;
 
@@ -85,7 +85,7 @@ fn assert_same(actual: f64, expected_value: f64) {
         actual == expected_value || actual.is_nan() && expected_value.is_nan(),
         "{actual}, not {expected_value}"
     );
-    assert_ne!(actual.to_bits(), STALE);
+    assert_ne!(actual.to_bits(), STALE_BITS);
 }
 
 fn check_scrape(body: &[u8], snapshot: &Snapshot) {
@@ -137,7 +137,7 @@ fn check_exemplars(
     sorted.sort_by(|a, b| a.value.total_cmp(&b.value));
     for ((actual, recorded), time) in sorted.iter_mut().zip(series.exemplars()).zip(times) {
         actual.labels.sort();
-        let (trace, span) = ids(recorded.value);
+        let (trace, span) = exemplar_ids(recorded.value);
         let label = |name: &str, bytes: &[u8]| (name.to_owned(), hex(bytes));
         assert_eq!(actual.labels, [label("span_id", &span), label("trace_id", &trace)]);
         assert_eq!(actual.value, recorded.value as f64 / series.definition.unit.divisor() as f64);
@@ -199,7 +199,7 @@ fn stored_labels(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labe
 }
 
 /// Reformats the `le` label as [`stored_labels`] writes it, so that labels can be compared.
-fn with_plain_bound(labels: &[(String, String)]) -> Labels {
+fn with_normalized_le(labels: &[(String, String)]) -> Labels {
     let plain = |(name, value): &(String, String)| {
         let bound = value.parse::<f64>().ok().filter(|bound| name == "le" && bound.is_finite());
         (name.clone(), bound.map_or_else(|| value.clone(), |bound| bound.to_string()))
@@ -239,7 +239,7 @@ fn expected_series(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels
 fn check_downgrade(v2: &Request, body: &[u8]) {
     let v1 = downgrade::convert_body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&v1).expect("snappy");
-    let v1 = read(RemoteWriteVersion::V1, &message);
+    let v1 = decode_request(RemoteWriteVersion::V1, &message);
     assert_eq!(v1.series.len(), v2.series.len());
     for (v1, v2) in v1.series.iter().zip(&v2.series) {
         assert_eq!(v1.labels, v2.labels);
@@ -274,7 +274,7 @@ fn check_remote_write(
     for snapshot in [first, second, first] {
         let mut series: Vec<Series> = Vec::new();
         encoder.encode_messages(snapshot, |message| {
-            series.extend(read(version, message).series);
+            series.extend(decode_request(version, message).series);
         });
         let mut wanted = expected_series(snapshot, classic);
         let current_keys: BTreeSet<_> = wanted.keys().cloned().collect();
@@ -282,9 +282,9 @@ fn check_remote_write(
         let mut again: Vec<Series> = Vec::new();
         for body in encoder.encode(snapshot) {
             let message = snap::raw::Decoder::new().decompress_vec(body).expect("snappy");
-            again.extend(read(version, &message).series);
+            again.extend(decode_request(version, &message).series);
             if version == RemoteWriteVersion::V2 {
-                check_downgrade(&read(version, &message), body);
+                check_downgrade(&decode_request(version, &message), body);
             }
         }
         assert_eq!(format!("{again:?}"), format!("{series:?}"));
@@ -297,12 +297,12 @@ fn check_remote_write(
         }
         for item in series {
             let (samples, histograms) = (&item.samples[..], &item.histograms[..]);
-            let key = (samples.is_empty(), with_plain_bound(&item.labels));
+            let key = (samples.is_empty(), with_normalized_le(&item.labels));
             let times = item.exemplars.iter().map(|exemplar| exemplar.time);
             assert!(times.clone().is_sorted_by(|a, b| a < b), "no time twice");
             // Check the exemplars.
             match (samples, histograms) {
-                ([], [histogram]) if histogram.sum.to_bits() != STALE => {
+                ([], [histogram]) if histogram.sum.to_bits() != STALE_BITS => {
                     // Consecutive snapshots come from different registries, so every exemplar must
                     // be sent. Their times start at the snapshot's, and are 1 ms apart.
                     let series = &histograms_by_labels[&item.labels];
@@ -328,8 +328,8 @@ fn check_remote_write(
             }
             // Check the value, or the stale marker.
             match (samples, histograms) {
-                ([(value, ..)], []) if value.to_bits() == STALE => assert!(ended.remove(&key)),
-                ([], [histogram]) if histogram.sum.to_bits() == STALE => {
+                ([(value, ..)], []) if value.to_bits() == STALE_BITS => assert!(ended.remove(&key)),
+                ([], [histogram]) if histogram.sum.to_bits() == STALE_BITS => {
                     assert!(ended.remove(&key))
                 }
                 ([(value, ..)], []) => {
@@ -347,7 +347,7 @@ fn check_remote_write(
     }
 }
 
-fn read(version: RemoteWriteVersion, message: &[u8]) -> Request {
+fn decode_request(version: RemoteWriteVersion, message: &[u8]) -> Request {
     match version {
         RemoteWriteVersion::V1 => protobuf::request_v1(message),
         RemoteWriteVersion::V2 => protobuf::request_v2(message),

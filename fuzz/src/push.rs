@@ -77,11 +77,11 @@ struct QueuedPayload {
 enum Corruption {
     None,
     /// Truncates the file to this length.
-    Cut(u16),
+    Truncate(u16),
     /// Flips bits of one byte: its offset, and the mask of the bits.
     Flip(u16, u8),
     /// Appends these bytes.
-    Grown(Vec<u8>),
+    Append(Vec<u8>),
     /// Replaces the whole file.
     Raw(Vec<u8>),
 }
@@ -114,7 +114,7 @@ pub fn spool(plan: &Spool) {
     // The length of the undamaged prefix.
     let valid_len = match &plan.corruption {
         Corruption::None => intact.len(),
-        Corruption::Cut(length) => {
+        Corruption::Truncate(length) => {
             bytes.truncate(usize::from(*length));
             bytes.len()
         }
@@ -124,7 +124,7 @@ pub fn spool(plan: &Spool) {
         }
         Corruption::Flip(..) => intact.len(),
         // Appended bytes may form valid records, so only check that the file still opens.
-        Corruption::Grown(more) => {
+        Corruption::Append(more) => {
             bytes.extend_from_slice(more);
             let (_, end) = spool::read(&bytes).expect("a spool's file");
             assert!((intact.len()..=bytes.len()).contains(&end));

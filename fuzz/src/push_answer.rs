@@ -12,7 +12,7 @@ use tachometer_push::response;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
-pub enum Answer {
+pub enum Plan {
     /// Arbitrary bytes as a response. The flag selects JSON instead of protobuf.
     Raw(bool, Vec<u8>),
     /// A well-formed response. `partial` is the number of rejected data points and the error
@@ -23,10 +23,10 @@ pub enum Answer {
 }
 
 /// Runs one input, and panics if a valid response does not survive a round trip.
-pub fn run(plan: &Answer) {
+pub fn run(plan: &Plan) {
     match plan {
-        Answer::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
-        Answer::Request(bytes) => {
+        Plan::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
+        Plan::Request(bytes) => {
             let _ = downgrade::convert_body(bytes);
             // Arbitrary bytes are rarely valid Snappy, so also compress them to reach the parser.
             let compressed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
@@ -34,7 +34,7 @@ pub fn run(plan: &Answer) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&v1).is_ok());
             }
         }
-        Answer::Valid { json, partial } => {
+        Plan::Valid { json, partial } => {
             let success = partial.clone().map(|(rejected_data_points, error_message)| {
                 ExportMetricsPartialSuccess { rejected_data_points, error_message }
             });

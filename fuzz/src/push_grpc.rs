@@ -10,7 +10,7 @@ use tachometer_push::response;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
-pub enum Answer {
+pub enum Plan {
     /// Arbitrary bytes.
     Raw(Vec<u8>),
     /// A message, and the damage done to it after its length prefix is added.
@@ -25,9 +25,9 @@ pub enum Answer {
 pub enum Corruption {
     None,
     /// Truncates the bytes to this length, removing at least one.
-    Cut(u8),
+    Truncate(u8),
     /// Appends these bytes.
-    Grown(Vec<u8>),
+    Append(Vec<u8>),
     /// Overwrites the compression flag with this value.
     Compressed(u8),
 }
@@ -71,12 +71,12 @@ struct Any {
 #[derive(Clone, PartialEq, prost::Message)]
 struct RetryInfo {
     #[prost(message, optional, tag = "1")]
-    retry_delay: Option<Span>,
+    retry_delay: Option<ProtoDuration>,
 }
 
 /// `google.protobuf.Duration`.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Span {
+struct ProtoDuration {
     #[prost(int64, tag = "1")]
     seconds: i64,
     #[prost(int32, tag = "2")]
@@ -86,12 +86,12 @@ struct Span {
 const RETRY_INFO_TYPE: &str = "type.googleapis.com/google.rpc.RetryInfo";
 
 /// Runs one input.
-pub fn run(plan: &Answer) {
+pub fn run(plan: &Plan) {
     match plan {
-        Answer::Raw(bytes) => check_raw(bytes),
-        Answer::Message(message, corruption) => check_framing(message, corruption),
-        Answer::Text(text, max_chars) => check_percent_decoding(text, usize::from(*max_chars)),
-        Answer::Details(details) => check_retry_delay(details),
+        Plan::Raw(bytes) => check_raw(bytes),
+        Plan::Message(message, corruption) => check_framing(message, corruption),
+        Plan::Text(text, max_chars) => check_percent_decoding(text, usize::from(*max_chars)),
+        Plan::Details(details) => check_retry_delay(details),
     }
 }
 
@@ -116,12 +116,12 @@ fn check_framing(message: &[u8], corruption: &Corruption) {
     let mut bytes = [&[0][..], &len, message].concat();
     match corruption {
         Corruption::None => assert_eq!(response::grpc_message(&bytes), Some(message)),
-        Corruption::Cut(new_len) => {
+        Corruption::Truncate(new_len) => {
             bytes.truncate(usize::from(*new_len).min(bytes.len() - 1));
             assert_eq!(response::grpc_message(&bytes), None);
         }
-        Corruption::Grown(more) if more.is_empty() => {}
-        Corruption::Grown(more) => {
+        Corruption::Append(more) if more.is_empty() => {}
+        Corruption::Append(more) => {
             bytes.extend_from_slice(more);
             assert_eq!(response::grpc_message(&bytes), None);
         }
@@ -153,7 +153,7 @@ fn check_retry_delay(plan: &Details) {
         |(kind, value): &(Vec<u8>, Vec<u8>)| Any { type_url: kind.clone(), value: value.clone() };
     let mut details: Vec<Any> = others.map(any).collect();
     if let Some(delay) = plan.retry {
-        let delay = delay.map(|(seconds, nanos)| Span { seconds, nanos });
+        let delay = delay.map(|(seconds, nanos)| ProtoDuration { seconds, nanos });
         let value = RetryInfo { retry_delay: delay }.encode_to_vec();
         details.push(Any { type_url: RETRY_INFO_TYPE.into(), value });
     }

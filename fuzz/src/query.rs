@@ -9,14 +9,14 @@ use tachometer::query::{Answer, Bucket, Distribution, Query, QueryError, STALE, 
 use test_support::promql::memory::Memory;
 
 /// The end of the test data, in Unix milliseconds.
-const END: i64 = 1_700_000_600_000;
+const END_MS: i64 = 1_700_000_600_000;
 
 /// The data that queries read: ten minutes of samples, 15 seconds apart, including staleness
 /// markers, NaN and infinity.
 fn memory() -> &'static Memory {
     static MEMORY: OnceLock<Memory> = OnceLock::new();
     MEMORY.get_or_init(|| {
-        let times = || (0..40).map(|index| END - 600_000 + index * 15_000);
+        let times = || (0..40).map(|index| END_MS - 600_000 + index * 15_000);
         let samples_from =
             |value: fn(i64) -> f64| -> Vec<_> { times().map(|t| (t, value(t / 15_000))).collect() };
         let histogram = |count: f64| {
@@ -76,9 +76,9 @@ pub fn run(text: &str) {
         }
     };
     let settings = settings();
-    let instant = query.instant(memory(), END, &settings);
-    let range = query.range(memory(), (END, END), 1_000, &settings);
-    // The range starts and ends at `END`, so the results must agree even if the query uses
+    let instant = query.instant(memory(), END_MS, &settings);
+    let range = query.range(memory(), (END_MS, END_MS), 1_000, &settings);
+    // The range starts and ends at `END_MS`, so the results must agree even if the query uses
     // `@ start()` or subqueries.
     if let (Ok(Answer::Vector(samples)), Ok(Answer::Matrix(ranges))) = (&instant, &range) {
         // Sorting drops histograms in an instant query, but has no effect in a range query. The
@@ -98,5 +98,5 @@ pub fn run(text: &str) {
         }
     }
     // A query with several steps, some of which fall between samples, must not panic.
-    let _ = query.range(memory(), (END - 600_000, END), 13_000, &settings);
+    let _ = query.range(memory(), (END_MS - 600_000, END_MS), 13_000, &settings);
 }

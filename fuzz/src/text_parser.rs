@@ -68,12 +68,12 @@ fn read_line(text: &str, families: &mut Vec<Family>) -> Result<()> {
 
 fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
     line.skip_blanks();
-    let keyword = line.token();
+    let keyword = line.consume_token();
     if !["HELP", "TYPE"].contains(&keyword) {
         return Ok(());
     }
     line.skip_blanks();
-    let name = line.name(':')?;
+    let name = line.parse_name(':')?;
     if families.last().is_none_or(|family| family.name != name) {
         families.push(Family { name: name.clone(), ..Family::default() });
     }
@@ -84,7 +84,7 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
     line.expect_blanks()?;
     let (field, text) = match keyword {
         "HELP" => (&mut family.help, line.unescape(None)?),
-        _ => (&mut family.kind, line.kind()?),
+        _ => (&mut family.kind, line.parse_type()?),
     };
     match field.replace(text) {
         Some(_) => Err(format!("a second {keyword} line")),
@@ -93,18 +93,18 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
 }
 
 fn read_sample(mut line: Line<'_>) -> Result<Sample> {
-    let name = line.name(':')?;
+    let name = line.parse_name(':')?;
     line.skip_blanks();
     let mut labels = Vec::new();
     if line.consume('{') {
-        line.labels(&mut labels)?;
+        line.parse_labels(&mut labels)?;
         line.skip_blanks();
     }
-    let value = line.token().to_owned();
+    let value = line.consume_token().to_owned();
     check_number(&value)?;
     line.skip_blanks();
     if !line.0.is_empty() {
-        line.token().parse::<i64>().map_err(|error| format!("the time stamp: {error}"))?;
+        line.consume_token().parse::<i64>().map_err(|error| format!("the time stamp: {error}"))?;
         line.skip_blanks();
     }
     if !line.0.is_empty() {
@@ -151,7 +151,7 @@ impl<'a> Line<'a> {
     }
 
     /// Consumes and returns the text up to the next blank.
-    fn token(&mut self) -> &'a str {
+    fn consume_token(&mut self) -> &'a str {
         let (token, rest) = self.0.split_at(self.0.find(is_blank).unwrap_or(self.0.len()));
         self.0 = rest;
         token
@@ -159,7 +159,7 @@ impl<'a> Line<'a> {
 
     /// Parses a name of letters, digits, underscores and `extra_char`. Pass `':'` for a metric
     /// name. A label name has no extra character, so pass `'_'` for a label name.
-    fn name(&mut self, extra_char: char) -> Result<String> {
+    fn parse_name(&mut self, extra_char: char) -> Result<String> {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
         let (name, rest) = self.0.split_at(self.0.find(|c| !is_allowed(c)).unwrap_or(self.0.len()));
         if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
@@ -170,8 +170,8 @@ impl<'a> Line<'a> {
     }
 
     /// Parses the type at the end of a `TYPE` line.
-    fn kind(&mut self) -> Result<String> {
-        let kind = self.token();
+    fn parse_type(&mut self) -> Result<String> {
+        let kind = self.consume_token();
         self.skip_blanks();
         let known = ["counter", "gauge", "histogram", "summary", "untyped"].contains(&kind);
         if known && self.0.is_empty() { Ok(kind.to_owned()) } else { Err("no type".to_owned()) }
@@ -204,13 +204,13 @@ impl<'a> Line<'a> {
     }
 
     /// Parses the labels between `{`, which is already consumed, and `}`.
-    fn labels(&mut self, labels: &mut Vec<(String, String)>) -> Result<()> {
+    fn parse_labels(&mut self, labels: &mut Vec<(String, String)>) -> Result<()> {
         loop {
             self.skip_blanks();
             if self.consume('}') {
                 return Ok(());
             }
-            let name = self.name('_')?;
+            let name = self.parse_name('_')?;
             self.skip_blanks();
             if !self.consume('=') {
                 return Err("no = after a label's name".to_owned());
@@ -328,7 +328,7 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
 
 /// Multiplies a decimal number by `unit`, a power of ten, without rounding. Returns `None` if
 /// `text` has an exponent, or more decimal places than `unit` has zeros.
-pub fn in_units(text: &str, unit: u64) -> Option<i128> {
+pub fn parse_scaled(text: &str, unit: u64) -> Option<i128> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     let places = unit.ilog10() as usize;
@@ -402,10 +402,10 @@ http_request_duration_seconds_count 144320
 
     #[test]
     fn decimals_are_parsed_exactly() {
-        assert_eq!(in_units("1.5", 1_000_000_000), Some(1_500_000_000));
-        assert_eq!(in_units("-0.000000001", 1_000_000_000), Some(-1));
-        assert_eq!(in_units("7", 1), Some(7));
-        assert_eq!(in_units("7.5", 1), None);
-        assert_eq!(in_units("1e5", 1), None);
+        assert_eq!(parse_scaled("1.5", 1_000_000_000), Some(1_500_000_000));
+        assert_eq!(parse_scaled("-0.000000001", 1_000_000_000), Some(-1));
+        assert_eq!(parse_scaled("7", 1), Some(7));
+        assert_eq!(parse_scaled("7.5", 1), None);
+        assert_eq!(parse_scaled("1e5", 1), None);
     }
 }

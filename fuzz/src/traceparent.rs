@@ -24,7 +24,7 @@ pub enum Change {
     Byte(u8, u8),
     Uppercase,
     /// Truncates the header to this length.
-    CutAt(u8),
+    Truncate(u8),
 }
 
 /// Runs one input.
@@ -60,13 +60,13 @@ pub fn run(plan: &Plan) {
                     header[offset] = byte;
                 }
                 Change::Uppercase => header.make_ascii_uppercase(),
-                Change::CutAt(length) => header.truncate(usize::from(length)),
+                Change::Truncate(length) => header.truncate(usize::from(length)),
             }
             header
         }
     };
     let parsed = TraceContext::from_traceparent(&header);
-    assert_eq!(parsed, naive(&header));
+    assert_eq!(parsed, parse_naively(&header));
     // The HTTP layer must give the same result.
     if let Ok(value) = HeaderValue::from_bytes(&header) {
         let mut headers = HeaderMap::new();
@@ -81,7 +81,7 @@ pub fn run(plan: &Plan) {
 }
 
 /// Parses the header field by field.
-fn naive(header: &[u8]) -> Option<TraceContext> {
+fn parse_naively(header: &[u8]) -> Option<TraceContext> {
     let mut fields = header.splitn(5, |&byte| byte == b'-');
     let mut field = |length: usize| {
         let field = std::str::from_utf8(fields.next()?).ok()?;

@@ -19,9 +19,9 @@ use tacho_bench::lower_bound::{in_critical_section, unsynchronized, with_cells};
 use crate::harness::{Recording, Rival};
 
 /// Hand-written updates inside a critical section.
-pub struct AnnouncedSlot;
+pub struct CriticalSectionSlot;
 
-impl Rival for AnnouncedSlot {
+impl Rival for CriticalSectionSlot {
     fn name(&self) -> &'static str {
         "limit: critical-section slot"
     }
@@ -37,7 +37,7 @@ impl Rival for AnnouncedSlot {
                 let slots: Vec<usize> = (0..count).collect();
                 let add = |&slot: &usize| in_critical_section(|buffer| buffer.add(slot, 1));
                 // `with_cells` returns the number of updates that reached this thread's cells.
-                total.fetch_add(with_cells(|| lap.in_turn(&slots, add)), Relaxed);
+                total.fetch_add(with_cells(|| lap.time_in_turn(&slots, add)), Relaxed);
             },
             |total| total.load(Relaxed),
         ))
@@ -48,7 +48,7 @@ impl Rival for AnnouncedSlot {
             AtomicU64::new(0),
             |total, lap| {
                 let record = |(): &(), value| in_critical_section(|buffer| buffer.record(value));
-                total.fetch_add(with_cells(|| lap.latencies(&(), record)), Relaxed);
+                total.fetch_add(with_cells(|| lap.time_latencies(&(), record)), Relaxed);
             },
             |total| total.load(Relaxed),
         ))
@@ -112,7 +112,7 @@ impl Rival for SlotThroughMetrics {
         Some(Recording::new(
             (AtomicU64::new(0), counters),
             |(total, counters), lap| {
-                let work = || lap.in_turn(counters, |counter| counter.increment(1));
+                let work = || lap.time_in_turn(counters, |counter| counter.increment(1));
                 total.fetch_add(with_cells(work), Relaxed);
             },
             |(total, _)| total.load(Relaxed),
@@ -124,7 +124,7 @@ impl Rival for SlotThroughMetrics {
         Some(Recording::new(
             (AtomicU64::new(0), histogram),
             |(total, histogram), lap| {
-                let work = || lap.latencies_in_seconds(histogram, Histogram::record);
+                let work = || lap.time_latencies_in_seconds(histogram, Histogram::record);
                 total.fetch_add(with_cells(work), Relaxed);
             },
             |(total, _)| total.load(Relaxed),

@@ -43,7 +43,7 @@ impl Rival for Atomic {
     fn histogram(&self) -> Option<Recording> {
         Some(Recording::new(
             new_histogram(),
-            |histogram, lap| lap.latencies(histogram, increment),
+            |histogram, lap| lap.time_latencies(histogram, increment),
             count_of,
         ))
     }

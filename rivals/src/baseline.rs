@@ -32,16 +32,16 @@ impl Rival for EmptyLoop {
     }
 
     fn counters(&self, count: usize) -> Option<Recording> {
-        Some(Recording::unchecked(move |lap| lap.in_turn(&vec![0_u64; count], |_| {})))
+        Some(Recording::unchecked(move |lap| lap.time_in_turn(&vec![0_u64; count], |_| {})))
     }
 
     fn histogram(&self) -> Option<Recording> {
-        Some(Recording::unchecked(|lap| lap.latencies(&(), |(), ns| _ = std::hint::black_box(ns))))
+        Some(Recording::unchecked(|lap| lap.time_latencies(&(), |(), ns| _ = std::hint::black_box(ns))))
     }
 
     fn labels(&self) -> Option<Recording> {
         Some(Recording::unchecked(|lap| {
-            lap.label_pairs(|rpc, peer| _ = std::hint::black_box((rpc, peer)));
+            lap.time_label_pairs(|rpc, peer| _ = std::hint::black_box((rpc, peer)));
         }))
     }
 }
@@ -113,7 +113,7 @@ impl Rival for ThreadLocalSlot {
             AtomicU64::new(0),
             move |total, lap| {
                 let slots: Vec<usize> = (0..count).collect();
-                with_block(total, || lap.in_turn(&slots, |&slot| add_to_slot(slot)));
+                with_block(total, || lap.time_in_turn(&slots, |&slot| add_to_slot(slot)));
             },
             |total| total.load(Relaxed),
         ))
@@ -126,7 +126,7 @@ impl Rival for ThreadLocalSlot {
                 let series: HashMap<(String, String), usize> =
                     label_pairs().iter().cloned().zip(0..).collect();
                 with_block(total, || {
-                    lap.label_pairs(|rpc, peer| add_to_slot(series[&BorrowedLabels(rpc, peer)]));
+                    lap.time_label_pairs(|rpc, peer| add_to_slot(series[&BorrowedLabels(rpc, peer)]));
                 });
             },
             |total| total.load(Relaxed),
@@ -161,7 +161,7 @@ impl Rival for SharedAtomic {
         let counters: Vec<Arc<AtomicU64>> = (0..count).map(|_| Arc::default()).collect();
         Some(Recording::new(
             counters,
-            |counters, lap| lap.in_turn(counters, |counter| _ = counter.fetch_add(1, Relaxed)),
+            |counters, lap| lap.time_in_turn(counters, |counter| _ = counter.fetch_add(1, Relaxed)),
             |counters| counters.iter().map(|counter| counter.load(Relaxed)).sum(),
         ))
     }
@@ -172,7 +172,7 @@ impl Rival for SharedAtomic {
         Some(Recording::new(
             (buckets, AtomicU64::new(0)),
             |histogram, lap| {
-                lap.latencies(histogram, |(buckets, sum), ns| {
+                lap.time_latencies(histogram, |(buckets, sum), ns| {
                     buckets[bucket_of(ns)].fetch_add(1, Relaxed);
                     sum.fetch_add(ns, Relaxed);
                 });
@@ -199,7 +199,7 @@ impl Rival for HdrHistogramMut {
             AtomicU64::new(0),
             |total, lap| {
                 let mut histogram = crate::hdrhistogram::histogram();
-                lap.latencies_mut(&mut histogram, |histogram, ns| histogram.saturating_record(ns));
+                lap.time_latencies_mut(&mut histogram, |histogram, ns| histogram.saturating_record(ns));
                 total.fetch_add(histogram.len(), Relaxed);
             },
             |total| total.load(Relaxed),
@@ -226,7 +226,7 @@ impl Rival for HistogramMut {
                 // 2^7 buckets per power of two, for values of up to 64 bits.
                 let mut histogram =
                     histogram::Histogram::new(7, 64).expect("a valid configuration");
-                lap.latencies_mut(&mut histogram, |histogram, ns| {
+                lap.time_latencies_mut(&mut histogram, |histogram, ns| {
                     histogram.increment(ns).expect("every u64 is in range");
                 });
                 total.fetch_add(histogram.as_slice().iter().sum(), Relaxed);

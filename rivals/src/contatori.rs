@@ -25,7 +25,7 @@ impl Rival for Contatori {
         let counters: Vec<Box<Monotone>> = (0..count).map(|_| Box::default()).collect();
         Some(Recording::new(
             counters,
-            |counters, lap| lap.in_turn(counters, |counter| counter.add(1)),
+            |counters, lap| lap.time_in_turn(counters, |counter| counter.add(1)),
             |counters| counters.iter().map(|counter| counter.value().as_u64()).sum(),
         ))
     }

@@ -38,7 +38,7 @@ impl Rival for Facade {
             with_local_recorder(&recorder, || (0..count).map(|i| counter!(name(i))).collect());
         Some(Recording::new(
             (counters, engine),
-            |(counters, _), lap| lap.in_turn(counters, |counter| counter.increment(1)),
+            |(counters, _), lap| lap.time_in_turn(counters, |counter| counter.increment(1)),
             move |(counters, engine)| {
                 let snapshot = engine.refresh();
                 let value = |i| snapshot.counter(&name(i)).expect("registered");
@@ -52,7 +52,7 @@ impl Rival for Facade {
         let histogram: Histogram = with_local_recorder(&recorder, || histogram!("latency_seconds"));
         Some(Recording::new(
             (histogram, engine),
-            |(histogram, _), lap| lap.latencies_in_seconds(histogram, Histogram::record),
+            |(histogram, _), lap| lap.time_latencies_in_seconds(histogram, Histogram::record),
             |(_, engine)| {
                 engine.refresh().histogram("latency_seconds").expect("registered").count()
             },
@@ -66,7 +66,7 @@ impl Rival for Facade {
             recorder(),
             |(recorder, _), lap| {
                 with_local_recorder(recorder, || {
-                    lap.label_pairs(|rpc, peer| {
+                    lap.time_label_pairs(|rpc, peer| {
                         counter!("calls_total", "rpc" => rpc.to_owned(), "peer" => peer.to_owned())
                             .increment(1);
                     });

@@ -43,7 +43,7 @@ impl Rival for FastTelemetry {
             (0..count).map(|_| Arc::new(Counter::new(SHARDS))).collect();
         Some(Recording::new(
             counters,
-            |counters, lap| lap.in_turn(counters, |counter| counter.inc()),
+            |counters, lap| lap.time_in_turn(counters, |counter| counter.inc()),
             |counters| counters.iter().map(|counter| counter.sum() as u64).sum(),
         ))
     }
@@ -51,7 +51,7 @@ impl Rival for FastTelemetry {
     fn histogram(&self) -> Option<Recording> {
         Some(Recording::new(
             Histogram::new(&BOUNDS_NS, SHARDS),
-            |histogram, lap| lap.latencies(histogram, |histogram, ns| histogram.record(ns)),
+            |histogram, lap| lap.time_latencies(histogram, |histogram, ns| histogram.record(ns)),
             Histogram::count,
         ))
     }
@@ -59,14 +59,14 @@ impl Rival for FastTelemetry {
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             DynamicCounter::new(SHARDS),
-            |counters, lap| lap.label_pairs(|rpc, peer| counters.inc(&labels(rpc, peer))),
+            |counters, lap| lap.time_label_pairs(|rpc, peer| counters.inc(&labels(rpc, peer))),
             |counters| counters.sum_all() as u64,
         ))
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
-            (format!("{}_total", workload::counter_family(family)), DynamicCounter::new(SHARDS))
+            (format!("{}_total", workload::counter_family_name(family)), DynamicCounter::new(SHARDS))
         };
         Some(scrape((0..COUNTER_FAMILIES).map(family).collect(), |counters, labels, value| {
             counters.add(labels, value as isize);
@@ -75,7 +75,7 @@ impl Rival for FastTelemetry {
 
     fn scrape_histograms(&self) -> Option<Scrape> {
         let family = |family| {
-            let name = format!("{}_nanoseconds", workload::histogram_family(family));
+            let name = format!("{}_nanoseconds", workload::histogram_family_name(family));
             (name, DynamicHistogram::new(&BOUNDS_NS, SHARDS))
         };
         Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect(), DynamicHistogram::record))
@@ -99,12 +99,12 @@ fn scrape<M: PrometheusExport + 'static>(
             let (rpc, peer) = label_pair(pair);
             update(&families_to_update[family].1, &labels(rpc, peer), value);
         }),
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             body.clear();
             for (name, metric) in &*families {
                 metric.export_prometheus(&mut body, name, workload::HELP);
             }
-            deliver(body.as_bytes());
+            on_response(body.as_bytes());
         }),
     }
 }

@@ -34,7 +34,7 @@ impl Rival for FastMetrics {
         let counters: Vec<Counter> = (0..count).map(|_| Counter::default()).collect();
         Some(Recording::new(
             counters,
-            |counters, lap| lap.in_turn(counters, Counter::inc),
+            |counters, lap| lap.time_in_turn(counters, Counter::inc),
             |counters| counters.iter().map(Counter::total).sum(),
         ))
     }
@@ -42,7 +42,7 @@ impl Rival for FastMetrics {
     fn histogram(&self) -> Option<Recording> {
         Some(Recording::new(
             Histogram::new(bounds_seconds()),
-            |histogram, lap| lap.latencies_in_seconds(histogram, Histogram::observe),
+            |histogram, lap| lap.time_latencies_in_seconds(histogram, Histogram::observe),
             count_of,
         ))
     }
@@ -51,7 +51,7 @@ impl Rival for FastMetrics {
         Some(Recording::new(
             Family::<(String, String), Counter>::default(),
             |family, lap| {
-                lap.label_pairs(|rpc, peer| {
+                lap.time_label_pairs(|rpc, peer| {
                     family.with_or_new(&(rpc.to_owned(), peer.to_owned()), Counter::inc);
                 });
             },

@@ -41,7 +41,7 @@ fn rivals() -> Vec<Box<dyn Rival>> {
     vec![
         Box::new(baseline::EmptyLoop),
         Box::new(baseline::ThreadLocalSlot),
-        Box::new(announced::AnnouncedSlot),
+        Box::new(announced::CriticalSectionSlot),
         Box::new(announced::SlotThroughMetrics),
         Box::new(baseline::SharedAtomic),
         Box::new(prerendered::Prerendered),
@@ -91,7 +91,7 @@ struct Options {
     /// How often each measurement is repeated, or `None` for the default.
     rounds: Option<usize>,
     /// The length of a lap, which is one timed loop.
-    lap: Duration,
+    lap_length: Duration,
     /// Selects the rows whose names contain one of these texts, or all rows if there are none.
     only: Vec<String>,
     /// Whether `only` must match whole names.
@@ -116,7 +116,7 @@ fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options,
         workload: None,
         quick: false,
         rounds: None,
-        lap: Duration::from_millis(100),
+        lap_length: Duration::from_millis(100),
         only: Vec::new(),
         exact: false,
         json: None,
@@ -134,10 +134,10 @@ fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options,
             "--quick" => {
                 options.quick = true;
                 options.rounds = Some(3);
-                options.lap = Duration::from_millis(5);
+                options.lap_length = Duration::from_millis(5);
             }
             "--rounds" => options.rounds = Some(number(value()?)? as usize),
-            "--lap-ms" => options.lap = Duration::from_millis(number(value()?)?.into()),
+            "--lap-ms" => options.lap_length = Duration::from_millis(number(value()?)?.into()),
             "--only" => options.only.push(value()?),
             "--json" => options.json = Some(value()?),
             other => return Err(format!("unknown option {other}")),
@@ -175,9 +175,9 @@ fn main() -> ExitCode {
     let run = Run {
         quick: options.quick,
         rounds: options.rounds(),
-        lap_ms: options.lap.as_secs_f64() * 1e3,
+        lap_ms: options.lap_length.as_secs_f64() * 1e3,
         started: machine::now(),
-        load_at_start: machine::load(),
+        load_at_start: machine::load_averages(),
     };
     let mut rows = calibrate_rows(&options);
     for round in 0..run.rounds {
@@ -187,7 +187,7 @@ fn main() -> ExitCode {
     print!("{}", report::table(&rows));
     print_legend(&run);
     if let Some(file) = &options.json {
-        let raw = format!("{:#}\n", report::raw(&run, &rows));
+        let raw = format!("{:#}\n", report::raw_json(&run, &rows));
         if let Err(error) = std::fs::write(file, raw) {
             eprintln!("cannot write {file}: {error}");
             return ExitCode::FAILURE;
@@ -228,7 +228,7 @@ fn calibrate_rows(options: &Options) -> Vec<Row> {
     let calibrate = |rival: Box<dyn Rival>| {
         eprintln!("calibrating {}", rival.name());
         let cell = |workload| {
-            let calls = measure::calibrate(&*rival, workload, options.lap)?;
+            let calls = measure::calibrate(&*rival, workload, options.lap_length)?;
             Some(Cell { calls, samples: Vec::with_capacity(options.rounds()) })
         };
         let cells = WORKLOADS.iter().map(cell).collect();

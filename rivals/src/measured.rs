@@ -53,7 +53,7 @@ impl Rival for Measured {
         let counters: Vec<Counter> = (0..count).map(|_| Counter::new()).collect();
         Some(Recording::new(
             counters,
-            |counters, lap| lap.in_turn(counters, Counter::inc),
+            |counters, lap| lap.time_in_turn(counters, Counter::inc),
             |counters| counters.iter().map(count_of).sum(),
         ))
     }
@@ -61,7 +61,7 @@ impl Rival for Measured {
     fn histogram(&self) -> Option<Recording> {
         Some(Recording::new(
             Histogram::with_metadata(thresholds()),
-            |histogram, lap| lap.latencies_in_seconds(histogram, Histogram::observe),
+            |histogram, lap| lap.time_latencies_in_seconds(histogram, Histogram::observe),
             observations,
         ))
     }
@@ -69,7 +69,7 @@ impl Rival for Measured {
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             CounterVec::with_label_set(call_label_set()),
-            |counters, lap| lap.label_pairs(|rpc, peer| counters.inc(Call { rpc, peer })),
+            |counters, lap| lap.time_label_pairs(|rpc, peer| counters.inc(Call { rpc, peer })),
             |counters| {
                 let values = label_pairs().iter().map(|(rpc, peer)| {
                     let series = counters.with_labels(Call { rpc, peer });
@@ -82,7 +82,7 @@ impl Rival for Measured {
 
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
-            let name = format!("{}_total", workload::counter_family(family));
+            let name = format!("{}_total", workload::counter_family_name(family));
             (name, CounterVec::with_label_set(call_label_set()))
         };
         Some(scrape((0..COUNTER_FAMILIES).map(family).collect(), |counters, call, value| {
@@ -92,7 +92,7 @@ impl Rival for Measured {
 
     fn scrape_histograms(&self) -> Option<Scrape> {
         let family = |family| {
-            let name = format!("{}_seconds", workload::histogram_family(family));
+            let name = format!("{}_seconds", workload::histogram_family_name(family));
             (name, HistogramVec::with_label_set_and_metadata(call_label_set(), thresholds()))
         };
         Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect(), |histograms, call, ns| {
@@ -129,13 +129,13 @@ where
             let (rpc, peer) = label_pair(pair);
             update(&families_to_update[family].1, Call { rpc, peer }, value);
         }),
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             for (name, metric) in &*families {
                 let name = MetricName::try_from_str(name).expect("a valid name");
                 encoder.write_help(name, workload::HELP).expect("the buffer grows");
                 metric.collect_family_into(name, &mut encoder).expect("the buffer grows");
             }
-            deliver(&encoder.finish());
+            on_response(&encoder.finish());
         }),
     }
 }

@@ -56,7 +56,7 @@ impl Rival for Metrics {
         });
         Some(Recording::new(
             (recorder.handle(), counters),
-            |(_, counters), lap| lap.in_turn(counters, |counter| counter.increment(1)),
+            |(_, counters), lap| lap.time_in_turn(counters, |counter| counter.increment(1)),
             |(handle, _)| exposition::sum_of(&handle.render(), ""),
         ))
     }
@@ -66,7 +66,7 @@ impl Rival for Metrics {
         let histogram: Histogram = with_local_recorder(&recorder, || histogram!("latency_seconds"));
         Some(Recording::new(
             (recorder.handle(), histogram),
-            |(_, histogram), lap| lap.latencies_in_seconds(histogram, Histogram::record),
+            |(_, histogram), lap| lap.time_latencies_in_seconds(histogram, Histogram::record),
             |(handle, _)| exposition::sum_of(&handle.render(), "_count"),
         ))
     }
@@ -75,7 +75,7 @@ impl Rival for Metrics {
         Some(Recording::new(
             global_handle(),
             |_, lap| {
-                lap.label_pairs(|rpc, peer| {
+                lap.time_label_pairs(|rpc, peer| {
                     counter!("calls_total", "rpc" => rpc.to_owned(), "peer" => peer.to_owned())
                         .increment(1);
                 });
@@ -85,7 +85,7 @@ impl Rival for Metrics {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        let name = |family| format!("{}_total", workload::counter_family(family));
+        let name = |family| format!("{}_total", workload::counter_family_name(family));
         let recorder = recorder();
         with_local_recorder(&recorder, || {
             for family in 0..COUNTER_FAMILIES {
@@ -98,7 +98,7 @@ impl Rival for Metrics {
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        let name = |family| format!("{}_seconds", workload::histogram_family(family));
+        let name = |family| format!("{}_seconds", workload::histogram_family_name(family));
         let recorder = recorder();
         with_local_recorder(&recorder, || {
             for family in 0..HISTOGRAM_FAMILIES {
@@ -127,10 +127,10 @@ fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'st
         update: Box::new(move |family, pair, value| {
             with_local_recorder(&recorder, || update(family, pair, value));
         }),
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             body.clear();
             handle.render_to_write(&mut body).expect("writing to memory");
-            deliver(&body);
+            on_response(&body);
         }),
     }
 }

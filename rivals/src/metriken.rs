@@ -39,7 +39,7 @@ impl Rival for Metriken {
             registered("counters".to_owned(), ShardedCounterGroup::new(count)),
             move |group, lap| {
                 let slots: Vec<usize> = (0..count).collect();
-                lap.in_turn(&slots, |&slot| _ = group.increment(slot));
+                lap.time_in_turn(&slots, |&slot| _ = group.increment(slot));
             },
             |group| group.load().unwrap_or_default().iter().sum(),
         ))
@@ -49,7 +49,7 @@ impl Rival for Metriken {
         Some(Recording::new(
             registered("latency".to_owned(), ShardedCounterHistogram::new(7, 64)),
             |histogram, lap| {
-                lap.latencies(&**histogram, |histogram, ns| {
+                lap.time_latencies(&**histogram, |histogram, ns| {
                     histogram.increment(ns).expect("every u64 is in range");
                 });
             },
@@ -63,7 +63,7 @@ impl Rival for Metriken {
             for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
                 group.set_metadata(pair, labels(rpc, peer));
             }
-            registered(format!("{}_total", workload::counter_family(family)), group)
+            registered(format!("{}_total", workload::counter_family_name(family)), group)
         };
         let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
         Some(scrape(Box::new(move |family, pair, value| _ = families[family].add(pair, value))))
@@ -75,7 +75,7 @@ impl Rival for Metriken {
             for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
                 group.set_metadata(pair, labels(rpc, peer));
             }
-            registered(format!("{}_microseconds", workload::histogram_family(family)), group)
+            registered(format!("{}_microseconds", workload::histogram_family_name(family)), group)
         };
         let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
         Some(scrape(Box::new(move |family, pair, ns| {
@@ -107,7 +107,7 @@ fn scrape(update: Update) -> Scrape {
     let options = PrometheusOptions::default();
     Scrape {
         update,
-        render: Box::new(move |deliver| deliver(prometheus_text(&options).as_bytes())),
+        render: Box::new(move |on_response| on_response(prometheus_text(&options).as_bytes())),
     }
 }
 

@@ -59,7 +59,7 @@ impl Rival for Pull {
             move |name, lap| {
                 let event = |i| Event::builder().name(format!("{name}_{i}")).build();
                 let events: Vec<Event> = (0..count).map(event).collect();
-                lap.in_turn(&events, Event::observe_once);
+                lap.time_in_turn(&events, Event::observe_once);
             },
             |name| total_count(name),
         ))
@@ -70,7 +70,7 @@ impl Rival for Pull {
             fresh_name(),
             |name, lap| {
                 let event = Event::builder().name(name.clone()).histogram(&BOUNDS).build();
-                lap.latencies(&event, |event, ns| event.observe(ns as Magnitude));
+                lap.time_latencies(&event, |event, ns| event.observe(ns as Magnitude));
             },
             |name| total_count(name),
         ))
@@ -94,7 +94,7 @@ impl Rival for Push {
                 let event =
                     |i| Event::builder().name(format!("{name}_{i}")).pusher(&pusher).build();
                 let events: Vec<Event<nm::Push>> = (0..count).map(event).collect();
-                lap.in_turn(&events, Event::observe_once);
+                lap.time_in_turn(&events, Event::observe_once);
                 pusher.push();
             },
             |name| total_count(name),
@@ -108,7 +108,7 @@ impl Rival for Push {
                 let pusher = MetricsPusher::new();
                 let event =
                     Event::builder().name(name.clone()).histogram(&BOUNDS).pusher(&pusher).build();
-                lap.latencies(&event, |event, ns| event.observe(ns as Magnitude));
+                lap.time_latencies(&event, |event, ns| event.observe(ns as Magnitude));
                 pusher.push();
             },
             |name| total_count(name),

@@ -82,10 +82,10 @@ impl PrometheusPipeline {
         let mut body = String::new();
         Scrape {
             update: create_series(&self.meter()),
-            render: Box::new(move |deliver| {
+            render: Box::new(move |on_response| {
                 body.clear();
                 self.render(&mut body);
-                deliver(body.as_bytes());
+                on_response(body.as_bytes());
             }),
         }
     }
@@ -134,21 +134,21 @@ fn otlp_scrape(create_series: fn(&Meter) -> Update) -> Scrape {
     let (mut collected, mut body) = (ResourceMetrics::default(), Vec::new());
     Scrape {
         update: create_series(&provider.meter("rivals")),
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             // Capture the provider, because the reader needs it to stay alive.
             let _alive = &provider;
             reader.collect(&mut collected).expect("a pipeline");
             body.clear();
             let request = ExportMetricsServiceRequest::from(&collected);
             request.encode(&mut body).expect("memory has room");
-            deliver(&body);
+            on_response(&body);
         }),
     }
 }
 
 /// Creates the families of the counter scrape, and returns the function that updates them.
-fn counter_series(meter: &Meter) -> Update {
-    let family = |family| counter(meter, workload::counter_family(family));
+fn create_counter_families(meter: &Meter) -> Update {
+    let family = |family| counter(meter, workload::counter_family_name(family));
     let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
     Box::new(move |family, pair, value| {
         let (rpc, peer) = label_pair(pair);
@@ -157,8 +157,8 @@ fn counter_series(meter: &Meter) -> Update {
 }
 
 /// Creates the families of the histogram scrape, and returns the function that updates them.
-fn histogram_series(meter: &Meter) -> Update {
-    let family = |family| histogram(meter, workload::histogram_family(family));
+fn create_histogram_families(meter: &Meter) -> Update {
+    let family = |family| histogram(meter, workload::histogram_family_name(family));
     let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
     Box::new(move |family, pair, ns| {
         let (rpc, peer) = label_pair(pair);
@@ -181,7 +181,7 @@ impl Rival for Bound {
         let counters: Vec<BoundCounter<u64>> = (0..count).map(counter).collect();
         Some(Recording::new(
             (pipeline, counters),
-            |(_, counters), lap| lap.in_turn(counters, |counter| counter.add(1)),
+            |(_, counters), lap| lap.time_in_turn(counters, |counter| counter.add(1)),
             |(pipeline, _)| pipeline.sum_of("_total"),
         ))
     }
@@ -191,7 +191,7 @@ impl Rival for Bound {
         let histogram: BoundHistogram<f64> = pipeline.histogram("latency".to_owned()).bind(&[]);
         Some(Recording::new(
             (pipeline, histogram),
-            |(_, histogram), lap| lap.latencies_in_seconds(histogram, BoundHistogram::record),
+            |(_, histogram), lap| lap.time_latencies_in_seconds(histogram, BoundHistogram::record),
             |(pipeline, _)| pipeline.sum_of("_count"),
         ))
     }
@@ -216,7 +216,7 @@ impl Rival for Plain {
             (0..count).map(|i| pipeline.counter(format!("counter_{i}"))).collect();
         Some(Recording::new(
             (pipeline, counters),
-            |(_, counters), lap| lap.in_turn(counters, |counter| counter.add(1, &[])),
+            |(_, counters), lap| lap.time_in_turn(counters, |counter| counter.add(1, &[])),
             |(pipeline, _)| pipeline.sum_of("_total"),
         ))
     }
@@ -227,7 +227,7 @@ impl Rival for Plain {
         Some(Recording::new(
             (pipeline, histogram),
             |(_, histogram), lap| {
-                lap.latencies_in_seconds(histogram, |histogram, s| histogram.record(s, &[]));
+                lap.time_latencies_in_seconds(histogram, |histogram, s| histogram.record(s, &[]));
             },
             |(pipeline, _)| pipeline.sum_of("_count"),
         ))
@@ -239,26 +239,26 @@ impl Rival for Plain {
         Some(Recording::new(
             (pipeline, counter),
             |(_, counter), lap| {
-                lap.label_pairs(|rpc, peer| counter.add(1, &attributes(rpc, peer)));
+                lap.time_label_pairs(|rpc, peer| counter.add(1, &attributes(rpc, peer)));
             },
             |(pipeline, _)| pipeline.sum_of("calls_total"),
         ))
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(PrometheusPipeline::new().scrape(counter_series))
+        Some(PrometheusPipeline::new().scrape(create_counter_families))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(PrometheusPipeline::new().scrape(histogram_series))
+        Some(PrometheusPipeline::new().scrape(create_histogram_families))
     }
 
-    fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp_scrape(counter_series))
+    fn scrape_counters_as(&self, format: Format) -> Option<Scrape> {
+        (format == Format::Otlp).then(|| otlp_scrape(create_counter_families))
     }
 
-    fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp_scrape(histogram_series))
+    fn scrape_histograms_as(&self, format: Format) -> Option<Scrape> {
+        (format == Format::Otlp).then(|| otlp_scrape(create_histogram_families))
     }
 }
 

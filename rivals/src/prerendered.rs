@@ -27,7 +27,7 @@ impl Rival for Prerendered {
         // Each counter, with the text that precedes its value.
         let mut lines: Vec<(String, AtomicU64)> = Vec::new();
         for family in 0..COUNTER_FAMILIES {
-            let name = workload::counter_family(family);
+            let name = workload::counter_family_name(family);
             let mut heading = heading(&name, "counter");
             for (rpc, peer) in label_pairs() {
                 // Only the family's first series gets the heading.
@@ -42,12 +42,12 @@ impl Rival for Prerendered {
             update: Box::new(move |family, pair, value| {
                 to_update[family * LABEL_PAIRS + pair].1.fetch_add(value, Relaxed);
             }),
-            render: Box::new(move |deliver| {
+            render: Box::new(move |on_response| {
                 body.clear();
                 for (prefix, value) in &*lines {
                     append(&mut body, prefix, value.load(Relaxed));
                 }
-                deliver(&body);
+                on_response(&body);
             }),
         })
     }
@@ -55,7 +55,7 @@ impl Rival for Prerendered {
     fn scrape_histograms(&self) -> Option<Scrape> {
         let mut histograms = Vec::new();
         for family in 0..HISTOGRAM_FAMILIES {
-            let name = format!("{}_seconds", workload::histogram_family(family));
+            let name = format!("{}_seconds", workload::histogram_family_name(family));
             let mut heading = heading(&name, "histogram");
             for pair in 0..LABEL_PAIRS {
                 // Only the family's first series gets the heading.
@@ -69,12 +69,12 @@ impl Rival for Prerendered {
             update: Box::new(move |family, pair, ns| {
                 to_update[family * LABEL_PAIRS + pair].record(ns)
             }),
-            render: Box::new(move |deliver| {
+            render: Box::new(move |on_response| {
                 body.clear();
                 for histogram in &*histograms {
                     histogram.append_to(&mut body);
                 }
-                deliver(&body);
+                on_response(&body);
             }),
         })
     }

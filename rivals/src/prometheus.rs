@@ -62,7 +62,7 @@ impl Rival for Shared {
     fn counters(&self, count: usize) -> Option<Recording> {
         Some(Recording::new(
             counters(count),
-            |counters, lap| lap.in_turn(counters, IntCounter::inc),
+            |counters, lap| lap.time_in_turn(counters, IntCounter::inc),
             |counters| total_of(counters),
         ))
     }
@@ -70,7 +70,7 @@ impl Rival for Shared {
     fn histogram(&self) -> Option<Recording> {
         Some(Recording::new(
             histogram(),
-            |histogram, lap| lap.latencies_in_seconds(histogram, Histogram::observe),
+            |histogram, lap| lap.time_latencies_in_seconds(histogram, Histogram::observe),
             Histogram::get_sample_count,
         ))
     }
@@ -79,26 +79,26 @@ impl Rival for Shared {
         Some(Recording::new(
             counter_vec("calls_total".to_owned()),
             |counters, lap| {
-                lap.label_pairs(|rpc, peer| counters.with_label_values(&[rpc, peer]).inc());
+                lap.time_label_pairs(|rpc, peer| counters.with_label_values(&[rpc, peer]).inc());
             },
             total_of_vec,
         ))
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(text_scrape(counter_series()))
+        Some(text_scrape(create_counter_families()))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(text_scrape(histogram_series()))
+        Some(text_scrape(create_histogram_families()))
     }
 
-    fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Protobuf).then(|| protobuf_scrape(counter_series()))
+    fn scrape_counters_as(&self, format: Format) -> Option<Scrape> {
+        (format == Format::Protobuf).then(|| protobuf_scrape(create_counter_families()))
     }
 
-    fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Protobuf).then(|| protobuf_scrape(histogram_series()))
+    fn scrape_histograms_as(&self, format: Format) -> Option<Scrape> {
+        (format == Format::Protobuf).then(|| protobuf_scrape(create_histogram_families()))
     }
 
     fn application(&self) -> Option<Register> {
@@ -163,10 +163,10 @@ impl shapes::Library for Vectors {
 }
 
 /// Registers the families of the counter scrape, and returns the function that updates them.
-fn counter_series() -> (Registry, Update) {
+fn create_counter_families() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
-        let counters = counter_vec(format!("{}_total", workload::counter_family(family)));
+        let counters = counter_vec(format!("{}_total", workload::counter_family_name(family)));
         registry.register(Box::new(counters.clone())).expect("a fresh name");
         counters
     };
@@ -179,10 +179,10 @@ fn counter_series() -> (Registry, Update) {
 }
 
 /// Registers the families of the histogram scrape, and returns the function that updates them.
-fn histogram_series() -> (Registry, Update) {
+fn create_histogram_families() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
-        let name = format!("{}_seconds", workload::histogram_family(family));
+        let name = format!("{}_seconds", workload::histogram_family_name(family));
         let histograms = HistogramVec::new(histogram_options(&name), &LABEL_NAMES).expect("valid");
         registry.register(Box::new(histograms.clone())).expect("a fresh name");
         histograms
@@ -199,10 +199,10 @@ fn protobuf_scrape((registry, update): (Registry, Update)) -> Scrape {
     let mut body = Vec::new();
     Scrape {
         update,
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             body.clear();
             ProtobufEncoder::new().encode(&registry.gather(), &mut body).expect("valid families");
-            deliver(&body);
+            on_response(&body);
         }),
     }
 }
@@ -211,10 +211,10 @@ fn text_scrape((registry, update): (Registry, Update)) -> Scrape {
     let mut body = String::new();
     Scrape {
         update,
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             body.clear();
             TextEncoder::new().encode_utf8(&registry.gather(), &mut body).expect("valid families");
-            deliver(body.as_bytes());
+            on_response(body.as_bytes());
         }),
     }
 }
@@ -275,7 +275,7 @@ impl Rival for Local {
             counters(count),
             |counters, lap| {
                 let locals: Vec<_> = counters.iter().map(IntCounter::local).collect();
-                lap.in_turn(&locals, |counter| counter.inc());
+                lap.time_in_turn(&locals, |counter| counter.inc());
                 for counter in &locals {
                     counter.flush();
                 }
@@ -289,7 +289,7 @@ impl Rival for Local {
             histogram(),
             |histogram, lap| {
                 let local = histogram.local();
-                lap.latencies_in_seconds(&local, |local, seconds| local.observe(seconds));
+                lap.time_latencies_in_seconds(&local, |local, seconds| local.observe(seconds));
                 local.flush();
             },
             Histogram::get_sample_count,
@@ -301,7 +301,7 @@ impl Rival for Local {
             Arc::new(counter_vec("calls_total".to_owned())),
             |counters, lap| {
                 let mut local = counters.local();
-                lap.label_pairs(|rpc, peer| local.with_label_values(&[rpc, peer]).inc());
+                lap.time_label_pairs(|rpc, peer| local.with_label_values(&[rpc, peer]).inc());
                 local.flush();
             },
             |counters| total_of_vec(counters),

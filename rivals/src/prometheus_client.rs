@@ -59,7 +59,7 @@ impl Rival for PrometheusClient {
         let counters: Vec<Counter> = (0..count).map(|_| Counter::default()).collect();
         Some(Recording::new(
             counters,
-            |counters, lap| lap.in_turn(counters, |counter| _ = counter.inc()),
+            |counters, lap| lap.time_in_turn(counters, |counter| _ = counter.inc()),
             |counters| counters.iter().map(|counter| counter.get()).sum(),
         ))
     }
@@ -70,7 +70,7 @@ impl Rival for PrometheusClient {
         registry.register("latency", workload::HELP, histogram.clone());
         Some(Recording::new(
             (registry, histogram),
-            |(_, histogram), lap| lap.latencies_in_seconds(histogram, Histogram::observe),
+            |(_, histogram), lap| lap.time_latencies_in_seconds(histogram, Histogram::observe),
             |(registry, _)| exposition::sum_of(&render(registry), "_count"),
         ))
     }
@@ -82,7 +82,7 @@ impl Rival for PrometheusClient {
         Some(Recording::new(
             (registry, calls),
             |(_, calls), lap| {
-                lap.label_pairs(|rpc, peer| _ = calls.get_or_create(&Call::new(rpc, peer)).inc());
+                lap.time_label_pairs(|rpc, peer| _ = calls.get_or_create(&Call::new(rpc, peer)).inc());
             },
             |(registry, _)| exposition::sum_of(&render(registry), "calls_total"),
         ))
@@ -92,7 +92,7 @@ impl Rival for PrometheusClient {
         let mut registry = Registry::default();
         let family = |family| {
             let counters = Family::<Call, Counter>::default();
-            registry.register(workload::counter_family(family), workload::HELP, counters.clone());
+            registry.register(workload::counter_family_name(family), workload::HELP, counters.clone());
             counters
         };
         let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
@@ -106,7 +106,7 @@ impl Rival for PrometheusClient {
         let mut registry = Registry::default();
         let family = |family| {
             let histograms = Family::<Call, Histogram>::new_with_constructor(histogram);
-            let name = workload::histogram_family(family);
+            let name = workload::histogram_family_name(family);
             registry.register_with_unit(name, workload::HELP, Unit::Seconds, histograms.clone());
             histograms
         };
@@ -119,11 +119,11 @@ impl Rival for PrometheusClient {
 
     /// Reuses the text scrape, because the crate's text format is OpenMetrics. Parsers of
     /// Prometheus text also accept that format.
-    fn encode_counters(&self, format: Format) -> Option<Scrape> {
+    fn scrape_counters_as(&self, format: Format) -> Option<Scrape> {
         (format == Format::OpenMetrics).then(|| self.scrape_counters()).flatten()
     }
 
-    fn encode_histograms(&self, format: Format) -> Option<Scrape> {
+    fn scrape_histograms_as(&self, format: Format) -> Option<Scrape> {
         (format == Format::OpenMetrics).then(|| self.scrape_histograms()).flatten()
     }
 
@@ -136,10 +136,10 @@ fn scrape(registry: Registry, update: Update) -> Scrape {
     let mut body = String::new();
     Scrape {
         update,
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             body.clear();
             text::encode(&mut body, &registry).expect("writing to memory");
-            deliver(body.as_bytes());
+            on_response(body.as_bytes());
         }),
     }
 }

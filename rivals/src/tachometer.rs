@@ -47,7 +47,7 @@ impl Rival for Tachometer {
         let counters: Vec<Counter> = (0..count).map(counter).collect();
         Some(Recording::new(
             (counters, engine(&registry)),
-            |(counters, _), lap| lap.in_turn(counters, Counter::inc),
+            |(counters, _), lap| lap.time_in_turn(counters, Counter::inc),
             |(counters, engine)| {
                 let snapshot = engine.refresh();
                 let value = |i| snapshot.counter(&format!("counter_{i}")).expect("registered");
@@ -60,7 +60,7 @@ impl Rival for Tachometer {
         let registry = Registry::new();
         Some(Recording::new(
             (histogram(&registry, "latency_seconds"), engine(&registry)),
-            |(histogram, _), lap| lap.latencies(histogram, Histogram::record),
+            |(histogram, _), lap| lap.time_latencies(histogram, Histogram::record),
             |(_, engine)| {
                 engine.refresh().histogram("latency_seconds").expect("registered").count()
             },
@@ -73,25 +73,25 @@ impl Rival for Tachometer {
         let family: Family<Counter, 2> = metric.family(LABEL_NAMES).expect("valid");
         Some(Recording::new(
             (family, engine(&registry)),
-            |(family, _), lap| lap.label_pairs(|rpc, peer| family.at([rpc, peer]).inc()),
+            |(family, _), lap| lap.time_label_pairs(|rpc, peer| family.at([rpc, peer]).inc()),
             |(_, engine)| engine.refresh().counter("calls_total").unwrap_or(0),
         ))
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(scrape(counter_series(), TextEncoder::new()))
+        Some(scrape(create_counter_families(), TextEncoder::new()))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(scrape(histogram_series(), TextEncoder::new()))
+        Some(scrape(create_histogram_families(), TextEncoder::new()))
     }
 
-    fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        Some(scrape_in_format(counter_series(), format))
+    fn scrape_counters_as(&self, format: Format) -> Option<Scrape> {
+        Some(scrape_in_format(create_counter_families(), format))
     }
 
-    fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        Some(scrape_in_format(histogram_series(), format))
+    fn scrape_histograms_as(&self, format: Format) -> Option<Scrape> {
+        Some(scrape_in_format(create_histogram_families(), format))
     }
 
     fn application(&self) -> Option<Register> {
@@ -104,10 +104,10 @@ impl Rival for Tachometer {
 }
 
 /// Registers the families of the counter scrape, and returns the function that updates them.
-fn counter_series() -> (Registry, Update) {
+fn create_counter_families() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
-        let name = format!("{}_total", workload::counter_family(family));
+        let name = format!("{}_total", workload::counter_family_name(family));
         registry.metric(name, workload::HELP).family(LABEL_NAMES).expect("valid")
     };
     let families: Vec<Family<Counter, 2>> = (0..COUNTER_FAMILIES).map(family).collect();
@@ -119,11 +119,11 @@ fn counter_series() -> (Registry, Update) {
 }
 
 /// Registers the families of the histogram scrape, and returns the function that updates them.
-fn histogram_series() -> (Registry, Update) {
+fn create_histogram_families() -> (Registry, Update) {
     let registry = Registry::new();
     let bounds: &'static [f64] = bounds_seconds().to_vec().leak();
     let family = |family| {
-        let name = format!("{}_seconds", workload::histogram_family(family));
+        let name = format!("{}_seconds", workload::histogram_family_name(family));
         let metric = registry.metric(name, workload::HELP).unit(Unit::Nanoseconds);
         metric.buckets(Buckets::Fixed(bounds)).family(LABEL_NAMES).expect("valid")
     };
@@ -148,10 +148,10 @@ fn scrape((registry, update): (Registry, Update), mut encoder: impl Encoder + 's
     let (engine, mut body) = (engine(&registry), Vec::new());
     Scrape {
         update,
-        render: Box::new(move |deliver| {
+        render: Box::new(move |on_response| {
             body.clear();
             encoder.encode(&engine.refresh(), &mut body);
-            deliver(&body);
+            on_response(&body);
         }),
     }
 }

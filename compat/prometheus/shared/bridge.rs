@@ -20,7 +20,7 @@ struct Bridge {
     /// The included registry.
     source: Registry,
     /// Ensures that repeated calls to `include_in` add the target only once.
-    started: Once,
+    add_target_once: Once,
 }
 
 impl Bridge {
@@ -43,10 +43,10 @@ impl Registry {
     /// `target` keeps this registry alive. Calling this again with the same target does nothing.
     /// The original crate does not have this method.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
-        let new_bridge = || Bridge { source: self.clone(), started: Once::new() };
+        let new_bridge = || Bridge { source: self.clone(), add_target_once: Once::new() };
         // The target owns the bridge, and keeps one bridge per included registry.
         let bridge = attached(target, &self.address().to_string(), new_bridge);
-        bridge.started.call_once(|| {
+        bridge.add_target_once.call_once(|| {
             let (bridge, registry) = (Arc::downgrade(&bridge), target.downgrade());
             when_running(target, move || {
                 if let Some(bridge) = bridge.upgrade() {
@@ -67,7 +67,7 @@ pub(super) struct Decoration {
 
 impl Decoration {
     /// Returns `name` with the prefix, if there is one.
-    pub(super) fn name(&self, name: &str) -> String {
+    pub(super) fn prefixed_name(&self, name: &str) -> String {
         self.prefix.as_ref().map_or_else(|| name.to_owned(), |prefix| format!("{prefix}_{name}"))
     }
 }
@@ -104,7 +104,7 @@ impl Export {
             let constant =
                 constant.map(|label| (label.name().to_owned(), label.value().to_owned()));
             let description = Description {
-                name: decoration.name(&desc.fq_name),
+                name: decoration.prefixed_name(&desc.fq_name),
                 help: desc.help.clone(),
                 constant: constant.chain(decoration.labels.iter().cloned()).collect(),
                 keys: desc.variable_labels.clone(),
@@ -113,7 +113,7 @@ impl Export {
         }
         let name =
             registered.names.first().map_or("a collector without descriptors", String::as_str);
-        let name = decoration.name(name);
+        let name = decoration.prefixed_name(name);
         let (collector, decoration) = (registered.collector.clone(), decoration.clone());
         let shared_publisher = Arc::new(Publisher::new(target));
         let publisher = shared_publisher.clone();
@@ -138,17 +138,17 @@ fn convert(mut family: MetricFamily, decoration: &Decoration) -> CollectedFamily
     let series = family.mut_metric().iter_mut().map(|metric| {
         let labels = metric.mut_label().iter_mut();
         let labels = labels.map(|label| (label.take_name(), label.take_value()));
-        (labels.chain(decoration.labels.iter().cloned()).collect(), value(metric, metric_type))
+        (labels.chain(decoration.labels.iter().cloned()).collect(), collected_value(metric, metric_type))
     });
     let series = series.collect();
-    CollectedFamily { name: decoration.name(family.name()), help: family.take_help(), series }
+    CollectedFamily { name: decoration.prefixed_name(family.name()), help: family.take_help(), series }
 }
 
-fn value(metric: &Metric, metric_type: MetricType) -> CollectedValue {
+fn collected_value(metric: &Metric, metric_type: MetricType) -> CollectedValue {
     match metric_type {
-        MetricType::COUNTER => CollectedValue::Counter(metric.scalar(metric_type)),
+        MetricType::COUNTER => CollectedValue::Counter(metric.scalar_value(metric_type)),
         MetricType::GAUGE | MetricType::UNTYPED => {
-            CollectedValue::Gauge(metric.scalar(metric_type))
+            CollectedValue::Gauge(metric.scalar_value(metric_type))
         }
         MetricType::HISTOGRAM => {
             let histogram = metric.get_histogram();

@@ -137,7 +137,7 @@ fn render(family: &MetricFamily, out: &mut String) {
                 (summary.sample_sum(), summary.sample_count())
             }
             _ => {
-                line("", None, metric.scalar(metric_type));
+                line("", None, metric.scalar_value(metric_type));
                 continue;
             }
         };

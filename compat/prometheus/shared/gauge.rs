@@ -1,6 +1,6 @@
 //! Gauges. Each gauge is a single atomic value that all threads share.
 
-use super::metric::{Native, cast, desc_of, family, is_same_type, new_series, scalar};
+use super::metric::{Native, cast, desc_of, family_message, is_same_type, new_series, scalar_message};
 use crate::core::{
     Atomic, AtomicF64, AtomicI64, AtomicU64, Collector, Desc, Describer, Metric, MetricVec,
     MetricVecBuilder, Number,
@@ -34,7 +34,7 @@ super::vec::scalar_metric!(GenericGauge, GaugeVecBuilder, GAUGE);
 
 /// The bits of an `f64`, an `i64` or a `u64`.
 #[inline(always)]
-fn bits(value: impl Number) -> u64 {
+fn raw_bits(value: impl Number) -> u64 {
     let signed = || cast(value).map(i64::cast_unsigned);
     cast(value)
         .map(f64::to_bits)
@@ -61,7 +61,7 @@ impl<P: Atomic> GenericGauge<P> {
     pub fn set(&self, v: P::T) {
         match self.custom() {
             Some(custom) => custom.set(v),
-            None => self.series.set(bits(v)),
+            None => self.series.set(raw_bits(v)),
         }
     }
 
@@ -84,7 +84,7 @@ impl<P: Atomic> GenericGauge<P> {
         match (self.custom(), cast(v)) {
             (Some(custom), _) => custom.inc_by(v),
             (None, Some(value)) => self.series.add_to_gauge(value),
-            (None, None) => self.series.add_to_integer_gauge(bits(v)),
+            (None, None) => self.series.add_to_integer_gauge(raw_bits(v)),
         }
     }
 
@@ -94,7 +94,7 @@ impl<P: Atomic> GenericGauge<P> {
         match (self.custom(), cast::<f64>(v)) {
             (Some(custom), _) => custom.dec_by(v),
             (None, Some(value)) => self.series.add_to_gauge(-value),
-            (None, None) => self.series.add_to_integer_gauge(bits(v).wrapping_neg()),
+            (None, None) => self.series.add_to_integer_gauge(raw_bits(v).wrapping_neg()),
         }
     }
 }
@@ -125,7 +125,7 @@ impl Collector for PullingGauge {
     fn collect(&self) -> Vec<proto::MetricFamily> {
         let mut metric = proto::Metric::default();
         metric.mut_gauge().set_value((self.read)());
-        vec![family(&self.desc, MetricType::GAUGE, [metric])]
+        vec![family_message(&self.desc, MetricType::GAUGE, [metric])]
     }
 }
 

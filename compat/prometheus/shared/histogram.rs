@@ -1,6 +1,6 @@
 //! Histograms.
 
-use super::metric::{Native, desc_of, family, histogram, new_series};
+use super::metric::{Native, desc_of, family_message, histogram_message, new_series};
 use super::vec::Private;
 use crate::core::{Collector, Desc, Metric, MetricVec, MetricVecBuilder};
 use crate::proto::{self, MetricType};
@@ -43,7 +43,7 @@ macro_rules! timer_methods {
         pub fn observe_closure_duration<F: FnOnce() -> T, T>(&self, f: F) -> T {
             let start = TimerStart::now();
             let result = f();
-            self.observe(start.seconds());
+            self.observe(start.elapsed_seconds());
             result
         }
 
@@ -54,7 +54,7 @@ macro_rules! timer_methods {
         pub fn observe_closure_duration_coarse<F: FnOnce() -> T, T>(&self, f: F) -> T {
             let start = TimerStart::coarse();
             let result = f();
-            self.observe(start.seconds());
+            self.observe(start.elapsed_seconds());
             result
         }
     };
@@ -87,7 +87,7 @@ macro_rules! timer {
             /// Stops the timer, records the elapsed seconds and returns them.
             #[inline]
             pub fn stop_and_record(mut self) -> f64 {
-                let seconds = self.start.seconds();
+                let seconds = self.start.elapsed_seconds();
                 if let Some(histogram) = self.histogram.take() {
                     histogram.observe(seconds);
                 }
@@ -97,7 +97,7 @@ macro_rules! timer {
             /// Stops the timer and returns the elapsed seconds without recording them.
             pub fn stop_and_discard(mut self) -> f64 {
                 self.histogram = None;
-                self.start.seconds()
+                self.start.elapsed_seconds()
             }
         }
 
@@ -105,7 +105,7 @@ macro_rules! timer {
             #[inline]
             fn drop(&mut self) {
                 if let Some(histogram) = &self.histogram {
-                    histogram.observe(self.start.seconds());
+                    histogram.observe(self.start.elapsed_seconds());
                 }
             }
         }
@@ -141,7 +141,7 @@ impl TimerStart {
 
     /// Returns the seconds since the start.
     #[inline]
-    pub(crate) fn seconds(&self) -> f64 {
+    pub(crate) fn elapsed_seconds(&self) -> f64 {
         match self {
             TimerStart::System(start) => start.elapsed().as_secs_f64(),
             #[cfg(feature = "nightly")]
@@ -154,7 +154,7 @@ impl Histogram {
     /// Creates a histogram. Returns an error if the options are invalid or the bounds do not
     /// ascend.
     pub fn with_opts(opts: HistogramOpts) -> Result<Histogram> {
-        HistogramVecBuilder {}.series(&opts, &[""; 0])
+        HistogramVecBuilder {}.build_series(&opts, &[""; 0])
     }
 
     /// Records a value.
@@ -190,7 +190,7 @@ impl Histogram {
 
 impl Metric for Histogram {
     fn metric(&self) -> proto::Metric {
-        histogram(&self.0, self.0.histogram())
+        histogram_message(&self.0, self.0.histogram())
     }
 }
 
@@ -200,11 +200,11 @@ impl Collector for Histogram {
     }
 
     fn collect(&self) -> Vec<proto::MetricFamily> {
-        vec![family(desc_of(&self.0), MetricType::HISTOGRAM, [self.metric()])]
+        vec![family_message(desc_of(&self.0), MetricType::HISTOGRAM, [self.metric()])]
     }
 
     fn tachometer_series(&self) -> Option<Native> {
-        Some(Native::one(&self.0, MetricType::HISTOGRAM))
+        Some(Native::from_series(&self.0, MetricType::HISTOGRAM))
     }
 }
 
@@ -214,7 +214,7 @@ pub struct HistogramVecBuilder {}
 
 impl HistogramVecBuilder {
     /// Creates a histogram with the label values `values`.
-    fn series(&self, opts: &HistogramOpts, values: &[impl AsRef<str>]) -> Result<Histogram> {
+    fn build_series(&self, opts: &HistogramOpts, values: &[impl AsRef<str>]) -> Result<Histogram> {
         new_series(|| checked_type(opts), opts, values).map(|series| Histogram(series.into()))
     }
 }
@@ -236,7 +236,7 @@ fn checked_type(opts: &HistogramOpts) -> Result<Type> {
 impl MetricVecBuilder for HistogramVecBuilder {
     type M = Histogram;
     type P = HistogramOpts;
-    super::vec::build_by_series!();
+    super::vec::impl_build!();
 
     /// Returns `None` for invalid options, so that `build` reports the error for each series.
     fn tachometer_type(opts: &HistogramOpts) -> Option<Private<Type>> {

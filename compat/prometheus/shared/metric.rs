@@ -41,7 +41,7 @@ pub struct Native {
 
 impl Native {
     /// Creates a metric that consists of a single series.
-    pub(crate) fn one(series: &Arc<Series>, metric_type: MetricType) -> Native {
+    pub(crate) fn from_series(series: &Arc<Series>, metric_type: MetricType) -> Native {
         let metric = standalone::Metric::One(series.clone());
         Native { metric, desc: desc_of(series).clone(), metric_type }
     }
@@ -50,10 +50,10 @@ impl Native {
     pub(crate) fn read(&self, mut series: Vec<Arc<Series>>, totals: &Totals) -> MetricFamily {
         series.sort_unstable_by(|a, b| a.cmp_labels(b));
         let read = |series: &Arc<Series>| match series.value_type() {
-            Type::Histogram(_) => histogram(series, totals.histogram(series)),
-            _ => scalar(series, self.metric_type, totals.number(series)),
+            Type::Histogram(_) => histogram_message(series, totals.histogram(series)),
+            _ => scalar_message(series, self.metric_type, totals.number(series)),
         };
-        family(&self.desc, self.metric_type, series.iter().map(read))
+        family_message(&self.desc, self.metric_type, series.iter().map(read))
     }
 }
 
@@ -75,7 +75,7 @@ pub(crate) fn desc_of(series: &Series) -> &Arc<Desc> {
 }
 
 /// Returns a message with the labels of `series`, sorted by name, and no value.
-fn labelled(series: &Series) -> proto::Metric {
+fn labelled_message(series: &Series) -> proto::Metric {
     let desc = desc_of(series);
     let mut labels = Vec::with_capacity(desc.variable_labels.len() + desc.const_label_pairs.len());
     for (name, value) in desc.variable_labels.iter().zip(series.label_values()) {
@@ -87,8 +87,8 @@ fn labelled(series: &Series) -> proto::Metric {
 }
 
 /// Returns the message for a counter or gauge series with the given value.
-pub(crate) fn scalar(series: &Series, metric_type: MetricType, value: f64) -> proto::Metric {
-    let mut metric = labelled(series);
+pub(crate) fn scalar_message(series: &Series, metric_type: MetricType, value: f64) -> proto::Metric {
+    let mut metric = labelled_message(series);
     match metric_type {
         MetricType::COUNTER => metric.mut_counter().set_value(value),
         _ => metric.mut_gauge().set_value(value),
@@ -97,14 +97,14 @@ pub(crate) fn scalar(series: &Series, metric_type: MetricType, value: f64) -> pr
 }
 
 /// Returns the message for a histogram series with the given value.
-pub(crate) fn histogram(series: &Series, value: HistogramValue) -> proto::Metric {
+pub(crate) fn histogram_message(series: &Series, value: HistogramValue) -> proto::Metric {
     let buckets = series.bounds().as_slice().iter().zip(value.cumulative).map(|(bound, count)| {
         let mut bucket = proto::Bucket::default();
         bucket.set_cumulative_count(count);
         bucket.set_upper_bound(*bound);
         bucket
     });
-    let mut metric = labelled(series);
+    let mut metric = labelled_message(series);
     let histogram = metric.mut_histogram();
     histogram.set_sample_sum(value.sum);
     histogram.set_sample_count(value.count);
@@ -125,7 +125,7 @@ pub(crate) fn is_same_type<A: 'static, B: 'static>() -> bool {
 }
 
 /// Returns the family that has the name and help text of `desc`, and the series `metrics`.
-pub(crate) fn family(
+pub(crate) fn family_message(
     desc: &Desc,
     metric_type: MetricType,
     metrics: impl IntoIterator<Item = proto::Metric>,

@@ -1,6 +1,6 @@
 //! The standard metrics of a process, read from `/proc`.
 
-use super::metric::family;
+use super::metric::family_message;
 use crate::Opts;
 use crate::core::{Collector, Desc, Describer};
 use crate::proto::{Metric, MetricFamily, MetricType};
@@ -96,10 +96,10 @@ impl Collector for ProcessCollector {
             // Only the first metric, the CPU time, is a counter.
             if index == 0 {
                 metric.mut_counter().set_value(value?);
-                return Some(family(desc, MetricType::COUNTER, [metric]));
+                return Some(family_message(desc, MetricType::COUNTER, [metric]));
             }
             metric.mut_gauge().set_value(value?);
-            Some(family(desc, MetricType::GAUGE, [metric]))
+            Some(family_message(desc, MetricType::GAUGE, [metric]))
         });
         families.collect()
     }

@@ -34,7 +34,7 @@ struct Tables {
     /// The IDs of all registered descriptors.
     ids: HashSet<u64>,
     /// The [`Desc::dim_hash`] of each name that was ever registered.
-    dimensions: HashMap<String, u64>,
+    dim_hashes: HashMap<String, u64>,
     /// The tachometer registries that include this one and on which an engine has started.
     targets: Vec<Target>,
     /// The metric names whose collectors are excluded from snapshots.
@@ -125,7 +125,7 @@ impl Registry {
         })))
     }
 
-    fn tables(&self) -> TablesGuard<'_> {
+    fn lock_tables(&self) -> TablesGuard<'_> {
         let tables = self.0.tables.lock().unwrap_or_else(PoisonError::into_inner);
         let targets = tables.targets.iter().filter_map(|target| target.registry.upgrade());
         TablesGuard { _targets: targets.collect(), tables }
@@ -140,14 +140,14 @@ impl Registry {
         let collector: Arc<dyn Collector> = c.into();
         let descs = collector.desc();
         let native = collector.tachometer_series();
-        let tables = &mut *self.tables();
-        let (mut new_ids, mut dimensions) = (HashSet::new(), HashMap::new());
+        let tables = &mut *self.lock_tables();
+        let (mut new_ids, mut dim_hashes) = (HashSet::new(), HashMap::new());
         for Desc { fq_name, id, dim_hash, .. } in descs.iter().copied() {
             if tables.ids.contains(id) {
                 return Err(Error::AlreadyReg);
             }
-            let previous_hash = dimensions.insert(fq_name.clone(), *dim_hash);
-            let previous_hash = previous_hash.as_ref().or(tables.dimensions.get(fq_name));
+            let previous_hash = dim_hashes.insert(fq_name.clone(), *dim_hash);
+            let previous_hash = previous_hash.as_ref().or(tables.dim_hashes.get(fq_name));
             if previous_hash.is_some_and(|hash| hash != dim_hash) {
                 return Err(Error::Msg(format!(
                     "{fq_name:?} was previously registered with different label names or a different help string"
@@ -168,7 +168,7 @@ impl Registry {
             registered.export_to(target, &self.0.decoration, &tables.excluded);
         }
         tables.ids.extend(new_ids);
-        tables.dimensions.extend(dimensions);
+        tables.dim_hashes.extend(dim_hashes);
         Ok(())
     }
 
@@ -178,7 +178,7 @@ impl Registry {
         let descs = c.desc();
         let mut ids = sorted_ids(&descs);
         ids.dedup();
-        let mut tables = self.tables();
+        let mut tables = self.lock_tables();
         let Some(mut removed) = tables.collectors.remove(&ids) else {
             let names: Vec<_> = descs.iter().map(|desc| &desc.fq_name).collect();
             return Err(Error::Msg(format!("the collector of {names:?} is not registered")));
@@ -201,7 +201,7 @@ impl Registry {
     /// only [`gather`](Registry::gather) may call, for example because reading it resets a value.
     /// `name` does not include the registry's prefix. The original crate does not have this method.
     pub fn exclude_from_snapshots(&self, name: &str) {
-        let mut tables = self.tables();
+        let mut tables = self.lock_tables();
         tables.excluded.insert(name.to_owned());
         for registered in tables.collectors.values_mut() {
             if registered.names.iter().any(|described| described == name) {
@@ -211,7 +211,7 @@ impl Registry {
     }
 
     pub(super) fn add_target(&self, target: Target) {
-        let tables = &mut *self.tables();
+        let tables = &mut *self.lock_tables();
         for registered in tables.collectors.values_mut() {
             registered.export_to(&target, &self.0.decoration, &tables.excluded);
         }
@@ -219,7 +219,7 @@ impl Registry {
     }
 
     pub(super) fn remove_target(&self, id: usize) {
-        let mut tables = self.tables();
+        let mut tables = self.lock_tables();
         tables.targets.retain(|target| target.id != id);
         for registered in tables.collectors.values_mut() {
             registered.exports.retain(|(target, _)| *target != id);
@@ -233,7 +233,7 @@ impl Registry {
     /// the result includes an update, it also includes every update that happened before that one.
     /// Custom collectors are called first, before those metrics are read.
     pub fn gather(&self) -> Vec<MetricFamily> {
-        let tables = self.tables();
+        let tables = self.lock_tables();
         let custom = tables.collectors.values().filter(|entry| entry.native.is_none());
         let custom: Vec<_> = custom.map(|entry| entry.collector.clone()).collect();
         // Unlock first, because a collector may use the registry.
@@ -243,7 +243,7 @@ impl Registry {
 
         let totals = Totals::of_all();
         let native = self
-            .tables()
+            .lock_tables()
             .collectors
             .values()
             .filter_map(|entry| entry.native.clone())
@@ -273,7 +273,7 @@ impl Registry {
                 .then_with(|| values(a).cmp(values(b)))
                 .then(a.timestamp_ms().cmp(&b.timestamp_ms()))
         });
-        family.set_name(self.0.decoration.name(family.name()));
+        family.set_name(self.0.decoration.prefixed_name(family.name()));
         for metric in family.mut_metric().iter_mut() {
             let labels = self.0.decoration.labels.iter();
             metric
@@ -291,7 +291,7 @@ impl Registry {
 
 impl fmt::Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let collectors = self.tables().collectors.len();
+        let collectors = self.lock_tables().collectors.len();
         f.debug_struct("Registry").field("collectors", &collectors).finish_non_exhaustive()
     }
 }

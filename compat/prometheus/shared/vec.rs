@@ -1,6 +1,6 @@
 //! Vectors: metrics with one series for each combination of label values.
 
-use super::metric::{Native, family};
+use super::metric::{Native, family_message};
 use crate::core::{Collector, Desc, Describer, Metric};
 use crate::proto::{MetricFamily, MetricType};
 use crate::{Error, Result};
@@ -47,24 +47,24 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
 #[derive(Debug)]
 pub struct Private<T>(pub(crate) T);
 
-/// Implements [`MetricVecBuilder::build`] by calling the builder's `series` method.
-macro_rules! build_by_series {
+/// Implements [`MetricVecBuilder::build`] by calling the builder's `build_series` method.
+macro_rules! impl_build {
     () => {
         by_version! {
             v13 {
                 fn build(&self, opts: &Self::P, vals: &[&str]) -> Result<Self::M> {
-                    self.series(opts, vals)
+                    self.build_series(opts, vals)
                 }
             }
             v14 {
                 fn build<V: AsRef<str>>(&self, opts: &Self::P, vals: &[V]) -> Result<Self::M> {
-                    self.series(opts, vals)
+                    self.build_series(opts, vals)
                 }
             }
         }
     };
 }
-pub(crate) use build_by_series;
+pub(crate) use impl_build;
 
 /// A metric with one series for each combination of label values. There is no limit on the number
 /// of series.
@@ -93,7 +93,7 @@ enum Storage<M> {
 impl<M> std::panic::UnwindSafe for Storage<M> {}
 impl<M> std::panic::RefUnwindSafe for Storage<M> {}
 
-fn owned(values: &[impl AsRef<str>]) -> Vec<String> {
+fn to_strings(values: &[impl AsRef<str>]) -> Vec<String> {
     values.iter().map(|value| value.as_ref().to_owned()).collect()
 }
 
@@ -190,7 +190,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
             Storage::Engine(map) => map.remove(values),
             Storage::Custom(map) => {
                 let removed =
-                    map.write().unwrap_or_else(PoisonError::into_inner).remove(&owned(values));
+                    map.write().unwrap_or_else(PoisonError::into_inner).remove(&to_strings(values));
                 removed.is_some()
             }
         }
@@ -203,7 +203,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
                 map.get(values).map(|series| T::tachometer_handle(Private(series)))
             }
             Storage::Custom(map) => {
-                let values = owned(values);
+                let values = to_strings(values);
                 let found =
                     map.read().unwrap_or_else(PoisonError::into_inner).get(&values).cloned();
                 found.as_deref().cloned()
@@ -222,7 +222,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
                 // dropped after the lock is released.
                 let new = Arc::new(self.0.builder.build(&self.0.opts, &values)?);
                 let mut map = map.write().unwrap_or_else(PoisonError::into_inner);
-                let series = map.entry(owned(&values)).or_insert_with(|| new.clone()).clone();
+                let series = map.entry(to_strings(&values)).or_insert_with(|| new.clone()).clone();
                 drop(map);
                 Ok(T::M::clone(&series))
             }
@@ -275,7 +275,7 @@ impl<T: MetricVecBuilder> Collector for MetricVec<T> {
                 let map = map.read().unwrap_or_else(PoisonError::into_inner);
                 let series: Vec<_> = map.values().cloned().collect();
                 drop(map);
-                vec![family(
+                vec![family_message(
                     &self.0.desc,
                     self.0.metric_type,
                     series.iter().map(|series| series.metric()),
@@ -310,7 +310,7 @@ macro_rules! scalar_metric {
 
             /// Creates a metric from options. Returns an error if they are invalid.
             pub fn with_opts(opts: Opts) -> Result<Self> {
-                $builder(std::marker::PhantomData).series(&opts, &[""; 0])
+                $builder(std::marker::PhantomData).build_series(&opts, &[""; 0])
             }
 
             /// Returns the value. This takes no lock, but for a counter it reads one word per
@@ -343,7 +343,7 @@ macro_rules! scalar_metric {
 
         impl<P: Atomic> Metric for $name<P> {
             fn metric(&self) -> proto::Metric {
-                scalar(&self.series, MetricType::$metric_type, self.get().into_f64())
+                scalar_message(&self.series, MetricType::$metric_type, self.get().into_f64())
             }
         }
 
@@ -353,11 +353,11 @@ macro_rules! scalar_metric {
             }
 
             fn collect(&self) -> Vec<proto::MetricFamily> {
-                vec![family(desc_of(&self.series), MetricType::$metric_type, [self.metric()])]
+                vec![family_message(desc_of(&self.series), MetricType::$metric_type, [self.metric()])]
             }
 
             fn tachometer_series(&self) -> Option<Native> {
-                self.custom.is_none().then(|| Native::one(&self.series, MetricType::$metric_type))
+                self.custom.is_none().then(|| Native::from_series(&self.series, MetricType::$metric_type))
             }
         }
 
@@ -366,7 +366,7 @@ macro_rules! scalar_metric {
         pub struct $builder<P: Atomic>(std::marker::PhantomData<P>);
 
         impl<P: Atomic> $builder<P> {
-            fn series(&self, opts: &Opts, values: &[impl AsRef<str>]) -> Result<$name<P>> {
+            fn build_series(&self, opts: &Opts, values: &[impl AsRef<str>]) -> Result<$name<P>> {
                 let value_type = $name::<P>::engine_type();
                 let custom = value_type.is_none().then(|| Arc::new(P::new(P::T::from_i64(0))));
                 // With a custom number type, the series only holds the descriptor and labels, so
@@ -385,7 +385,7 @@ macro_rules! scalar_metric {
         impl<P: Atomic> MetricVecBuilder for $builder<P> {
             type M = $name<P>;
             type P = Opts;
-            super::vec::build_by_series!();
+            super::vec::impl_build!();
 
             fn tachometer_type(_: &Opts) -> Option<super::vec::Private<Type>> {
                 $name::<P>::engine_type().map(super::vec::Private)

@@ -14,7 +14,7 @@ use tachometer::{
 
 use self::model::{Model, labels_are_valid};
 use crate::naive::precision;
-use crate::openmetrics::ids;
+use crate::openmetrics::exemplar_ids;
 use crate::operations::Amount;
 use crate::text::{LabelName, MetricName, Text};
 
@@ -184,13 +184,13 @@ impl Metric {
     }
 
     /// The values of the label `KEY` for a family's series: at most four, all of a valid length.
-    fn members(&self) -> impl Iterator<Item = &str> {
+    fn member_label_values(&self) -> impl Iterator<Item = &str> {
         let values = self.labels.iter().map(|label| label.1.0.as_str());
         values.filter(|value| value.len() <= limits::MAX_LABEL_VALUE_BYTES).take(4)
     }
 
     /// The value that a callback gauge returns.
-    fn level(&self) -> f64 {
+    fn callback_value(&self) -> f64 {
         self.amounts().last().map_or(0.0, |amount| amount.gauge_value())
     }
 
@@ -224,13 +224,13 @@ impl Metric {
                 }
             }
             Type::Callback => {
-                let level = self.level();
+                let level = self.callback_value();
                 metric.gauge_from(move || level)?;
             }
             Type::Histogram => {
                 let histogram: Histogram = metric.histogram()?;
                 for amount in self.amounts() {
-                    let (trace, span) = ids(amount.value);
+                    let (trace, span) = exemplar_ids(amount.value);
                     match amount.times {
                         // The `protobuf` target also uses this type, and checks the exemplars.
                         1 => histogram.record_with_exemplar(amount.value, trace, span),
@@ -240,7 +240,7 @@ impl Metric {
             }
             Type::Family => {
                 let family: Family<Counter, 1> = metric.family([KEY])?;
-                for value in self.members() {
+                for value in self.member_label_values() {
                     // Use `handle` instead of `at`, which would leak a thread-local lookup table
                     // for this family.
                     let counter = family.handle([value]);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use tachometer::{Buckets, Kind, Unit, limits};
 
 use super::{KEY, Labels, Metric, Type, without_empty};
-use crate::histogram::expected_below;
+use crate::histogram::expected_count_up_to;
 use crate::naive::NaiveHistogram;
 use crate::text_parser::{self, Sample};
 
@@ -146,7 +146,7 @@ impl Model {
         let labels = self.with_scope(metric.labels());
         let members: Vec<_> = match metric.kind {
             Type::Family => metric
-                .members()
+                .member_label_values()
                 .map(|value| self.with_scope(vec![(KEY.to_owned(), value.to_owned())]))
                 .collect(),
             _ => vec![labels],
@@ -226,7 +226,7 @@ impl Expected {
     fn check_scalar(&self, sample: &Sample, unit: Unit) {
         match self {
             Expected::Integer(value, unit) => {
-                assert_eq!(text_parser::in_units(&sample.value, unit.divisor()), Some(*value));
+                assert_eq!(text_parser::parse_scaled(&sample.value, unit.divisor()), Some(*value));
             }
             Expected::Float(value) => {
                 let value = value / unit.divisor() as f64;
@@ -284,12 +284,12 @@ impl ModelFamily {
             for &(bound, count) in &actual.buckets {
                 assert_eq!(
                     count,
-                    expected_below(naive_histogram, bound, self.unit.divisor()),
+                    expected_count_up_to(naive_histogram, bound, self.unit.divisor()),
                     "{bound}"
                 );
             }
             if naive_histogram.is_sum_exact() {
-                let sum = text_parser::in_units(&actual.sum, self.unit.divisor());
+                let sum = text_parser::parse_scaled(&actual.sum, self.unit.divisor());
                 assert_eq!(sum, i128::try_from(naive_histogram.sum()).ok(), "sum");
             }
         }

@@ -4,12 +4,12 @@
 use super::family::{FamilyModel, Lookup};
 use super::metrics::{
     COUNTERS, FAMILIES, GAUGES, HISTOGRAMS, OUTCOMES, PEERS, STAGES, UPDOWNS, pick, pick_name,
-    single,
+    resolve_single,
 };
 use super::plan::Metric;
 use super::value::Value;
 use super::world::NODE;
-use crate::coverage::{Event, History};
+use crate::coverage::{Event, RecentEvents};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{LabelEnum, Snapshot};
@@ -39,7 +39,7 @@ pub struct Instance {
     pub series: BTreeMap<Key, Value>,
     pub families: [FamilyModel; FAMILIES.len()],
     /// The recent events of each series, including removed series.
-    histories: BTreeMap<Key, History>,
+    recent_events: BTreeMap<Key, RecentEvents>,
     /// Whether the model can predict the next snapshot's `generation_extremes`, the minimum and
     /// maximum of each histogram since the previous snapshot. It cannot for an engine's first
     /// snapshot, or after an incomplete snapshot.
@@ -55,7 +55,7 @@ impl Instance {
             generation: 0,
             series: BTreeMap::new(),
             families: std::array::from_fn(|at| FamilyModel::new(&FAMILIES[at])),
-            histories: BTreeMap::new(),
+            recent_events: BTreeMap::new(),
             extremes_are_known: false,
         }
     }
@@ -81,7 +81,7 @@ impl Instance {
             Metric::Gauge(i) => self.add_series(pick_name(&GAUGES, i), &[], Value::Gauge(0.0)),
             Metric::Histogram(i) => {
                 let figures = i % HISTOGRAMS.len() as u8 + 1;
-                self.add_series(pick_name(&HISTOGRAMS, i), &[], Value::histogram(figures));
+                self.add_series(pick_name(&HISTOGRAMS, i), &[], Value::empty_histogram(figures));
             }
             Metric::EnumCounter(..) => {
                 for (a, b) in OUTCOMES.iter().flat_map(|a| STAGES.iter().map(move |b| (a, b))) {
@@ -101,15 +101,15 @@ impl Instance {
             }
             Metric::EnumHistogram(_) => {
                 for outcome in OUTCOMES {
-                    self.add_series("eh", &[("outcome", value_of(outcome))], Value::histogram(1));
+                    self.add_series("eh", &[("outcome", value_of(outcome))], Value::empty_histogram(1));
                 }
             }
             Metric::Family(..) => {}
             Metric::Single(i, a, b) => {
-                let (family, values) = single(i, a, b);
+                let (family, values) = resolve_single(i, a, b);
                 let spec = &FAMILIES[family];
                 let pairs: Vec<_> = spec.keys.iter().copied().zip(values.clone()).collect();
-                self.add_series(spec.name, &pairs, Value::of_family(family));
+                self.add_series(spec.name, &pairs, Value::zero_of_family(family));
                 self.families[family].register(values);
             }
         }
@@ -136,9 +136,9 @@ impl Instance {
             Metric::EnumHistogram(a) => {
                 self.key("eh", &[("outcome", value_of(*pick(&OUTCOMES, a)))])
             }
-            Metric::Family(i, a, b) => return self.member(usize::from(i) % FAMILIES.len(), a, b),
+            Metric::Family(i, a, b) => return self.resolve_member(usize::from(i) % FAMILIES.len(), a, b),
             Metric::Single(i, a, b) => {
-                let (family, values) = single(i, a, b);
+                let (family, values) = resolve_single(i, a, b);
                 let pairs: Vec<_> = FAMILIES[family].keys.iter().copied().zip(values).collect();
                 self.key(FAMILIES[family].name, &pairs)
             }
@@ -147,11 +147,11 @@ impl Instance {
     }
 
     /// Like [`Instance::resolve`], for `FAMILIES[family]`. `a` and `b` select the label values.
-    fn member(&mut self, family: usize, a: u8, b: u8) -> (Key, Option<(usize, Vec<&'static str>)>) {
+    fn resolve_member(&mut self, family: usize, a: u8, b: u8) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let spec = &FAMILIES[family];
         let peers = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
         let values = peers[..spec.keys.len()].to_vec();
-        let zero = Value::of_family(family);
+        let zero = Value::zero_of_family(family);
         match self.families[family].look_up(&values) {
             Lookup::Member => {
                 let pairs: Vec<_> = spec.keys.iter().copied().zip(values.clone()).collect();
@@ -170,12 +170,12 @@ impl Instance {
         // Hash the first two characters of the name, such as `c0` or `f3`, which identify the
         // metric.
         let class = key.0.bytes().take(2).fold(0, |class, byte| class * 31 + usize::from(byte));
-        self.histories.entry(key.clone()).or_default().add(class, event);
+        self.recent_events.entry(key.clone()).or_default().add(class, event);
     }
 
     /// Records an event for every series.
     pub fn add_event_to_all(&mut self, event: Event) {
-        let keys: Vec<_> = self.histories.keys().cloned().collect();
+        let keys: Vec<_> = self.recent_events.keys().cloned().collect();
         for key in &keys {
             self.add_event(key, event);
         }

@@ -66,7 +66,7 @@ pub enum Handle {
 
 /// A family with dynamic labels, of any type.
 #[derive(Debug)]
-enum Dynamic {
+enum DynamicFamily {
     Counter(Family<Counter, 1>),
     UpDown(Family<UpDownCounter, 2>),
     Gauge(Family<Gauge, 1>),
@@ -85,7 +85,7 @@ pub struct Metrics {
     enum_updown: Option<EnumFamily<UpDownCounter, Stage>>,
     enum_gauge: Option<EnumFamily<Gauge, Stage>>,
     enum_histogram: Option<EnumFamily<Histogram, Outcome>>,
-    families: [Option<Dynamic>; FAMILIES.len()],
+    families: [Option<DynamicFamily>; FAMILIES.len()],
     singles: BTreeMap<Single, Handle>,
 }
 
@@ -94,7 +94,7 @@ pub type Single = (usize, Vec<&'static str>);
 
 /// Resolves the indexes of a [`Metric::Single`]. `a` and `b` select the label values. The family of
 /// gauges is never selected, because the model does not cover individually registered gauges.
-pub fn single(family: u8, a: u8, b: u8) -> Single {
+pub fn resolve_single(family: u8, a: u8, b: u8) -> Single {
     let family = *pick(&[0, 1, 2, 4], family);
     let values = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
     (family, values[..FAMILIES[family].keys.len()].to_vec())
@@ -112,7 +112,7 @@ pub fn pick_name(list: &[&'static str], index: u8) -> &'static str {
 
 /// Sets `gauge` or adds to it, as `amount` specifies.
 fn update_gauge(gauge: &Gauge, amount: Amount) {
-    match amount.level() {
+    match amount.gauge_change() {
         (true, value) => gauge.set(value),
         (false, value) => gauge.add(value),
     }
@@ -169,20 +169,20 @@ impl Handle {
     }
 }
 
-impl Dynamic {
-    fn register(registry: &Registry, index: usize) -> Dynamic {
+impl DynamicFamily {
+    fn register(registry: &Registry, index: usize) -> DynamicFamily {
         let FamilySpec { name, limit, expire_after, .. } = FAMILIES[index];
         let mut metric = registry.metric(name, "A family.").limit(limit);
         if let Some(idle) = expire_after {
             metric = metric.expire_after(idle);
         }
         match index {
-            2 => Dynamic::UpDown(metric.family(["peer", "kind"]).expect("valid")),
-            3 => Dynamic::Gauge(metric.family(["peer"]).expect("valid")),
+            2 => DynamicFamily::UpDown(metric.family(["peer", "kind"]).expect("valid")),
+            3 => DynamicFamily::Gauge(metric.family(["peer"]).expect("valid")),
             4 => {
-                Dynamic::Histogram(metric.precision(precision(1)).family(["peer"]).expect("valid"))
+                DynamicFamily::Histogram(metric.precision(precision(1)).family(["peer"]).expect("valid"))
             }
-            _ => Dynamic::Counter(metric.family(["peer"]).expect("valid")),
+            _ => DynamicFamily::Counter(metric.family(["peer"]).expect("valid")),
         }
     }
 
@@ -190,13 +190,13 @@ impl Dynamic {
     /// `b`.
     fn record(&self, a: &str, b: &str, amount: Amount) {
         match self {
-            Dynamic::Counter(family) => family.at([a]).add(amount.count()),
-            Dynamic::UpDown(family) => family.at([a, b]).add(amount.signed()),
-            Dynamic::Gauge(family) => match amount.level() {
+            DynamicFamily::Counter(family) => family.at([a]).add(amount.count()),
+            DynamicFamily::UpDown(family) => family.at([a, b]).add(amount.signed()),
+            DynamicFamily::Gauge(family) => match amount.gauge_change() {
                 (true, value) => family.at([a]).set(value),
                 (false, value) => family.at([a]).add(value),
             },
-            Dynamic::Histogram(family) => {
+            DynamicFamily::Histogram(family) => {
                 family.at([a]).record_n(amount.value, amount.times.into());
             }
         }
@@ -204,10 +204,10 @@ impl Dynamic {
 
     fn handle(&self, a: &str, b: &str) -> Handle {
         match self {
-            Dynamic::Counter(family) => Handle::Counter(family.handle([a])),
-            Dynamic::UpDown(family) => Handle::UpDown(family.handle([a, b])),
-            Dynamic::Gauge(family) => Handle::Gauge(family.handle([a])),
-            Dynamic::Histogram(family) => Handle::Histogram(family.handle([a])),
+            DynamicFamily::Counter(family) => Handle::Counter(family.handle([a])),
+            DynamicFamily::UpDown(family) => Handle::UpDown(family.handle([a, b])),
+            DynamicFamily::Gauge(family) => Handle::Gauge(family.handle([a])),
+            DynamicFamily::Histogram(family) => Handle::Histogram(family.handle([a])),
         }
     }
 }
@@ -271,10 +271,10 @@ impl Metrics {
             }
             Metric::Family(i, ..) => {
                 let i = usize::from(i) % FAMILIES.len();
-                self.families[i] = Some(Dynamic::register(registry, i));
+                self.families[i] = Some(DynamicFamily::register(registry, i));
             }
             Metric::Single(i, a, b) => {
-                let (i, values) = single(i, a, b);
+                let (i, values) = resolve_single(i, a, b);
                 let labels = FAMILIES[i].keys.iter().zip(&values);
                 let metric = labels
                     .fold(registry.metric(FAMILIES[i].name, "A family."), |m, (k, v)| {
@@ -306,7 +306,7 @@ impl Metrics {
             Metric::EnumGauge(_) => self.enum_gauge.is_some(),
             Metric::EnumHistogram(_) => self.enum_histogram.is_some(),
             Metric::Family(i, ..) => pick(&self.families, i).is_some(),
-            Metric::Single(i, a, b) => self.singles.contains_key(&single(i, a, b)),
+            Metric::Single(i, a, b) => self.singles.contains_key(&resolve_single(i, a, b)),
         }
     }
 
@@ -344,7 +344,7 @@ impl Metrics {
             }
             Metric::EnumGauge(a) => {
                 let gauge = self.enum_gauge.as_ref().expect(REGISTERED).at(*pick(&STAGES, a));
-                match amount.level() {
+                match amount.gauge_change() {
                     (true, value) => gauge.set(value),
                     (false, value) => gauge.add(value),
                 }
@@ -357,7 +357,7 @@ impl Metrics {
                 let family = pick(&self.families, i).as_ref().expect(REGISTERED);
                 family.record(pick_name(&PEERS, a), pick_name(&PEERS, b), amount);
             }
-            Metric::Single(i, a, b) => self.singles[&single(i, a, b)].record(amount),
+            Metric::Single(i, a, b) => self.singles[&resolve_single(i, a, b)].record(amount),
         }
     }
 
@@ -367,7 +367,7 @@ impl Metrics {
             Metric::Gauge(_) | Metric::EnumGauge(_) | Metric::Family(..) => {
                 self.record(metric, amount);
             }
-            Metric::Single(i, a, b) => self.singles[&single(i, a, b)].record_in(group, amount),
+            Metric::Single(i, a, b) => self.singles[&resolve_single(i, a, b)].record_in(group, amount),
             Metric::EnumCounter(a, b) => {
                 let family = self.enum_counter.as_ref().expect("registered");
                 let series = family.at((*pick(&OUTCOMES, a), *pick(&STAGES, b)));
@@ -413,7 +413,7 @@ impl Metrics {
                 let family = pick(&self.families, i).as_ref().expect(REGISTERED);
                 family.handle(pick_name(&PEERS, a), pick_name(&PEERS, b))
             }
-            Metric::Single(i, a, b) => self.singles[&single(i, a, b)].clone(),
+            Metric::Single(i, a, b) => self.singles[&resolve_single(i, a, b)].clone(),
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Runs arbitrary interleavings of engine operations, one step at a time, against a single-threaded
 //! model.
 //!
-//! A *cut* takes a snapshot. A *group* is a set of updates that a snapshot includes together. A
-//! *shard* is one thread's storage, and its *arena* holds histogram buckets. A *slot* is the
-//! position of a series in every shard.
+//! A *group* is a set of updates that a snapshot includes together. A *shard* is one thread's
+//! storage, and its *arena* holds histogram buckets. A *slot* is the position of a series in every
+//! shard.
 //!
 //! Each step finishes before the next starts, so every snapshot has exactly one correct result. It
 //! still matters which thread runs a step: each thread has its own groups, only some threads get
 //! a shard ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in
-//! progress. Updates that race with a cut are left to the loom models and stress tests.
+//! progress. Updates that race with a snapshot are left to the loom models and stress tests.
 //!
 //! Process state persists between inputs, as in a real program, so errors in reusing slots and
 //! shards are found too. `TACHOMETER_FUZZ_FENCE=1` selects `Mode::Fence` instead of the operating
@@ -63,7 +63,7 @@ pub fn run(plan: &Plan) {
     let mut tasks: Vec<_> = steps.iter().flat_map(|step| resolver.resolve(step)).collect();
     tasks.extend(resolver.close_all());
     // Finish with two snapshots of each registry, both taken by worker 0.
-    tasks.extend((0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::Cut(instance))));
+    tasks.extend((0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::TakeSnapshot(instance))));
     // Send consecutive tasks of one worker as a batch. A task that ends the thread ends the batch.
     let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
     for batch in tasks.chunk_by(is_same_batch) {

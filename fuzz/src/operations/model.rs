@@ -63,9 +63,9 @@ impl Model {
             Task::RecordInGroup(_, instance, metric, amount) => {
                 self.record(worker, instance, metric, amount, Route::Group);
             }
-            Task::Open => self.open_groups[worker] += 1,
-            Task::Close(_) => self.open_groups[worker] -= 1,
-            Task::Advance(instance, by) => self.instances[instance].elapsed += by,
+            Task::OpenGroup => self.open_groups[worker] += 1,
+            Task::CloseGroup(_) => self.open_groups[worker] -= 1,
+            Task::AdvanceClock(instance, by) => self.instances[instance].elapsed += by,
             Task::Register(instance, metric) => self.instances[instance].register(metric),
             Task::RetainHandle(instance, metric) => self.retain_handle(instance, metric),
             Task::RecordWithHandle(handle, amount) => {
@@ -74,18 +74,18 @@ impl Model {
             Task::RecordWithHandleInGroup(_, handle, amount) => {
                 self.record_with_handle(handle, amount, Route::Group)
             }
-            Task::Drop(handle) => self.drop_retained(handle),
-            Task::Exit(instance, ref exit_updates) => self.exit(worker, instance, exit_updates),
+            Task::DropHandle(handle) => self.drop_retained(handle),
+            Task::ExitThread(instance, ref exit_updates) => self.exit(worker, instance, exit_updates),
             // An update to a replaced registry must not appear in any snapshot.
-            Task::RecordInOld(..) => {}
-            Task::Cut(instance) => self.check(instance, snapshot),
-            Task::Restart(instance) => {
+            Task::RecordInOldRegistry(..) => {}
+            Task::TakeSnapshot(instance) => self.check(instance, snapshot),
+            Task::RestartEngine(instance) => {
                 self.check(instance, snapshot);
                 self.instances[instance].add_event_to_all(Event::EngineRestarted);
                 self.instances[instance].generation = 0;
                 self.instances[instance].extremes_are_known = false;
             }
-            Task::Recreate(instance, _) => {
+            Task::ReplaceRegistry(instance, _) => {
                 self.check(instance, snapshot);
                 self.instances[instance] = Instance::new(instance, self.incarnations);
                 self.incarnations += 1;
@@ -147,7 +147,7 @@ impl Model {
         if let Some((family, labels)) = &member {
             instance.families[*family].add_handle(labels);
         }
-        instance.add_event(&key, Event::Retained);
+        instance.add_event(&key, Event::HandleRetained);
         let (incarnation, zero) = (instance.incarnation, instance.series[&key].zero());
         self.retained.push(RetainedHandle { incarnation, key, zero, member });
     }
@@ -156,7 +156,7 @@ impl Model {
         let RetainedHandle { incarnation, member, key, .. } = self.retained.remove(handle);
         let instance = self.instances.iter_mut().find(|i| i.incarnation == incarnation);
         let Some(instance) = instance else { return };
-        instance.add_event(&key, Event::Released);
+        instance.add_event(&key, Event::HandleDropped);
         if let Some((family, labels)) = member {
             instance.families[family].remove_handle(&labels);
         }
@@ -187,7 +187,7 @@ impl Model {
             }
         }
         let instance = &mut self.instances[index];
-        instance.add_event_to_all(if complete { Event::Cut } else { Event::IncompleteCut });
+        instance.add_event_to_all(if complete { Event::CompleteSnapshot } else { Event::IncompleteSnapshot });
         instance.check(snapshot);
         instance.expire(snapshot);
         instance.extremes_are_known = complete;

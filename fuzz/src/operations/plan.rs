@@ -33,13 +33,13 @@ pub enum Operation {
     /// Records through one of the worker's open groups, selected by the index.
     RecordInGroup(u8, Subject, Amount),
     /// Opens a group: a set of updates that a snapshot includes together.
-    Open,
+    OpenGroup,
     /// Closes one of the worker's open groups.
-    Close(u8),
+    CloseGroup(u8),
     /// Takes a snapshot.
-    Cut,
+    TakeSnapshot,
     /// Advances the clock by this many seconds.
-    Advance(u8),
+    AdvanceClock(u8),
     /// Closes every group, then advances the clock and takes snapshots until all idle series have
     /// expired.
     Expire,
@@ -53,15 +53,15 @@ pub enum Operation {
     /// second the handle.
     RecordWithHandleInGroup(u8, u8, Amount),
     /// Drops a retained handle.
-    Drop(u8),
+    DropHandle(u8),
     /// Ends the worker's thread. The worker's next step starts a new one.
-    Exit(ExitUpdates<Subject>),
+    ExitThread(ExitUpdates<Subject>),
     /// Stops the engine and starts another on the same registry.
-    Restart,
+    RestartEngine,
     /// Replaces the registry with a new one, optionally keeping the old handles.
-    Recreate { keep_handles: bool },
+    ReplaceRegistry { keep_handles: bool },
     /// Records through the handles of a replaced registry.
-    RecordInOld(Subject, Amount),
+    RecordInOldRegistry(Subject, Amount),
 }
 
 /// The updates that a thread makes while it exits with open groups.
@@ -69,7 +69,7 @@ pub enum Operation {
 pub struct ExitUpdates<M> {
     /// Whether the destructor that makes the updates runs after the engine's thread-local
     /// destructor.
-    pub after_engine: bool,
+    pub after_engine_destructor: bool,
     /// The update that is made before the open groups close.
     pub in_group: (M, Amount),
     /// The update that is made after the groups have closed.
@@ -108,10 +108,10 @@ impl<'a> Arbitrary<'a> for Operation {
         Ok(match u.arbitrary::<u8>()? % 32 {
             0..=5 => Operation::Record(u.arbitrary()?, u.arbitrary()?),
             6..=7 => Operation::RecordInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
-            8..=9 => Operation::Open,
-            10..=13 => Operation::Close(u.arbitrary()?),
-            14..=16 => Operation::Cut,
-            17 => Operation::Advance(u.arbitrary()?),
+            8..=9 => Operation::OpenGroup,
+            10..=13 => Operation::CloseGroup(u.arbitrary()?),
+            14..=16 => Operation::TakeSnapshot,
+            17 => Operation::AdvanceClock(u.arbitrary()?),
             18..=19 => Operation::Expire,
             20 => Operation::Register(u.arbitrary()?),
             21..=22 => Operation::RetainHandle(u.arbitrary()?),
@@ -119,11 +119,11 @@ impl<'a> Arbitrary<'a> for Operation {
             24 => {
                 Operation::RecordWithHandleInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?)
             }
-            25..=26 => Operation::Drop(u.arbitrary()?),
-            27..=28 => Operation::Exit(u.arbitrary()?),
-            29 => Operation::Restart,
-            30 => Operation::Recreate { keep_handles: u.arbitrary()? },
-            _ => Operation::RecordInOld(u.arbitrary()?, u.arbitrary()?),
+            25..=26 => Operation::DropHandle(u.arbitrary()?),
+            27..=28 => Operation::ExitThread(u.arbitrary()?),
+            29 => Operation::RestartEngine,
+            30 => Operation::ReplaceRegistry { keep_handles: u.arbitrary()? },
+            _ => Operation::RecordInOldRegistry(u.arbitrary()?, u.arbitrary()?),
         })
     }
 
@@ -201,13 +201,13 @@ impl Amount {
     }
 
     /// The change to a gauge: `(true, value)` sets it, and `(false, value)` adds to it.
-    pub fn level(self) -> (bool, f64) {
+    pub fn gauge_change(self) -> (bool, f64) {
         let set = self.times < 128;
         (set, if set { f64::from_bits(self.value) } else { self.count() as f64 / 4.0 })
     }
 
-    /// The value of [`Amount::level`], for targets that always set their gauges.
+    /// The value of [`Amount::gauge_change`], for targets that always set their gauges.
     pub fn gauge_value(self) -> f64 {
-        self.level().1
+        self.gauge_change().1
     }
 }

@@ -38,16 +38,16 @@ impl Resolver {
         if !matches!(step.operation, Operation::Expire) {
             return self.resolve_one(step).map(|task| (worker, task)).into_iter().collect();
         }
-        // Expiry takes three snapshots (`Task::Cut`). The first finds that a series is active, the
-        // second finds that it has been idle for long enough, and the third removes it.
+        // Expiry takes three snapshots. The first finds that a series is active, the second finds
+        // that it has been idle for long enough, and the third removes it.
         let mut tasks = self.close_all();
         let instance_index = self.last_used.0;
-        let advance = Task::Advance(instance_index, LONGEST_EXPIRY);
+        let advance = Task::AdvanceClock(instance_index, LONGEST_EXPIRY);
         let expire = [
-            Task::Cut(instance_index),
+            Task::TakeSnapshot(instance_index),
             advance,
-            Task::Cut(instance_index),
-            Task::Cut(instance_index),
+            Task::TakeSnapshot(instance_index),
+            Task::TakeSnapshot(instance_index),
         ];
         tasks.extend(expire.map(|task| (worker, task)));
         tasks
@@ -56,7 +56,7 @@ impl Resolver {
     /// Returns the tasks that close every open group, each with its worker.
     pub fn close_all(&mut self) -> Vec<(usize, Task)> {
         let open = std::mem::take(&mut self.open_groups).into_iter().enumerate();
-        open.flat_map(|(worker, open)| (0..open).map(move |_| (worker, Task::Close(0)))).collect()
+        open.flat_map(|(worker, open)| (0..open).map(move |_| (worker, Task::CloseGroup(0)))).collect()
     }
 
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
@@ -91,29 +91,29 @@ impl Resolver {
                 self.retained_handles += 1;
                 Task::RetainHandle(instance_index, metric)
             }
-            Operation::RecordInOld(subject, amount) => {
+            Operation::RecordInOldRegistry(subject, amount) => {
                 let metric = select_metric(subject);
                 // This operation has no index of its own, so `amount.times` selects the registry.
-                Task::RecordInOld(wrap_index(amount.times, self.old_registries)?, metric, amount)
+                Task::RecordInOldRegistry(wrap_index(amount.times, self.old_registries)?, metric, amount)
             }
-            Operation::Exit(ExitUpdates { after_engine, in_group, after_groups }) => {
+            Operation::ExitThread(ExitUpdates { after_engine_destructor, in_group, after_groups }) => {
                 let in_group = (select_metric(in_group.0), in_group.1);
                 let after_groups = (select_metric(after_groups.0), after_groups.1);
                 self.open_groups[worker] = 0;
-                Task::Exit(instance_index, ExitUpdates { after_engine, in_group, after_groups })
+                Task::ExitThread(instance_index, ExitUpdates { after_engine_destructor, in_group, after_groups })
             }
-            Operation::Open => {
+            Operation::OpenGroup => {
                 self.open_groups[worker] += 1;
-                Task::Open
+                Task::OpenGroup
             }
-            Operation::Close(group) => {
+            Operation::CloseGroup(group) => {
                 let group = wrap_index(group, open)?;
                 self.open_groups[worker] -= 1;
-                Task::Close(group)
+                Task::CloseGroup(group)
             }
-            Operation::Cut => Task::Cut(instance_index),
-            Operation::Advance(seconds) => {
-                Task::Advance(instance_index, Duration::from_secs(seconds.into()))
+            Operation::TakeSnapshot => Task::TakeSnapshot(instance_index),
+            Operation::AdvanceClock(seconds) => {
+                Task::AdvanceClock(instance_index, Duration::from_secs(seconds.into()))
             }
             Operation::RecordWithHandle(handle, amount) => {
                 Task::RecordWithHandle(wrap_index(handle, self.retained_handles)?, amount)
@@ -123,16 +123,16 @@ impl Resolver {
                 let handle = wrap_index(handle, self.retained_handles)?;
                 Task::RecordWithHandleInGroup(group, handle, amount)
             }
-            Operation::Drop(handle) => {
+            Operation::DropHandle(handle) => {
                 let handle = wrap_index(handle, self.retained_handles)?;
                 self.retained_handles -= 1;
-                Task::Drop(handle)
+                Task::DropHandle(handle)
             }
-            Operation::Restart => Task::Restart(instance_index),
-            Operation::Recreate { keep_handles } => {
+            Operation::RestartEngine => Task::RestartEngine(instance_index),
+            Operation::ReplaceRegistry { keep_handles } => {
                 let keep = keep_handles && self.old_registries < MAX_OLD_REGISTRIES;
                 self.old_registries += usize::from(keep);
-                Task::Recreate(instance_index, keep)
+                Task::ReplaceRegistry(instance_index, keep)
             }
             // `resolve` handles this operation, because it needs several tasks.
             Operation::Expire => return None,

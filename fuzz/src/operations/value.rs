@@ -20,16 +20,16 @@ pub enum Value {
 
 impl Value {
     /// Returns an empty histogram with a precision of `figures` significant figures.
-    pub fn histogram(figures: u8) -> Value {
+    pub fn empty_histogram(figures: u8) -> Value {
         Value::Histogram(Box::new(NaiveHistogram::new(figures)))
     }
 
     /// The zero value of the members of the family at `index` in `metrics::FAMILIES`.
-    pub fn of_family(index: usize) -> Value {
+    pub fn zero_of_family(index: usize) -> Value {
         match index {
             2 => Value::UpDown(0),
             3 => Value::Gauge(0.0),
-            4 => Value::histogram(1),
+            4 => Value::empty_histogram(1),
             _ => Value::Counter(0),
         }
     }
@@ -59,7 +59,7 @@ impl Value {
                 naive_histogram.record(amount.value, times.into());
             }
             Value::Gauge(_) | Value::Set(_) | Value::Add(_) => {
-                *self = match amount.level() {
+                *self = match amount.gauge_change() {
                     (true, value) => Value::Set(value),
                     (false, value) => Value::Add(value),
                 }

@@ -94,9 +94,9 @@ fn perform(
     task: Task,
     groups: &mut Vec<Group>,
 ) -> Option<Arc<Snapshot>> {
-    if let Task::Exit(instance, exit_updates) = task {
+    if let Task::ExitThread(instance, exit_updates) = task {
         let slot =
-            if exit_updates.after_engine { &DROPPED_AFTER_ENGINE } else { &DROPPED_BEFORE_ENGINE };
+            if exit_updates.after_engine_destructor { &DROPPED_AFTER_ENGINE } else { &DROPPED_BEFORE_ENGINE };
         let on_exit =
             OnExit { world: world.clone(), instance, exit_updates, groups: std::mem::take(groups) };
         slot.with(|slot| *slot.borrow_mut() = Some(on_exit));

@@ -24,27 +24,27 @@ type HandleIndex = usize;
 pub enum Task {
     Record(InstanceIndex, Metric, Amount),
     RecordInGroup(GroupIndex, InstanceIndex, Metric, Amount),
-    Open,
-    Close(GroupIndex),
-    Cut(InstanceIndex),
-    Advance(InstanceIndex, Duration),
+    OpenGroup,
+    CloseGroup(GroupIndex),
+    TakeSnapshot(InstanceIndex),
+    AdvanceClock(InstanceIndex, Duration),
     Register(InstanceIndex, Metric),
     RetainHandle(InstanceIndex, Metric),
     RecordWithHandle(HandleIndex, Amount),
     RecordWithHandleInGroup(GroupIndex, HandleIndex, Amount),
-    Drop(HandleIndex),
-    Exit(InstanceIndex, ExitUpdates<Metric>),
-    Restart(InstanceIndex),
+    DropHandle(HandleIndex),
+    ExitThread(InstanceIndex, ExitUpdates<Metric>),
+    RestartEngine(InstanceIndex),
     /// If the flag is set, the handles of the replaced registry are kept.
-    Recreate(InstanceIndex, bool),
+    ReplaceRegistry(InstanceIndex, bool),
     /// The index selects a replaced registry.
-    RecordInOld(usize, Metric, Amount),
+    RecordInOldRegistry(usize, Metric, Amount),
 }
 
 impl Task {
     /// Whether this task ends the worker's thread.
     pub fn ends_thread(&self) -> bool {
-        matches!(self, Task::Exit(..))
+        matches!(self, Task::ExitThread(..))
     }
 }
 
@@ -62,7 +62,7 @@ pub struct World {
     instances: [Instance; INSTANCES],
     /// The handles that `Task::RetainHandle` took.
     retained: Vec<Handle>,
-    /// The registries that `Task::Recreate` replaced and kept, with their handles.
+    /// The registries that `Task::ReplaceRegistry` replaced and kept, with their handles.
     old_registries: Vec<Metrics>,
 }
 
@@ -106,10 +106,10 @@ impl World {
                 self.instances[instance].metrics.ensure_registered(metric);
                 self.instances[instance].metrics.record_in(&groups[group], metric, amount);
             }
-            Task::Open => groups.push(group()),
-            Task::Close(group) => drop(groups.remove(group)),
-            Task::Cut(instance) => return Some(self.instances[instance].engine.refresh()),
-            Task::Advance(instance, by) => self.instances[instance].clock.advance(by),
+            Task::OpenGroup => groups.push(group()),
+            Task::CloseGroup(group) => drop(groups.remove(group)),
+            Task::TakeSnapshot(instance) => return Some(self.instances[instance].engine.refresh()),
+            Task::AdvanceClock(instance, by) => self.instances[instance].clock.advance(by),
             Task::Register(instance, metric) => self.instances[instance].metrics.register(metric),
             Task::RetainHandle(instance, metric) => {
                 self.instances[instance].metrics.ensure_registered(metric);
@@ -119,22 +119,22 @@ impl World {
             Task::RecordWithHandleInGroup(group, handle, amount) => {
                 self.retained[handle].record_in(&groups[group], amount)
             }
-            Task::Drop(handle) => drop(self.retained.remove(handle)),
-            Task::Restart(instance) => return Some(self.restart(instance)),
-            Task::Recreate(instance, keep) => return Some(self.recreate(instance, keep)),
-            Task::RecordInOld(index, metric, amount) => {
+            Task::DropHandle(handle) => drop(self.retained.remove(handle)),
+            Task::RestartEngine(instance) => return Some(self.restart_engine(instance)),
+            Task::ReplaceRegistry(instance, keep) => return Some(self.replace_registry(instance, keep)),
+            Task::RecordInOldRegistry(index, metric, amount) => {
                 let old = self.old_registries.get(index).filter(|old| old.is_registered(metric));
                 if let Some(old) = old {
                     old.record(metric, amount);
                 }
             }
-            Task::Exit(..) => unreachable!("handled by the worker"),
+            Task::ExitThread(..) => unreachable!("handled by the worker"),
         }
         None
     }
 
     /// Replaces the engine of an instance, and returns the old engine's final snapshot.
-    fn restart(&mut self, index: usize) -> Arc<Snapshot> {
+    fn restart_engine(&mut self, index: usize) -> Arc<Snapshot> {
         let instance = &mut self.instances[index];
         let final_snapshot = instance.engine.stop();
         instance.engine = Instance::start_engine(index, &instance.metrics, &instance.clock);
@@ -143,7 +143,7 @@ impl World {
 
     /// Replaces an instance, and returns its final snapshot. If `keep` is set, the old registry and
     /// its handles move to `old_registries`.
-    fn recreate(&mut self, index: usize, keep: bool) -> Arc<Snapshot> {
+    fn replace_registry(&mut self, index: usize, keep: bool) -> Arc<Snapshot> {
         let final_snapshot = self.instances[index].engine.stop();
         let old = std::mem::replace(&mut self.instances[index], Instance::new(index));
         drop(old.engine);

@@ -70,42 +70,42 @@ impl<'a> Lap<'a> {
     }
 
     /// Calls `call` with each of the handles in turn. There must be 1, 16 or 64 handles.
-    pub fn in_turn<H>(&mut self, handles: &[H], call: impl Fn(&H)) {
+    pub fn time_in_turn<H>(&mut self, handles: &[H], call: impl Fn(&H)) {
         match handles.len() {
             1 => self.run(|_| call(black_box(&handles[0]))),
-            16 => self.in_turn_n::<H, 16>(handles, call),
-            64 => self.in_turn_n::<H, 64>(handles, call),
+            16 => self.time_in_turn_n::<H, 16>(handles, call),
+            64 => self.time_in_turn_n::<H, 64>(handles, call),
             other => panic!("no workload has {other} handles"),
         }
     }
 
-    /// Like `in_turn`, with a constant length, so that the index is computed with a mask and needs
-    /// no bounds check.
-    fn in_turn_n<H, const N: usize>(&mut self, handles: &[H], call: impl Fn(&H)) {
+    /// Like `time_in_turn`, with a constant length, so that the index is computed with a mask and
+    /// needs no bounds check.
+    fn time_in_turn_n<H, const N: usize>(&mut self, handles: &[H], call: impl Fn(&H)) {
         let handles: &[H; N] = handles.try_into().expect("N handles");
         self.run(|iteration| call(black_box(&handles[iteration & (N - 1)])));
     }
 
     /// Calls `call` with a shared handle and successive latencies, in nanoseconds.
-    pub fn latencies<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, u64)) {
+    pub fn time_latencies<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, u64)) {
         let values = latencies_ns();
         self.run(|iteration| call(black_box(handle), values[iteration & (LATENCIES - 1)]));
     }
 
-    /// Like [`Lap::latencies`], with a handle that the thread owns.
-    pub fn latencies_mut<H: ?Sized>(&mut self, handle: &mut H, call: impl Fn(&mut H, u64)) {
+    /// Like [`Lap::time_latencies`], with a handle that the thread owns.
+    pub fn time_latencies_mut<H: ?Sized>(&mut self, handle: &mut H, call: impl Fn(&mut H, u64)) {
         let values = latencies_ns();
         self.run(|iteration| call(black_box(&mut *handle), values[iteration & (LATENCIES - 1)]));
     }
 
-    /// Like [`Lap::latencies`], with the latencies in seconds.
-    pub fn latencies_in_seconds<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, f64)) {
+    /// Like [`Lap::time_latencies`], with the latencies in seconds.
+    pub fn time_latencies_in_seconds<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, f64)) {
         let values = latencies_seconds();
         self.run(|iteration| call(black_box(handle), values[iteration & (LATENCIES - 1)]));
     }
 
     /// Calls `call` with successive combinations of label values.
-    pub fn label_pairs(&mut self, mut call: impl FnMut(&str, &str)) {
+    pub fn time_label_pairs(&mut self, mut call: impl FnMut(&str, &str)) {
         let pairs = label_pairs();
         let mut next = 0;
         self.run(move |_| {

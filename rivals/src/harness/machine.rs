@@ -45,7 +45,7 @@ fn is_virtual() -> bool {
 }
 
 /// Returns the load averages, which show whether the machine had other work.
-pub fn load() -> String {
+pub fn load_averages() -> String {
     first_line("/proc/loadavg")
 }
 

@@ -82,7 +82,7 @@ fn time(subject: &mut Subject, workload: &Workload, calls: usize) -> Sample {
 /// Runs one lap on each of `threads` threads, and checks that the metrics count every call. Each
 /// lap uses new threads, because some crates let a thread register a name only once.
 fn time_recording(recording: &Recording, threads: usize, calls: usize) -> Sample {
-    let before = recording.recorded();
+    let before = recording.recorded_calls();
     let sync = LapSync::new(threads);
     let results: Vec<LapResult> = thread::scope(|scope| {
         let sync = &sync;
@@ -97,7 +97,7 @@ fn time_recording(recording: &Recording, threads: usize, calls: usize) -> Sample
         let running: Vec<_> = (0..threads).map(|thread| scope.spawn(move || run(thread))).collect();
         running.into_iter().map(|thread| thread.join().expect("a lap does not panic")).collect()
     });
-    if let (Some(before), Some(after)) = (before, recording.recorded()) {
+    if let (Some(before), Some(after)) = (before, recording.recorded_calls()) {
         let calls: u64 = results.iter().map(|lap| lap.all_calls).sum();
         assert_eq!(after - before, calls, "calls that a reader sees, and calls made");
     }

@@ -134,14 +134,14 @@ fn render(lines: &[Vec<String>]) -> String {
 }
 
 /// Returns all results as JSON, including the individual samples.
-pub fn raw(run: &Run, rows: &[Row]) -> Value {
+pub fn raw_json(run: &Run, rows: &[Row]) -> Value {
     json!({
         "date": run.started,
         "quick": run.quick,
         "rounds": run.rounds,
         "lap_ms": run.lap_ms,
         "machine": machine::machine(),
-        "load_average": { "at_start": run.load_at_start, "at_end": machine::load() },
+        "load_average": { "at_start": run.load_at_start, "at_end": machine::load_averages() },
         "build": machine::build(),
         "rivals": rows.iter().map(raw_row).collect::<Vec<_>>(),
     })

@@ -46,13 +46,13 @@ pub trait Rival {
     }
 
     /// Like `scrape_counters`, in another format.
-    fn encode_counters(&self, _format: Format) -> Option<Scrape> {
+    fn scrape_counters_as(&self, _format: Format) -> Option<Scrape> {
         None
     }
 
     /// Like `scrape_histograms`, in another format. Formats with exponential histograms may use the
     /// crate's own buckets instead of the 16 fixed ones.
-    fn encode_histograms(&self, _format: Format) -> Option<Scrape> {
+    fn scrape_histograms_as(&self, _format: Format) -> Option<Scrape> {
         None
     }
 
@@ -100,7 +100,7 @@ pub struct Recording(Box<dyn Task>);
 /// A `Recording` with its types erased.
 trait Task: Sync {
     fn work(&self, lap: &mut Lap<'_>);
-    fn recorded(&self) -> Option<u64>;
+    fn recorded_calls(&self) -> Option<u64>;
 }
 
 /// The arguments of [`Recording::new`].
@@ -120,7 +120,7 @@ where
         (self.work)(&self.state, lap);
     }
 
-    fn recorded(&self) -> Option<u64> {
+    fn recorded_calls(&self) -> Option<u64> {
         (self.read)(&self.state)
     }
 }
@@ -152,7 +152,7 @@ impl Recording {
     }
 
     /// Returns the number of calls that a reader sees, or `None` if nothing is stored.
-    pub fn recorded(&self) -> Option<u64> {
-        self.0.recorded()
+    pub fn recorded_calls(&self) -> Option<u64> {
+        self.0.recorded_calls()
     }
 }

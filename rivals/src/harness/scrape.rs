@@ -28,7 +28,7 @@ pub struct Scraper {
     /// The number of update rounds so far, which selects the series that change next.
     update_rounds: usize,
     /// The sum of all counters, or the number of values in all histograms.
-    total: u64,
+    expected_total: u64,
 }
 
 impl Scraper {
@@ -42,10 +42,10 @@ impl Scraper {
         let scrape = match (scrape_kind, format) {
             (ScrapeKind::Counters, None) => rival.scrape_counters(),
             (ScrapeKind::Histograms, None) => rival.scrape_histograms(),
-            (ScrapeKind::Counters, Some(format)) => rival.encode_counters(format),
-            (ScrapeKind::Histograms, Some(format)) => rival.encode_histograms(format),
+            (ScrapeKind::Counters, Some(format)) => rival.scrape_counters_as(format),
+            (ScrapeKind::Histograms, Some(format)) => rival.scrape_histograms_as(format),
         }?;
-        let mut scraper = Self { scrape, scrape_kind, format, change, update_rounds: 0, total: 0 };
+        let mut scraper = Self { scrape, scrape_kind, format, change, update_rounds: 0, expected_total: 0 };
         for series in 0..scrape_kind.series() {
             match scrape_kind {
                 // Use values of one to eight digits. Multiplying by a prime scatters them.
@@ -90,8 +90,8 @@ impl Scraper {
     /// Updates the series once more, and panics unless the next scrape has every update so far.
     pub fn check(&mut self) {
         self.update();
-        let (scrape_kind, format, total) = (self.scrape_kind, self.format, self.total);
-        (self.scrape.render)(&mut |bytes| messages::check(scrape_kind, format, bytes, total));
+        let (scrape_kind, format, expected_total) = (self.scrape_kind, self.format, self.expected_total);
+        (self.scrape.render)(&mut |bytes| messages::check(scrape_kind, format, bytes, expected_total));
     }
 
     fn update(&mut self) {
@@ -107,14 +107,14 @@ impl Scraper {
     /// Adds `value` to a counter.
     fn add(&mut self, series: usize, value: u64) {
         (self.scrape.update)(series / LABEL_PAIRS, series % LABEL_PAIRS, value);
-        self.total += value;
+        self.expected_total += value;
     }
 
     /// Records the next latency in a histogram.
     fn record(&mut self, series: usize) {
-        let ns = latencies_ns()[self.total as usize % LATENCIES];
+        let ns = latencies_ns()[self.expected_total as usize % LATENCIES];
         (self.scrape.update)(series / LABEL_PAIRS, series % LABEL_PAIRS, ns);
-        self.total += 1;
+        self.expected_total += 1;
     }
 }
 
@@ -132,7 +132,7 @@ mod tests {
             scraper.check();
             // The 1,000 histograms start with 64 values each. Updates then precede the warm-up
             // scrapes, the two timed scrapes and the check.
-            assert_eq!(scraper.total, 64_000 + (WARM_UP_SCRAPES as u64 + 3) * per_scrape);
+            assert_eq!(scraper.expected_total, 64_000 + (WARM_UP_SCRAPES as u64 + 3) * per_scrape);
         }
     }
 
@@ -143,7 +143,7 @@ mod tests {
             Scraper::new(&Tachometer, ScrapeKind::Counters, None, Change::OnePercent).unwrap();
         let mut cached = Vec::new();
         (scraper.scrape.render)(&mut |bytes| cached = bytes.to_vec());
-        scraper.scrape.render = Box::new(move |deliver| deliver(&cached));
+        scraper.scrape.render = Box::new(move |on_response| on_response(&cached));
         scraper.check();
     }
 }

@@ -232,12 +232,12 @@ pub fn label_pairs() -> &'static [(String, String); LABEL_PAIRS] {
 }
 
 /// The name of a family in the counter scrape, without `_total`.
-pub fn counter_family(family: usize) -> String {
+pub fn counter_family_name(family: usize) -> String {
     format!("component_{family:02}_requests")
 }
 
 /// The name of a family in the histogram scrape, without its unit.
-pub fn histogram_family(family: usize) -> String {
+pub fn histogram_family_name(family: usize) -> String {
     format!("component_{family:02}_latency")
 }
 

@@ -168,11 +168,11 @@ impl Totals {
 }
 
 /// Gives the value of an enum label as text.
-trait Text {
+trait LabelText {
     fn text(self) -> &'static str;
 }
 
-impl<L: tachometer::LabelEnum> Text for L {
+impl<L: tachometer::LabelEnum> LabelText for L {
     fn text(self) -> &'static str {
         L::VALUES[self.index()]
     }

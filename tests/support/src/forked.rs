@@ -31,10 +31,10 @@ pub fn in_child(body: impl FnOnce()) -> End {
         // SAFETY: ends the child without running the parent's exit handlers.
         unsafe { libc::_exit(code) };
     }
-    wait(pid)
+    wait_for_child(pid)
 }
 
-fn wait(pid: libc::pid_t) -> End {
+fn wait_for_child(pid: libc::pid_t) -> End {
     let deadline = Instant::now() + TIMEOUT;
     let mut status = 0;
     loop {

@@ -79,7 +79,7 @@ fn parse_sample(line: &str) -> (String, Vec<(String, String)>, String) {
         loop {
             let (key, after) = rest.split_once("=\"").unwrap_or_else(|| panic!("{line:?}"));
             check_name(key, false);
-            let (value, after) = quoted(after, line);
+            let (value, after) = parse_label_value(after, line);
             assert!(labels.iter().all(|(other, _)| other != key), "label twice: {line:?}");
             labels.push((key.to_owned(), value));
             match after.strip_prefix(',') {
@@ -96,7 +96,7 @@ fn parse_sample(line: &str) -> (String, Vec<(String, String)>, String) {
 }
 
 /// Parses a label value up to its closing quote, and returns it with the remaining text.
-fn quoted<'a>(text: &'a str, line: &str) -> (String, &'a str) {
+fn parse_label_value<'a>(text: &'a str, line: &str) -> (String, &'a str) {
     let mut value = String::new();
     let mut chars = text.char_indices();
     while let Some((at, c)) = chars.next() {

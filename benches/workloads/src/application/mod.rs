@@ -68,7 +68,7 @@ pub struct Application {
     latencies_ns: Vec<u64>,
     heap: Vec<u8>,
     /// The offset in `heap` that was written last.
-    position: usize,
+    heap_offset: usize,
 }
 
 impl Application {
@@ -76,7 +76,7 @@ impl Application {
     pub fn new(scenario: Scenario) -> Self {
         let mut random = XorShift(0x9E37_79B9_7F4A_7C15);
         let latencies_ns = (0..LATENCIES).map(|_| random.latency_ns()).collect();
-        Self { scenario, random, latencies_ns, heap: vec![1; HEAP_BYTES], position: 0 }
+        Self { scenario, random, latencies_ns, heap: vec![1; HEAP_BYTES], heap_offset: 0 }
     }
 
     /// Runs `steps` steps, and returns the time spent recording, without the application's work.
@@ -98,7 +98,7 @@ impl Application {
         let (start, first_tick, mut steps) = (Instant::now(), ticks(), 0);
         while start.elapsed() < duration && steps < max_steps {
             while start.elapsed() < Duration::from_micros(STEP_INTERVAL_US * steps as u64) {}
-            self.work();
+            self.simulate_work();
             let values: [u64; HISTOGRAMS] = black_box(std::array::from_fn(|_| {
                 self.latencies_ns[self.random.next() as usize % LATENCIES]
             }));
@@ -116,13 +116,13 @@ impl Application {
 
     /// Simulates the application's own work: writes one byte in each cache line of the next
     /// `work_kib` KiB of the heap.
-    fn work(&mut self) {
-        let (heap, mut position) = (&mut self.heap[..], self.position);
+    fn simulate_work(&mut self) {
+        let (heap, mut heap_offset) = (&mut self.heap[..], self.heap_offset);
         for _ in 0..self.scenario.work_kib * 1024 / CACHE_LINE_BYTES {
-            position = (position + CACHE_LINE_BYTES) % HEAP_BYTES;
-            heap[position] = heap[position].wrapping_add(1);
+            heap_offset = (heap_offset + CACHE_LINE_BYTES) % HEAP_BYTES;
+            heap[heap_offset] = heap[heap_offset].wrapping_add(1);
         }
-        self.position = position;
+        self.heap_offset = heap_offset;
     }
 }
 

@@ -70,12 +70,12 @@ pub fn register<L: Library>(shape: Shape) -> Option<Box<dyn Metrics>> {
         return None;
     }
     let library = L::start();
-    let names = Vec::from_iter((0..shape.groups).map(|group| &*format!("region-{group}").leak()));
-    let groups = names.iter().map(|&name| library.handles([name, KIND])).collect();
+    let regions = Vec::from_iter((0..shape.groups).map(|group| &*format!("region-{group}").leak()));
+    let groups = regions.iter().map(|&name| library.handles([name, KIND])).collect();
     library.prepare();
     Some(match shape.looks_up {
-        true => Box::new(Registered::<L, true> { library, names, groups }),
-        false => Box::new(Registered::<L, false> { library, names, groups }),
+        true => Box::new(Registered::<L, true> { library, regions, groups }),
+        false => Box::new(Registered::<L, false> { library, regions, groups }),
     })
 }
 
@@ -85,14 +85,14 @@ const KIND: &str = "append";
 struct Registered<L: Library, const LOOKS_UP: bool> {
     library: L,
     /// The value of the label `region` for each group.
-    names: Vec<&'static str>,
+    regions: Vec<&'static str>,
     groups: Vec<L::Handles>,
 }
 
 impl<L: Library, const LOOKS_UP: bool> Metrics for Registered<L, LOOKS_UP> {
     fn step(&mut self, group: usize, values_ns: [u64; 2]) {
         match LOOKS_UP {
-            true => self.library.look_up_and_record([self.names[group], KIND], values_ns),
+            true => self.library.look_up_and_record([self.regions[group], KIND], values_ns),
             false => L::record(&self.groups[group], values_ns),
         }
     }

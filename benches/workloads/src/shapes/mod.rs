@@ -76,10 +76,10 @@ const CACHE_LINE_BYTES: usize = 64;
 /// The number of values that are generated in advance.
 const VALUES: usize = 65_536;
 /// The number of group choices that are generated in advance.
-const CHOICES: usize = 1 << 20;
+const GROUP_CHOICES: usize = 1 << 20;
 /// A thread that records without a pause is timed in batches of this many steps, so that reading
 /// the clock does not limit the rate of steps.
-const BATCH: usize = 1_000;
+const STEPS_PER_BATCH: usize = 1_000;
 /// The time between registration and the first step, in which the first snapshot is taken.
 const SETTLE_TIME: Duration = Duration::from_millis(1_200);
 
@@ -89,10 +89,10 @@ pub struct Application {
     shape: Shape,
     values_ns: Vec<u64>,
     /// The group that each step records to, chosen in advance.
-    groups: Vec<u32>,
+    group_choices: Vec<u32>,
     heap: Vec<u8>,
     /// The offset in `heap` that was written last.
-    position: usize,
+    heap_offset: usize,
     next_step: usize,
 }
 
@@ -109,8 +109,8 @@ impl Application {
         let values_ns = (0..VALUES).map(value).collect();
         let count = shape.groups as u32;
         let group = |_| (f64::from(count + 1).powf(uniform()) as u32 - 1).min(count - 1);
-        let groups = (0..CHOICES).map(group).collect();
-        Self { shape, values_ns, groups, heap: vec![1; HEAP_BYTES], position: 0, next_step: 0 }
+        let group_choices = (0..GROUP_CHOICES).map(group).collect();
+        Self { shape, values_ns, group_choices, heap: vec![1; HEAP_BYTES], heap_offset: 0, next_step: 0 }
     }
 
     /// Runs `steps` steps, and returns the time spent recording, without the application's work.
@@ -121,8 +121,8 @@ impl Application {
     }
 
     /// The number of steps that are timed together.
-    fn batch(&self) -> usize {
-        if self.shape.interval_us == 0 { BATCH } else { 1 }
+    fn steps_per_batch(&self) -> usize {
+        if self.shape.interval_us == 0 { STEPS_PER_BATCH } else { 1 }
     }
 
     /// Runs `steps` steps, and calls `on_batch` with the duration of each batch in clock ticks.
@@ -133,11 +133,11 @@ impl Application {
         steps: usize,
         mut on_batch: impl FnMut(u64),
     ) -> f64 {
-        let (start, first_tick, batch) = (Instant::now(), ticks(), self.batch());
-        for done in (0..steps).step_by(batch) {
+        let (start, first_tick, steps_per_batch) = (Instant::now(), ticks(), self.steps_per_batch());
+        for done in (0..steps).step_by(steps_per_batch) {
             while start.elapsed() < Duration::from_micros(self.shape.interval_us * done as u64) {}
-            self.work();
-            let (first, len) = (self.next_step, batch.min(steps - done));
+            self.simulate_work();
+            let (first, len) = (self.next_step, steps_per_batch.min(steps - done));
             // Fetch the first input before the clock starts, so that a batch of one step times only
             // the recording.
             let input = black_box(self.input(first));
@@ -157,15 +157,15 @@ impl Application {
     /// Returns the group and the two histogram values of step number `step`.
     fn input(&self, step: usize) -> (usize, [u64; 2]) {
         let values = [self.values_ns[step % VALUES], self.values_ns[(step * 7 + 1) % VALUES]];
-        (self.groups[step % CHOICES] as usize, values)
+        (self.group_choices[step % GROUP_CHOICES] as usize, values)
     }
 
     /// Simulates the application's own work: writes one byte in each cache line of the next
     /// `work_kib` KiB of the heap.
-    fn work(&mut self) {
+    fn simulate_work(&mut self) {
         for _ in 0..self.shape.work_kib * 1024 / CACHE_LINE_BYTES {
-            self.position = (self.position + CACHE_LINE_BYTES) % HEAP_BYTES;
-            self.heap[self.position] = self.heap[self.position].wrapping_add(1);
+            self.heap_offset = (self.heap_offset + CACHE_LINE_BYTES) % HEAP_BYTES;
+            self.heap[self.heap_offset] = self.heap[self.heap_offset].wrapping_add(1);
         }
     }
 }
@@ -190,26 +190,26 @@ pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()
 /// If the library's histograms have lost a recorded value.
 fn measure(shape: Shape, register: Register) -> Option<Figures> {
     let mut application = Application::new(shape);
-    let batch = application.batch();
+    let steps_per_batch = application.steps_per_batch();
     // Fill with a nonzero value, so that the pages are resident before memory is measured.
-    let mut batches = black_box(vec![1_u32; shape.steps.div_ceil(batch)]);
-    batches.clear();
+    let mut batch_ticks = black_box(vec![1_u32; shape.steps.div_ceil(steps_per_batch)]);
+    batch_ticks.clear();
     let peak_before_kib = Usage::of_process().peak_resident_kib;
     let mut metrics = black_box(register(shape)?);
     std::thread::sleep(SETTLE_TIME);
     let (process_before, thread_before) = (Usage::of_process(), Usage::of_thread());
     let ns_per_tick =
-        application.run(&mut *metrics, shape.steps, |ticks| batches.push(ticks as u32));
+        application.run(&mut *metrics, shape.steps, |ticks| batch_ticks.push(ticks as u32));
     let (process, thread) = (Usage::of_process(), Usage::of_thread());
 
     if let Some(observations) = metrics.observations() {
         assert_eq!(observations, 2 * shape.steps as u64, "values in the histograms");
     }
-    batches.sort_unstable();
-    let step_ns = |ticks: u32| f64::from(ticks) * ns_per_tick / batch as f64;
-    let quantile = |q: f64| step_ns(batches[(q * batches.len() as f64) as usize]);
+    batch_ticks.sort_unstable();
+    let step_ns = |ticks: u32| f64::from(ticks) * ns_per_tick / steps_per_batch as f64;
+    let quantile = |q: f64| step_ns(batch_ticks[(q * batch_ticks.len() as f64) as usize]);
     // Leave the slowest 0.01 % of batches out of the mean, because they are mostly preemptions.
-    let trimmed = &batches[..(batches.len() * 9_999).div_ceil(10_000)];
+    let trimmed = &batch_ticks[..(batch_ticks.len() * 9_999).div_ceil(10_000)];
     let mean_ns = trimmed.iter().copied().map(step_ns).sum::<f64>() / trimmed.len() as f64;
     let other_seconds = (process.cpu_seconds - process_before.cpu_seconds)
         - (thread.cpu_seconds - thread_before.cpu_seconds);

@@ -42,14 +42,14 @@ macro_rules! delegate {
     ($local:ty) => {
         /// Calls `f` with the calling thread's local metric.
         #[inline]
-        fn with<R>(&self, f: impl FnOnce(&$local) -> R) -> R {
+        fn with_local<R>(&self, f: impl FnOnce(&$local) -> R) -> R {
             self.delegator.get_root_metric().with(|root| f(self.delegator.get_local(root)))
         }
 
-        /// Like `with`, but then flushes if a flush is due.
+        /// Like `with_local`, but then flushes if a flush is due.
         #[inline]
-        fn update<R>(&self, f: impl FnOnce(&$local) -> R) -> R {
-            let result = self.with(f);
+        fn update_and_flush_if_due<R>(&self, f: impl FnOnce(&$local) -> R) -> R {
+            let result = self.with_local(f);
             self.delegator.get_root_metric().with(T::may_flush);
             result
         }
@@ -75,23 +75,23 @@ impl<T: 'static + MayFlush, V: CounterWithValueType, D: CounterDelegator<T, V>>
     /// Adds `v`.
     #[inline]
     pub fn inc_by(&self, v: <V::ValueType as Atomic>::T) {
-        self.update(|local| local.inc_by(v));
+        self.update_and_flush_if_due(|local| local.inc_by(v));
     }
 
     /// Adds one.
     #[inline]
     pub fn inc(&self) {
-        self.update(|local| local.inc());
+        self.update_and_flush_if_due(|local| local.inc());
     }
 
     /// Returns what the thread has added since the last flush.
     pub fn get(&self) -> <V::ValueType as Atomic>::T {
-        self.with(|local| local.get())
+        self.with_local(|local| local.get())
     }
 
     /// Discards what the thread has added since the last flush.
     pub fn reset(&self) {
-        self.with(|local| local.reset());
+        self.with_local(|local| local.reset());
     }
 }
 
@@ -107,33 +107,33 @@ impl<T: 'static + MayFlush, D: HistogramDelegator<T>> AFLocalHistogram<T, D> {
     /// Records a value.
     #[inline]
     pub fn observe(&self, v: f64) {
-        self.update(|local| local.observe(v));
+        self.update_and_flush_if_due(|local| local.observe(v));
     }
 
     /// Runs `f` and records the seconds that it took.
     pub fn observe_closure_duration<F: FnOnce() -> R, R>(&self, f: F) -> R {
-        self.update(|local| local.observe_closure_duration(f))
+        self.update_and_flush_if_due(|local| local.observe_closure_duration(f))
     }
 
     /// Like [`observe_closure_duration`](Self::observe_closure_duration), with a clock that is
     /// faster to read.
     #[cfg(feature = "nightly")]
     pub fn observe_closure_duration_coarse<F: FnOnce() -> R, R>(&self, f: F) -> R {
-        self.update(|local| local.observe_closure_duration_coarse(f))
+        self.update_and_flush_if_due(|local| local.observe_closure_duration_coarse(f))
     }
 
     /// Discards the thread's values since the last flush.
     pub fn clear(&self) {
-        self.with(LocalHistogram::clear);
+        self.with_local(LocalHistogram::clear);
     }
 
     /// Returns the sum of the thread's values since the last flush.
     pub fn get_sample_sum(&self) -> f64 {
-        self.with(LocalHistogram::get_sample_sum)
+        self.with_local(LocalHistogram::get_sample_sum)
     }
 
     /// Returns the number of the thread's values since the last flush.
     pub fn get_sample_count(&self) -> u64 {
-        self.with(LocalHistogram::get_sample_count)
+        self.with_local(LocalHistogram::get_sample_count)
     }
 }

@@ -180,7 +180,7 @@ impl Metric {
     }
 
     /// The value of a counter, a gauge or an untyped metric.
-    pub(crate) fn scalar(&self, metric_type: MetricType) -> f64 {
+    pub(crate) fn scalar_value(&self, metric_type: MetricType) -> f64 {
         match metric_type {
             MetricType::COUNTER => self.get_counter().value(),
             MetricType::GAUGE => self.get_gauge().value(),

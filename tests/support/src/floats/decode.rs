@@ -1,7 +1,7 @@
 //! Decodes each export format into the samples that Prometheus would store. Label values are not
 //! unescaped, because the tests use none that need escaping.
 
-use super::{Name, name};
+use super::{SampleId, sample_id};
 use crate::protobuf;
 use serde_json::Value as Json;
 use tachometer::{JsonSnapshot, JsonValue, OtlpEncoder, RemoteWriteVersion};
@@ -14,19 +14,19 @@ pub(super) enum Point {
     Ended,
 }
 
-type Points = Vec<(Name, Point)>;
+type Points = Vec<(SampleId, Point)>;
 
 fn lines(page: &[u8]) -> std::str::Lines<'_> {
     std::str::from_utf8(page).unwrap().lines()
 }
 
 /// Parses a number, ignoring the `i` suffix of an InfluxDB integer.
-fn value(text: &str) -> Point {
+fn parse_point(text: &str) -> Point {
     Point::Value(text.trim_end_matches('i').parse().unwrap())
 }
 
-/// Builds the [`Name`] of a sample of `metric` from its `labels`.
-fn labelled<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Name {
+/// Builds the [`SampleId`] of a sample of `metric` from its `labels`.
+fn id_from_labels<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> SampleId {
     let (mut key, mut bound) = ("", None);
     for (label, value) in labels {
         match (label, value.trim_matches('"')) {
@@ -36,7 +36,7 @@ fn labelled<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str
             other => panic!("{other:?}"),
         }
     }
-    name(metric, key, bound)
+    sample_id(metric, key, bound)
 }
 
 /// Splits text such as `a=1,b=2` into pairs. In that example, `separator` is `,` and `assignment`
@@ -51,8 +51,8 @@ fn borrowed(labels: &[(String, String)]) -> impl Iterator<Item = (&str, &str)> {
 
 /// Converts one statistic of a series, such as `count` or `le_0.5`, to Prometheus samples. The
 /// quantiles `p50` to `p999` have no equivalent, and are dropped.
-fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Points {
-    let part = |suffix: &str, bound| (name(&format!("{metric}_{suffix}"), &key, bound), point);
+fn statistic_points((metric, key, bound): SampleId, statistic: &str, point: Point) -> Points {
+    let part = |suffix: &str, bound| (sample_id(&format!("{metric}_{suffix}"), &key, bound), point);
     match (statistic, statistic.strip_prefix("le_")) {
         (_, Some(bound)) => vec![part("bucket", Some(bound.parse().unwrap()))],
         ("value", _) => vec![((metric, key, bound), point)],
@@ -64,17 +64,17 @@ fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Point
 }
 
 /// The samples of a histogram. `buckets` has each upper bound with its cumulative count.
-fn histogram(series: &Name, buckets: &[(f64, u64)], count: u64, sum: f64) -> Points {
+fn histogram(series: &SampleId, buckets: &[(f64, u64)], count: u64, sum: f64) -> Points {
     let buckets = buckets.iter().map(|(bound, count)| (format!("le_{bound}"), *count as f64));
     let all = buckets.chain([("count".to_owned(), count as f64), ("sum".to_owned(), sum)]);
-    all.flat_map(|(part, value)| statistic(series.clone(), &part, Point::Value(value))).collect()
+    all.flat_map(|(part, value)| statistic_points(series.clone(), &part, Point::Value(value))).collect()
 }
 
 /// The samples of a summary. `quantiles` has each quantile with its value.
-fn summary((metric, key, _): &Name, quantiles: &[(f64, f64)], count: u64, sum: f64) -> Points {
+fn summary((metric, key, _): &SampleId, quantiles: &[(f64, f64)], count: u64, sum: f64) -> Points {
     let totals = [("count", count as f64), ("sum", sum)];
-    let totals = totals.map(|(part, value)| (name(&format!("{metric}_{part}"), key, None), value));
-    let quantiles = quantiles.iter().map(|(q, value)| (name(metric, key, Some(*q)), *value));
+    let totals = totals.map(|(part, value)| (sample_id(&format!("{metric}_{part}"), key, None), value));
+    let quantiles = quantiles.iter().map(|(q, value)| (sample_id(metric, key, Some(*q)), *value));
     quantiles.chain(totals).map(|(name, value)| (name, Point::Value(value))).collect()
 }
 
@@ -83,7 +83,7 @@ pub(super) fn text(page: &[u8]) -> Points {
     let sample = |line: &str| {
         let (metric, rest) = line.split_once('{').unwrap();
         let (labels, number) = rest.split_once("} ").unwrap();
-        (labelled(metric, pairs(labels, ',', '=')), value(number))
+        (id_from_labels(metric, pairs(labels, ',', '=')), parse_point(number))
     };
     samples.map(sample).collect()
 }
@@ -92,7 +92,7 @@ pub(super) fn protobuf(page: &[u8]) -> Points {
     let mut points = Points::new();
     for family in protobuf::families(page).unwrap() {
         for metric in family.metrics {
-            let series = labelled(&family.name, borrowed(&metric.labels));
+            let series = id_from_labels(&family.name, borrowed(&metric.labels));
             // The metric types are 0 for a counter, 2 for a summary and 4 for a histogram.
             points.extend(match (family.kind, metric.histogram, metric.summary) {
                 (0, None, None) => vec![(series, Point::Value(metric.counter.unwrap()))],
@@ -127,7 +127,7 @@ pub(super) fn remote_write(version: RemoteWriteVersion, message: &[u8]) -> Point
         let expected = types.iter().find(|item| series.name().starts_with(item.0)).unwrap().1;
         assert!(series.metadata.as_ref().is_none_or(|item| item.0 == expected), "{series:?}");
         let point = if value.to_bits() == STALE { Point::Ended } else { Point::Value(*value) };
-        (labelled(series.name(), borrowed(&series.labels)), point)
+        (id_from_labels(series.name(), borrowed(&series.labels)), point)
     };
     request.series.iter().map(sample).collect()
 }
@@ -156,7 +156,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
         assert_eq!(metric[data_field]["isMonotonic"] == true, data_field == "sum");
         for point in list(&metric[data_field], "dataPoints") {
             let key = point["attributes"][0]["value"]["stringValue"].as_str().unwrap();
-            let series = name(metric_name, key, None);
+            let series = sample_id(metric_name, key, None);
             // Flag 1 means that the point has no recorded value, which marks the end of the series.
             let has_ended = point["flags"] == 1;
             // Returns the count and the sum.
@@ -183,7 +183,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
             };
             for extreme in ["min", "max"].into_iter().filter(|item| !point[item].is_null()) {
                 let value = Point::Value(number(&point[extreme]));
-                points.extend(statistic(series.clone(), extreme, value));
+                points.extend(statistic_points(series.clone(), extreme, value));
             }
             let mark = |(name, point)| (name, if has_ended { Point::Ended } else { point });
             all.extend(points.into_iter().map(mark));
@@ -198,16 +198,16 @@ pub(super) fn statsd(page: &[u8]) -> Points {
         let (path, rest) = line.split_once(':').unwrap();
         let (number, tags) = rest.split_once("|c")?;
         let series = match tags.strip_prefix("|#") {
-            Some(tags) => labelled(path, pairs(tags, ',', ':')),
+            Some(tags) => id_from_labels(path, pairs(tags, ',', ':')),
             None => {
                 // Plain StatsD has no tags, so the labels are in the path, as in
                 // `size_bucket.key.k0.le.0_5`.
                 let parts = Vec::from_iter(path.split('.'));
                 let bound = parts.get(4).map(|item| item.replace("_Inf", "Inf").replace('_', "."));
-                name(parts[0], parts[2], bound.map(|bound| bound.parse().unwrap()))
+                sample_id(parts[0], parts[2], bound.map(|bound| bound.parse().unwrap()))
             }
         };
-        Some((series, value(number)))
+        Some((series, parse_point(number)))
     };
     lines(page).filter_map(counter).collect()
 }
@@ -217,10 +217,10 @@ pub(super) fn graphite(page: &[u8]) -> Points {
         let [path, number, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
         let (metric, tags) = path.split_once(';').unwrap();
         let (metric, part) = metric.split_once('.').unwrap_or((metric, "value"));
-        let (metric, key, bound) = labelled(metric, pairs(tags, ';', '='));
+        let (metric, key, bound) = id_from_labels(metric, pairs(tags, ';', '='));
         match part {
-            "bucket" | "count" => vec![((format!("{metric}_{part}"), key, bound), value(number))],
-            _ => statistic((metric, key, bound), part, value(number)),
+            "bucket" | "count" => vec![((format!("{metric}_{part}"), key, bound), parse_point(number))],
+            _ => statistic_points((metric, key, bound), part, parse_point(number)),
         }
     };
     lines(page).flat_map(line).collect()
@@ -232,8 +232,8 @@ pub(super) fn influx(page: &[u8]) -> Points {
         let (metric, tags) = series.split_once(',').unwrap();
         // InfluxDB rejects a field whose type changes.
         assert!(metric != "spent_total" || !fields.ends_with('i'), "{line}");
-        let series = labelled(metric, pairs(tags, ',', '='));
-        let field = |(field, number)| statistic(series.clone(), field, value(number));
+        let series = id_from_labels(metric, pairs(tags, ',', '='));
+        let field = |(field, number)| statistic_points(series.clone(), field, parse_point(number));
         Vec::from_iter(pairs(fields, ',', '=').flat_map(field))
     };
     lines(page).flat_map(line).collect()
@@ -244,8 +244,8 @@ pub(super) fn csv(page: &[u8]) -> Points {
         let (head, rest) = row.split_once(",\"").unwrap();
         let (labels, rest) = rest.rsplit_once("\",").unwrap();
         let (part, number) = rest.split_once(',').unwrap();
-        let series = labelled(head.split(',').nth(1).unwrap(), pairs(labels, ',', '='));
-        statistic(series, part, value(number))
+        let series = id_from_labels(head.split(',').nth(1).unwrap(), pairs(labels, ',', '='));
+        statistic_points(series, part, parse_point(number))
     };
     lines(page).skip(1).flat_map(row).collect()
 }
@@ -254,7 +254,7 @@ pub(super) fn json(page: &[u8]) -> Points {
     let mut points = Points::new();
     for family in JsonSnapshot::parse(page).unwrap().families {
         for entry in family.series {
-            let series = labelled(&family.name, borrowed(&entry.labels));
+            let series = id_from_labels(&family.name, borrowed(&entry.labels));
             match entry.value {
                 JsonValue::Counter(count) => points.push((series, Point::Value(count as f64))),
                 JsonValue::FloatCounter(value) | JsonValue::Gauge(value) => {
@@ -271,7 +271,7 @@ pub(super) fn json(page: &[u8]) -> Points {
                         points.extend(
                             point
                                 .into_iter()
-                                .flat_map(|item| statistic(series.clone(), part, item)),
+                                .flat_map(|item| statistic_points(series.clone(), part, item)),
                         );
                     }
                 }

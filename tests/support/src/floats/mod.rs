@@ -34,10 +34,10 @@ pub enum Operation {
 /// Identifies a Prometheus sample by metric name, `key` label and bound. The bound is the `le` or
 /// `quantile` label formatted as an [`f64`], or empty if there is neither. The extremes of the
 /// histogram are `size_min` and `size_max`.
-type Name = (String, String, String);
-type Samples = BTreeMap<Name, f64>;
+type SampleId = (String, String, String);
+type Samples = BTreeMap<SampleId, f64>;
 
-fn name(metric: &str, key: &str, bound: Option<f64>) -> Name {
+fn sample_id(metric: &str, key: &str, bound: Option<f64>) -> SampleId {
     (metric.to_owned(), key.to_owned(), bound.map_or(String::new(), |bound| bound.to_string()))
 }
 
@@ -58,26 +58,26 @@ impl Model {
         let min = |values: &[f64]| values.iter().copied().fold(f64::INFINITY, f64::min);
         let max = |values: &[f64]| values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
         for (key, values) in &self.spent {
-            all.insert(name("spent_total", key, None), sum(values));
+            all.insert(sample_id("spent_total", key, None), sum(values));
         }
         for (key, values) in &self.sizes {
             for &bound in bounds.iter().chain([&f64::INFINITY]) {
                 let below = values.iter().filter(|value| **value <= bound).count();
-                all.insert(name("size_bucket", key, Some(bound)), below as f64);
+                all.insert(sample_id("size_bucket", key, Some(bound)), below as f64);
             }
-            all.insert(name("size_sum", key, None), sum(values));
-            all.insert(name("size_count", key, None), values.len() as f64);
+            all.insert(sample_id("size_sum", key, None), sum(values));
+            all.insert(sample_id("size_count", key, None), values.len() as f64);
             // A histogram with a negative value has no minimum or maximum.
             if min(values) >= 0.0 {
-                all.insert(name("size_min", key, None), min(values));
-                all.insert(name("size_max", key, None), max(values));
+                all.insert(sample_id("size_min", key, None), min(values));
+                all.insert(sample_id("size_max", key, None), max(values));
             }
         }
         for (key, values) in &self.waits {
-            all.insert(name("wait", key, Some(0.0)), min(values));
-            all.insert(name("wait", key, Some(1.0)), max(values));
-            all.insert(name("wait_sum", key, None), sum(values));
-            all.insert(name("wait_count", key, None), values.len() as f64);
+            all.insert(sample_id("wait", key, Some(0.0)), min(values));
+            all.insert(sample_id("wait", key, Some(1.0)), max(values));
+            all.insert(sample_id("wait_sum", key, None), sum(values));
+            all.insert(sample_id("wait_count", key, None), values.len() as f64);
         }
         all
     }

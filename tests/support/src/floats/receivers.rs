@@ -1,7 +1,7 @@
 //! An encoder for each format, with a model of its receiver.
 
 use super::decode::{self, Point};
-use super::{Name, Samples};
+use super::{SampleId, Samples};
 use std::sync::Arc;
 use tachometer::{
     CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, OpenMetricsEncoder,
@@ -11,13 +11,13 @@ use tachometer::{
 
 /// Encodes a snapshot, reports to the encoder whether it was delivered (the `bool`), and decodes
 /// the output.
-type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Vec<(Name, Point)>>;
+type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Vec<(SampleId, Point)>>;
 
 /// A simulated receiver of one format.
 pub(super) struct Receiver {
     format: &'static str,
     transport: Transport,
-    model: Model,
+    storage: Storage,
     /// Whether the format carries the minimum and maximum of a histogram.
     has_extremes: bool,
     /// The samples that the receiver has stored so far.
@@ -26,7 +26,7 @@ pub(super) struct Receiver {
 
 /// How a receiver keeps samples.
 #[derive(Clone, Copy, PartialEq)]
-enum Model {
+enum Storage {
     /// Each scrape response replaces the previous one.
     Scrape,
     /// A series stays until it is marked as ended.
@@ -37,28 +37,28 @@ enum Model {
 
 pub(super) fn receivers() -> Vec<Receiver> {
     use RemoteWriteVersion::{V1, V2};
-    // The columns are `format`, `model`, `has_extremes` and `transport`.
+    // The columns are `format`, `storage`, `has_extremes` and `transport`.
     let all: Vec<(_, _, _, Transport)> = vec![
-        ("text", Model::Scrape, false, stateless(TextEncoder::new(), decode::text)),
-        ("OpenMetrics", Model::Scrape, false, stateless(OpenMetricsEncoder::new(), decode::text)),
-        ("protobuf", Model::Scrape, false, stateless(ProtobufEncoder::new(), decode::protobuf)),
-        ("Graphite", Model::Scrape, true, stateless(GraphiteEncoder::new(), decode::graphite)),
-        ("Influx", Model::Scrape, true, stateless(InfluxEncoder::new(), decode::influx)),
-        ("CSV", Model::Scrape, true, stateless(CsvEncoder::new(), decode::csv)),
-        ("JSON", Model::Scrape, true, stateless(JsonEncoder::new(), decode::json)),
-        ("remote write 1", Model::Stream, false, remote_write(V1)),
-        ("remote write 2", Model::Stream, false, remote_write(V2)),
-        ("OTLP", Model::Stream, true, otlp(OtlpEncoder::protobuf(), Temporality::Cumulative)),
-        ("OTLP JSON", Model::Stream, true, otlp(OtlpEncoder::json(), Temporality::Cumulative)),
-        ("OTLP delta", Model::Deltas, false, otlp(OtlpEncoder::protobuf(), Temporality::Delta)),
-        ("OTLP JSON delta", Model::Deltas, false, otlp(OtlpEncoder::json(), Temporality::Delta)),
-        ("DogStatsD", Model::Deltas, false, statsd(StatsdEncoder::new())),
-        ("StatsD", Model::Deltas, false, statsd(StatsdEncoder::plain())),
+        ("text", Storage::Scrape, false, stateless(TextEncoder::new(), decode::text)),
+        ("OpenMetrics", Storage::Scrape, false, stateless(OpenMetricsEncoder::new(), decode::text)),
+        ("protobuf", Storage::Scrape, false, stateless(ProtobufEncoder::new(), decode::protobuf)),
+        ("Graphite", Storage::Scrape, true, stateless(GraphiteEncoder::new(), decode::graphite)),
+        ("Influx", Storage::Scrape, true, stateless(InfluxEncoder::new(), decode::influx)),
+        ("CSV", Storage::Scrape, true, stateless(CsvEncoder::new(), decode::csv)),
+        ("JSON", Storage::Scrape, true, stateless(JsonEncoder::new(), decode::json)),
+        ("remote write 1", Storage::Stream, false, remote_write(V1)),
+        ("remote write 2", Storage::Stream, false, remote_write(V2)),
+        ("OTLP", Storage::Stream, true, otlp(OtlpEncoder::protobuf(), Temporality::Cumulative)),
+        ("OTLP JSON", Storage::Stream, true, otlp(OtlpEncoder::json(), Temporality::Cumulative)),
+        ("OTLP delta", Storage::Deltas, false, otlp(OtlpEncoder::protobuf(), Temporality::Delta)),
+        ("OTLP JSON delta", Storage::Deltas, false, otlp(OtlpEncoder::json(), Temporality::Delta)),
+        ("DogStatsD", Storage::Deltas, false, statsd(StatsdEncoder::new())),
+        ("StatsD", Storage::Deltas, false, statsd(StatsdEncoder::plain())),
     ];
-    let receiver = |(format, model, has_extremes, transport)| Receiver {
+    let receiver = |(format, storage, has_extremes, transport)| Receiver {
         format,
         transport,
-        model,
+        storage,
         has_extremes,
         samples: Samples::new(),
     };
@@ -67,7 +67,7 @@ pub(super) fn receivers() -> Vec<Receiver> {
 
 fn stateless(
     mut encoder: impl Encoder + 'static,
-    decode: fn(&[u8]) -> Vec<(Name, Point)>,
+    decode: fn(&[u8]) -> Vec<(SampleId, Point)>,
 ) -> Transport {
     Box::new(move |snapshot, _| decode(&encoder.to_vec(snapshot)))
 }
@@ -119,20 +119,20 @@ impl Receiver {
         live: &Samples,
         total: &Samples,
     ) {
-        let (format, model) = (self.format, self.model);
+        let (format, storage) = (self.format, self.storage);
         let points = (self.transport)(snapshot, is_delivered);
         if !is_delivered {
             return;
         }
-        let is_extreme = |name: &Name| ["size_min", "size_max"].contains(&name.0.as_str());
+        let is_extreme = |name: &SampleId| ["size_min", "size_max"].contains(&name.0.as_str());
         // A scrape replaces all samples. Extremes always come from the latest request only.
-        self.samples.retain(|name, _| model != Model::Scrape && !is_extreme(name));
+        self.samples.retain(|name, _| storage != Storage::Scrape && !is_extreme(name));
         let mut seen = std::collections::BTreeSet::new();
         for (name, point) in points {
             assert!(seen.insert(name.clone()), "{format} has {name:?} twice");
             match point {
-                _ if model == Model::Deltas && name.0.starts_with("wait") => {}
-                Point::Value(value) if model == Model::Deltas => {
+                _ if storage == Storage::Deltas && name.0.starts_with("wait") => {}
+                Point::Value(value) if storage == Storage::Deltas => {
                     *self.samples.entry(name).or_default() += value;
                 }
                 Point::Value(value) => _ = self.samples.insert(name, value),
@@ -145,11 +145,11 @@ impl Receiver {
             let mut all = all.clone();
             all.retain(|name, _| has_extremes || !is_extreme(name));
             // A delta of zero need not be sent.
-            all.retain(|_, value| model != Model::Deltas || *value != 0.0);
+            all.retain(|_, value| storage != Storage::Deltas || *value != 0.0);
             all
         };
-        let expected = if model == Model::Deltas { total } else { live };
-        let received = comparable(&self.samples, model != Model::Deltas);
+        let expected = if storage == Storage::Deltas { total } else { live };
+        let received = comparable(&self.samples, storage != Storage::Deltas);
         assert_eq!(received, comparable(expected, self.has_extremes), "{format}");
     }
 }

@@ -66,7 +66,7 @@ impl Client {
     pub fn get_once(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.0\r\nHost: test\r\n\r\n"));
         let mut answer = self.read_head();
-        while self.read() {}
+        while self.read_more() {}
         answer.body = String::from_utf8(std::mem::take(&mut self.unread)).unwrap();
         answer
     }
@@ -81,9 +81,9 @@ impl Client {
         let mut answer = self.next_head()?;
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
-            self.read().then_some(())?;
+            self.read_more().then_some(())?;
         }
-        answer.body = String::from_utf8(self.take(len)).unwrap();
+        answer.body = String::from_utf8(self.take_unread(len)).unwrap();
         Some(answer)
     }
 
@@ -92,9 +92,9 @@ impl Client {
         let answer = self.read_head();
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
-            assert!(self.read(), "the connection ended within the body");
+            assert!(self.read_more(), "the connection ended within the body");
         }
-        (answer, self.take(len))
+        (answer, self.take_unread(len))
     }
 
     /// Reads the next response without a body, as for a `HEAD` request.
@@ -107,7 +107,7 @@ impl Client {
         let end = loop {
             match self.unread.windows(4).position(|w| w == b"\r\n\r\n") {
                 Some(at) => break at + 4,
-                None => self.read().then_some(())?,
+                None => self.read_more().then_some(())?,
             }
         };
         let head = String::from_utf8(self.unread.drain(..end).collect()).unwrap();
@@ -117,28 +117,28 @@ impl Client {
 
     /// Waits for the first bytes of a response.
     pub fn read_a_little(&mut self) {
-        assert!(self.read());
+        assert!(self.read_more());
     }
 
     /// Returns whether the server has closed the connection and no unread bytes remain.
     pub fn has_ended(&mut self) -> bool {
-        self.unread.is_empty() && !self.read()
+        self.unread.is_empty() && !self.read_more()
     }
 
     /// Reads everything until the server closes the connection.
     pub fn read_to_end(&mut self) -> Vec<u8> {
-        while self.read() {}
+        while self.read_more() {}
         std::mem::take(&mut self.unread)
     }
 
     /// Removes the first `len` unread bytes. Unlike `Vec::drain`, this is fast in debug builds.
-    fn take(&mut self, len: usize) -> Vec<u8> {
+    fn take_unread(&mut self, len: usize) -> Vec<u8> {
         let rest = self.unread.split_off(len);
         std::mem::replace(&mut self.unread, rest)
     }
 
     /// Appends more bytes to `unread`. Returns `false` at the end of the stream.
-    fn read(&mut self) -> bool {
+    fn read_more(&mut self) -> bool {
         let mut bytes = [0; 64 << 10];
         match self.stream.read(&mut bytes) {
             Ok(0) => false,
@@ -147,11 +147,11 @@ impl Client {
                 true
             }
             Err(error) if error.kind() == ErrorKind::ConnectionReset => false,
-            Err(error) => panic!("{error} after {:?}", self.text()),
+            Err(error) => panic!("{error} after {:?}", self.unread_text()),
         }
     }
 
-    fn text(&self) -> String {
+    fn unread_text(&self) -> String {
         String::from_utf8_lossy(&self.unread).into_owned()
     }
 }

@@ -17,7 +17,7 @@ use tachometer::{Kind, OtlpEncoder, SeriesView, Snapshot, Temporality, Unit, Val
 
 mod histogram;
 
-use histogram::{Histogram, check_exemplars, expected};
+use histogram::{Histogram, check_exemplars, expected_buckets};
 
 // The values of OTLP's `AggregationTemporality`.
 const DELTA: i32 = 1;
@@ -241,18 +241,18 @@ impl Receiver {
                         points.extend(all.map(|point| (metric, Point::Number(point, None))));
                     }
                     Data::Sum(sum) => {
-                        let temporality_info =
+                        let aggregation =
                             Some((sum.aggregation_temporality, sum.is_monotonic));
                         let all = sum.data_points.iter();
                         points.extend(
-                            all.map(|point| (metric, Point::Number(point, temporality_info))),
+                            all.map(|point| (metric, Point::Number(point, aggregation))),
                         );
                     }
                     Data::ExponentialHistogram(histogram) => {
-                        let temporality_info = histogram.aggregation_temporality;
+                        let aggregation = histogram.aggregation_temporality;
                         let all = histogram.data_points.iter();
                         points.extend(
-                            all.map(|point| (metric, Point::Histogram(point, temporality_info))),
+                            all.map(|point| (metric, Point::Histogram(point, aggregation))),
                         );
                     }
                     other => panic!("{other:?}"),
@@ -388,7 +388,7 @@ impl Stored {
                 assert_eq!(actual.extremes, extremes, "{name}");
                 let zeros = wanted.buckets().find(|bucket| bucket.0 == 0).map_or(0, |b| b.2);
                 assert_eq!(actual.zeros, zeros, "{name}");
-                assert_eq!(actual.buckets, expected(wanted, actual.scale), "{name}");
+                assert_eq!(actual.buckets, expected_buckets(wanted, actual.scale), "{name}");
             }
             (actual, wanted) => panic!("{name} is {actual:?}, not {wanted:?}"),
         }

@@ -95,7 +95,7 @@ impl Builder {
     }
 
     /// Counters with resets and gaps.
-    fn counters(&mut self) {
+    fn add_counters(&mut self) {
         let instances = [("api", "a"), ("api", "b"), ("api", "c"), ("db", "a"), ("db", "d")];
         for (job, instance) in instances {
             for code in ["200", "404", "500"] {
@@ -127,7 +127,7 @@ impl Builder {
     }
 
     /// Gauges with negative, NaN, infinite and integer values, and one with a single sample.
-    fn gauges(&mut self) {
+    fn add_gauges(&mut self) {
         for (room, special_values) in
             [("kitchen", ""), ("hall", "nan"), ("attic", "inf"), ("cellar", ""), ("none", "all")]
         {
@@ -176,7 +176,7 @@ impl Builder {
     }
 
     /// Series that end and restart, or have sparse or irregular samples.
-    fn irregular_series(&mut self) {
+    fn add_irregular_series(&mut self) {
         for pod in ["p1", "p2", "p3"] {
             let (mut samples, mut alive, mut value) = (Vec::new(), true, 0.0);
             for time in times() {
@@ -208,7 +208,7 @@ impl Builder {
 
     /// Classic histograms. The histogram of the path `/x` occasionally lacks a bucket's sample, and
     /// `negative_bucket` has unusual bounds.
-    fn classic(&mut self) {
+    fn add_classic_histograms(&mut self) {
         let bounds = ["0.1", "0.25", "0.5", "1", "2.5", "+Inf"];
         for (job, path) in [("api", "/"), ("api", "/x"), ("db", "/")] {
             let mut counts = [0u64; 6];
@@ -254,7 +254,7 @@ impl Builder {
     }
 
     /// Native histograms that increase, reset, end and restart.
-    fn natives(&mut self) {
+    fn add_native_histograms(&mut self) {
         for (job, schema, has_edge_cases) in [("api", 3, false), ("db", 3, true), ("web", 0, false)]
         {
             let initial = Native {
@@ -291,10 +291,10 @@ impl Builder {
 /// Generates the series deterministically.
 pub fn series() -> Vec<Sent> {
     let mut builder = Builder { random: Random::new(4), sent: Vec::new() };
-    builder.counters();
-    builder.gauges();
-    builder.irregular_series();
-    builder.classic();
-    builder.natives();
+    builder.add_counters();
+    builder.add_gauges();
+    builder.add_irregular_series();
+    builder.add_classic_histograms();
+    builder.add_native_histograms();
     builder.sent
 }

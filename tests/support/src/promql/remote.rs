@@ -28,10 +28,10 @@ impl Connection {
         .into_bytes();
         request.extend_from_slice(body);
         self.stream.get_mut().write_all(&request).unwrap();
-        let status = self.line().split(' ').nth(1).unwrap().parse().unwrap();
+        let status = self.next_line().split(' ').nth(1).unwrap().parse().unwrap();
         let (mut length, mut chunked) = (0, false);
         loop {
-            let line = self.line().to_ascii_lowercase();
+            let line = self.next_line().to_ascii_lowercase();
             if line.is_empty() {
                 break;
             }
@@ -48,17 +48,17 @@ impl Connection {
         let mut has_more_chunks = chunked;
         // A chunked body ends with an empty chunk.
         while has_more_chunks {
-            let size = usize::from_str_radix(&self.line(), 16).unwrap();
+            let size = usize::from_str_radix(&self.next_line(), 16).unwrap();
             let start = body.len();
             body.resize(start + size, 0);
             self.stream.read_exact(&mut body[start..]).unwrap();
-            assert_eq!(self.line(), "");
+            assert_eq!(self.next_line(), "");
             has_more_chunks = size > 0;
         }
         (status, String::from_utf8(body).unwrap())
     }
 
-    fn line(&mut self) -> String {
+    fn next_line(&mut self) -> String {
         let mut line = String::new();
         self.stream.read_line(&mut line).unwrap();
         line.trim_end().to_owned()
@@ -91,7 +91,7 @@ impl Connection {
         let mut from = *first;
         while from <= *last {
             let to = from + 600_000;
-            let message = message(series, from, to);
+            let message = encode_write_request(series, from, to);
             let compressed = snap::raw::Encoder::new().compress_vec(&message).unwrap();
             let headers = "Content-Encoding: snappy\r\nContent-Type: application/x-protobuf\r\n\
                            X-Prometheus-Remote-Write-Version: 0.1.0\r\n";
@@ -135,7 +135,7 @@ fn put_bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
 
 /// Encodes a `WriteRequest` with the samples whose times are in `from..to`. The field numbers here
 /// and below are from Prometheus's `remote.proto` and `types.proto`.
-fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
+fn encode_write_request(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
     let mut message = Vec::new();
     for sent in series {
         let mut time_series = Vec::new();
@@ -153,7 +153,7 @@ fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
             put_bytes(&mut time_series, 2, &sample);
         }
         for (time, native) in sent.natives.iter().filter(|(time, _)| (from..to).contains(time)) {
-            put_bytes(&mut time_series, 4, &histogram(*time, native.as_ref()));
+            put_bytes(&mut time_series, 4, &encode_histogram(*time, native.as_ref()));
         }
         if time_series.len() > labels_len {
             put_bytes(&mut message, 1, &time_series);
@@ -163,7 +163,7 @@ fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
 }
 
 /// Encodes a `prometheus.Histogram`, or a staleness marker if `native` is `None`.
-fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
+fn encode_histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
     let mut out = Vec::new();
     let Some(native) = native else {
         put_double(&mut out, 3, STALE);

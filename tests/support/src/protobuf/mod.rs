@@ -50,7 +50,7 @@ pub struct Histogram {
 fn labels(pairs: Vec<Message<'_>>) -> Result<Labels> {
     let pair = |mut pair: Message<'_>| {
         let label = (pair.text(1)?, pair.text(2)?);
-        pair.end()?;
+        pair.check_all_consumed()?;
         Ok(label)
     };
     pairs.into_iter().map(pair).collect()
@@ -66,7 +66,7 @@ struct NativeFields {
 }
 
 /// Decodes the native buckets of `message` into `histogram`.
-fn native(
+fn read_native_buckets(
     message: &mut Message<'_>,
     fields: NativeFields,
     histogram: &mut Histogram,
@@ -81,7 +81,7 @@ fn native(
     let (mut index, mut count) = (0i64, 0i64);
     for (span_number, mut span) in spans.into_iter().enumerate() {
         let (offset, len) = (span.sint(1)?, span.uint(2)?.unwrap_or_default());
-        span.end()?;
+        span.check_all_consumed()?;
         if span_number > 0 && offset <= 0 || len == 0 {
             return Err(format!("a span of {len} buckets, {offset} after the last"));
         }

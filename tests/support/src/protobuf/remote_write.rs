@@ -2,7 +2,7 @@
 //! `.proto` files, and all times are in Unix milliseconds.
 
 use super::wire::Message;
-use super::{Exemplar, Histogram, Labels, NativeFields, Result, labels, native};
+use super::{Exemplar, Histogram, Labels, NativeFields, Result, labels, read_native_buckets};
 
 const NATIVE_FIELDS: NativeFields =
     NativeFields { schema: 4, zero_threshold: 5, zero_count: 6, spans: 11, deltas: 12 };
@@ -49,7 +49,7 @@ pub fn request_v1(bytes: &[u8]) -> Result<Request> {
             let labels = self::labels(nested.messages(1, "Label")?)?;
             series.exemplars.push(exemplar(nested, labels)?);
         }
-        message.end()?;
+        message.check_all_consumed()?;
         // The exemplars of a native histogram follow it in a separate `TimeSeries` with the same
         // labels. Merge them into the histogram's series.
         let is_exemplars_only = series.samples.is_empty() && series.histograms.is_empty();
@@ -68,9 +68,9 @@ pub fn request_v1(bytes: &[u8]) -> Result<Request> {
     for mut nested in message.messages(3, "MetricMetadata")? {
         let kind = nested.uint(1)?.unwrap_or_default();
         request.metadata.push((nested.text(2)?, kind, nested.text(4)?, nested.text(5)?));
-        nested.end()?;
+        nested.check_all_consumed()?;
     }
-    message.end()?;
+    message.check_all_consumed()?;
     Ok(request)
 }
 
@@ -110,13 +110,13 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
             let kind = nested.uint(1)?.unwrap_or_default();
             let (help, unit) = (nested.uint(3)?.unwrap_or(0), nested.uint(4)?.unwrap_or(0));
             series.metadata = Some((kind, symbol(help)?, symbol(unit)?));
-            nested.end()?;
+            nested.check_all_consumed()?;
         }
         series.created = message.uint(6)?.unwrap_or_default();
         request.series.push(series);
-        message.end()?;
+        message.check_all_consumed()?;
     }
-    message.end()?;
+    message.check_all_consumed()?;
     Ok(request)
 }
 
@@ -137,7 +137,7 @@ fn series(message: &mut Message<'_>, labels: Labels, histograms_field: u64) -> R
         let value = sample.double(1)?.unwrap_or_default();
         let (time, start) = (sample.uint(2)?.unwrap_or(0), sample.uint(3)?.unwrap_or(0));
         series.samples.push((value, time, start));
-        sample.end()?;
+        sample.check_all_consumed()?;
     }
     for mut message in message.messages(histograms_field, "Histogram")? {
         let mut histogram = Histogram {
@@ -148,8 +148,8 @@ fn series(message: &mut Message<'_>, labels: Labels, histograms_field: u64) -> R
             created: message.uint(17)?.unwrap_or_default(),
             ..Histogram::default()
         };
-        native(&mut message, NATIVE_FIELDS, &mut histogram)?;
-        message.end()?;
+        read_native_buckets(&mut message, NATIVE_FIELDS, &mut histogram)?;
+        message.check_all_consumed()?;
         series.histograms.push(histogram);
     }
     Ok(series)
@@ -159,6 +159,6 @@ fn series(message: &mut Message<'_>, labels: Labels, histograms_field: u64) -> R
 fn exemplar(mut message: Message<'_>, labels: Labels) -> Result<Exemplar> {
     let value = message.double(2)?.unwrap_or_default();
     let time = message.uint(3)?.unwrap_or_default();
-    message.end()?;
+    message.check_all_consumed()?;
     Ok(Exemplar { labels, value, time })
 }

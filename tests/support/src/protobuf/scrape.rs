@@ -2,7 +2,7 @@
 //! numbers are from Prometheus's `metrics.proto`.
 
 use super::wire::{Message, take, varint};
-use super::{Exemplar, Histogram, Labels, NativeFields, Result, labels, native};
+use super::{Exemplar, Histogram, Labels, NativeFields, Result, labels, read_native_buckets};
 
 const NATIVE_FIELDS: NativeFields =
     NativeFields { schema: 5, zero_threshold: 6, zero_count: 7, spans: 12, deltas: 13 };
@@ -56,7 +56,7 @@ fn family(bytes: &[u8]) -> Result<Family> {
         unit: message.text(5)?,
         metrics: message.messages(4, "Metric")?.into_iter().map(metric).collect::<Result<_>>()?,
     };
-    message.end()?;
+    message.check_all_consumed()?;
     Ok(family)
 }
 
@@ -65,12 +65,12 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
         Metric { labels: labels(message.messages(1, "LabelPair")?)?, ..Metric::default() };
     if let Some(mut gauge) = message.message(2, "Gauge")? {
         metric.gauge = gauge.double(1)?;
-        gauge.end()?;
+        gauge.check_all_consumed()?;
     }
     if let Some(mut counter) = message.message(3, "Counter")? {
         metric.counter = counter.double(1)?;
         metric.created = counter.message(3, "Timestamp")?.map(timestamp).transpose()?;
-        counter.end()?;
+        counter.check_all_consumed()?;
     }
     if let Some(mut message) = message.message(4, "Summary")? {
         metric.created = message.message(4, "Timestamp")?.map(timestamp).transpose()?;
@@ -79,9 +79,9 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
         let mut quantiles = Vec::new();
         for mut quantile in message.messages(3, "Quantile")? {
             quantiles.push(quantile.double(1)?.zip(quantile.double(2)?).ok_or("half a quantile")?);
-            quantile.end()?;
+            quantile.check_all_consumed()?;
         }
-        message.end()?;
+        message.check_all_consumed()?;
         metric.summary = Some(Summary { count, sum, quantiles });
     }
     if let Some(mut message) = message.message(7, "Histogram")? {
@@ -102,16 +102,16 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
             } else if count != histogram.count {
                 return Err(format!("{count} of {} up to +Inf", histogram.count));
             }
-            bucket.end()?;
+            bucket.check_all_consumed()?;
         }
         for nested in message.messages(16, "Exemplar")? {
             histogram.exemplars.push(exemplar(nested)?);
         }
-        native(&mut message, NATIVE_FIELDS, &mut histogram)?;
-        message.end()?;
+        read_native_buckets(&mut message, NATIVE_FIELDS, &mut histogram)?;
+        message.check_all_consumed()?;
         metric.histogram = Some(histogram);
     }
-    message.end()?;
+    message.check_all_consumed()?;
     Ok(metric)
 }
 
@@ -122,14 +122,14 @@ fn exemplar(mut message: Message<'_>) -> Result<Exemplar> {
         value: message.double(2)?.unwrap_or_default(),
         time: timestamp(message.message(3, "Timestamp")?.ok_or("an exemplar without a time")?)?,
     };
-    message.end()?;
+    message.check_all_consumed()?;
     Ok(exemplar)
 }
 
 /// Decodes a `google.protobuf.Timestamp` to Unix nanoseconds.
 fn timestamp(mut message: Message<'_>) -> Result<u64> {
     let (seconds, nanos) = (message.uint(1)?.unwrap_or(0), message.uint(2)?.unwrap_or(0));
-    message.end()?;
+    message.check_all_consumed()?;
     if nanos >= 1_000_000_000 {
         return Err(format!("{nanos} nanoseconds"));
     }

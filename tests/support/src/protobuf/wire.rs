@@ -159,7 +159,7 @@ impl<'a> Message<'a> {
     }
 
     /// Fails if any field has not been consumed.
-    pub fn end(self) -> Result<()> {
+    pub fn check_all_consumed(self) -> Result<()> {
         match self.fields.first() {
             None => Ok(()),
             Some((number, value)) => self.unexpected_field(*number, *value),

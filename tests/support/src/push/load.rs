@@ -18,7 +18,7 @@ pub const LEAVING: u64 = 3;
 /// Values with their Unix times in milliseconds, oldest first.
 pub type Samples = Vec<(f64, u64)>;
 /// The expected value of a series, given the snapshot's number.
-type Value = fn(u64) -> f64;
+type ExpectedValue = fn(u64) -> f64;
 
 /// The metrics of the load: a counter, a histogram of 1 ms to 100 ms, a gauge that falls below
 /// zero, and a counter for each peer. `steps` has the first two.
@@ -30,15 +30,15 @@ pub struct Load {
 
 impl Load {
     pub fn new() -> Load {
-        Load::of(Steps::new())
+        Load::from_steps(Steps::new())
     }
 
     /// Creates a load with one snapshot per `every`.
     pub fn every(every: Duration) -> Load {
-        Load::of(Steps::every(every))
+        Load::from_steps(Steps::every(every))
     }
 
-    fn of(steps: Steps) -> Load {
+    fn from_steps(steps: Steps) -> Load {
         let balance = steps.registry.gauge("raft_balance", "Falls below zero.").unwrap();
         let peers = steps.registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
         Load { steps, balance, peers }
@@ -103,7 +103,7 @@ impl Load {
     ///
     /// Describes the first series that differs.
     fn compare(&self, count: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
-        let value_of: [(&str, Value); 4] = [
+        let value_of: [(&str, ExpectedValue); 4] = [
             ("raft_commits_total", |number| number as f64),
             ("raft_balance", balance),
             ("raft_commit_latency_seconds_count", |number| (100 * number) as f64),

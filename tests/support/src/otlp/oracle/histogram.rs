@@ -117,7 +117,7 @@ pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option
 /// Computes the expected OTLP buckets at `scale`. Each bucket of `histogram` counts towards the
 /// OTLP bucket of its lowest value. OTLP defines a value's index as
 /// `ceil(log2(value) * 2^scale) - 1`.
-pub fn expected(histogram: &HistogramSnapshot, scale: i32) -> BTreeMap<i32, u64> {
+pub fn expected_buckets(histogram: &HistogramSnapshot, scale: i32) -> BTreeMap<i32, u64> {
     let mut buckets = BTreeMap::new();
     for (low, _, count) in histogram.buckets().filter(|bucket| bucket.0 > 0) {
         let exported = low as f64 / histogram.unit().divisor() as f64;
