@@ -22,18 +22,18 @@ struct State {
     is_calling: bool,
     /// When the next call is due. During a call, this is the earliest time that
     /// [`Caller::call_within`] has requested since the call began.
-    due: Option<Instant>,
+    due_at: Option<Instant>,
 }
 
 impl Caller {
     /// Starts a thread called `name` that calls `call` repeatedly. Each call returns the delay
     /// before the next call, or `None` to end the thread.
     ///
-    /// If the thread cannot be spawned, the error quotes `attempt` as the operation that failed.
-    /// `attempt` has the form "start the thread that …".
+    /// If the thread cannot be spawned, the error reports that `operation` failed. `operation` has
+    /// the form "start the thread that …".
     pub fn start(
         name: &str,
-        attempt: &str,
+        operation: &str,
         mut call: impl FnMut() -> Option<Duration> + Send + 'static,
     ) -> Result<Caller, Error> {
         let run = move |mailbox: &Mailbox<State>| {
@@ -42,7 +42,7 @@ impl Caller {
                 wait_for_next_call(mailbox, delay);
             }
         };
-        let worker = Worker::spawn(name, attempt, Mailbox::default(), run).map_err(spawn_error)?;
+        let worker = Worker::spawn(name, operation, Mailbox::default(), run).map_err(spawn_error)?;
         Ok(Caller { worker })
     }
 
@@ -50,8 +50,8 @@ impl Caller {
     pub fn call_within(&self, delay: Duration) {
         let requested = Instant::now() + delay.min(MAX_DELAY);
         let mut state = self.worker.mailbox().lock();
-        if state.due.is_none_or(|due| due > requested) {
-            state.due = Some(requested);
+        if state.due_at.is_none_or(|due_at| due_at > requested) {
+            state.due_at = Some(requested);
             self.worker.mailbox().wake();
         }
     }
@@ -79,7 +79,7 @@ impl Drop for Caller {
 /// Marks the start of a call. Returns `false` if the thread must exit instead.
 fn begin_call(mailbox: &Mailbox<State>) -> bool {
     let mut state = mailbox.lock();
-    state.due = None;
+    state.due_at = None;
     state.is_calling = !mailbox.is_stopping();
     state.is_calling
 }
@@ -90,9 +90,9 @@ fn wait_for_next_call(mailbox: &Mailbox<State>, delay: Duration) {
     let after_delay = Instant::now() + delay.min(MAX_DELAY);
     let mut state = mailbox.lock();
     state.is_calling = false;
-    state.due = Some(state.due.map_or(after_delay, |requested| requested.min(after_delay)));
-    while let Some(due) = state.due.filter(|due| !mailbox.is_stopping() && Instant::now() < *due) {
-        state = mailbox.wait(state, Some(due));
+    state.due_at = Some(state.due_at.map_or(after_delay, |requested| requested.min(after_delay)));
+    while let Some(due_at) = state.due_at.filter(|due_at| !mailbox.is_stopping() && Instant::now() < *due_at) {
+        state = mailbox.wait(state, Some(due_at));
     }
 }
 

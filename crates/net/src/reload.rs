@@ -32,7 +32,7 @@ pub struct Reloading<T> {
 struct State<T> {
     value: T,
     /// The hash of the files' contents when they were last loaded, successfully or not.
-    fingerprint: u64,
+    content_hash: u64,
     /// When the last load was attempted, if it failed.
     failed_at: Option<Instant>,
     /// The metadata of each file at the last access. `None` if it is not an existing regular file.
@@ -56,7 +56,7 @@ impl<T: Clone> Reloading<T> {
         let state = State {
             stamps: stamps(&paths),
             changed_at: Some(Instant::now()),
-            fingerprint: fingerprint(&paths),
+            content_hash: content_hash(&paths),
             value: load()?,
             failed_at: None,
         };
@@ -78,7 +78,7 @@ impl<T: Clone> Reloading<T> {
         }
         if let Some(since) = state.changed_at {
             let is_stable = now().duration_since(since) > TIMESTAMP_RESOLUTION;
-            self.reload(&mut state, now());
+            self.reload_if_needed(&mut state, now());
             if is_stable && state.failed_at.is_none() {
                 state.changed_at = None;
             }
@@ -88,15 +88,15 @@ impl<T: Clone> Reloading<T> {
 
     /// Loads the files if their contents have changed. A failed load is also repeated, because its
     /// cause, such as running out of descriptors, can disappear without a change to the files.
-    fn reload(&self, state: &mut State<T>, now: Instant) {
-        let current = fingerprint(&self.paths);
+    fn reload_if_needed(&self, state: &mut State<T>, now: Instant) {
+        let current = content_hash(&self.paths);
         let is_retry_due = state.failed_at.is_some_and(|at| now >= at + RETRY_INTERVAL);
-        if current == state.fingerprint && !is_retry_due {
+        if current == state.content_hash && !is_retry_due {
             return;
         }
         let had_failed = state.failed_at.is_some();
         let loaded = (self.load)();
-        state.fingerprint = current;
+        state.content_hash = current;
         state.failed_at = loaded.is_err().then_some(now);
         match loaded {
             Ok(value) => {
@@ -161,7 +161,7 @@ fn stamps(paths: &[PathBuf]) -> Vec<Option<Stamp>> {
 }
 
 /// Hashes the contents of the files.
-fn fingerprint(paths: &[PathBuf]) -> u64 {
+fn content_hash(paths: &[PathBuf]) -> u64 {
     let mut hasher = DefaultHasher::new();
     // Skip anything but regular files, because a pipe can be read only once.
     for path in paths.iter().filter(|path| path.is_file()) {

@@ -65,7 +65,7 @@ impl Settings {
 }
 
 /// Prefixes the message of `error` with the `kind` and `name` of the endpoint that it is about.
-pub fn with_name(mut error: Error, kind: &str, name: &str) -> Error {
+pub fn with_endpoint_name(mut error: Error, kind: &str, name: &str) -> Error {
     if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
     {
         text.insert_str(0, &format!("{kind} {name:?}: "));

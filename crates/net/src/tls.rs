@@ -37,27 +37,27 @@ fn read_pem(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
 /// Reads all certificates from a PEM file. Fails if there are none, or if any cannot be parsed.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let text = read_pem("certificate", path)?;
-    let all: Result<Vec<CertificateDer<'static>>, _> =
+    let parsed: Result<Vec<CertificateDer<'static>>, _> =
         CertificateDer::pem_slice_iter(&text).collect();
-    let all = all.map_err(|error| read_error("certificate", path, &error))?;
+    let parsed = parsed.map_err(|error| read_error("certificate", path, &error))?;
     // The parser can silently skip a malformed certificate, so compare with the number of markers.
-    let marker_count = String::from_utf8_lossy(&text).matches(BEGIN).count();
-    if marker_count > all.len() {
+    let marker_count = String::from_utf8_lossy(&text).matches(BEGIN_MARKER).count();
+    if marker_count > parsed.len() {
         let reason = format!(
-            "{} has {marker_count} certificates, of which {} can be read: each must begin with the line {BEGIN} and end with the line -----END CERTIFICATE-----",
+            "{} has {marker_count} certificates, of which {} can be read: each must begin with the line {BEGIN_MARKER} and end with the line -----END CERTIFICATE-----",
             path.display(),
-            all.len()
+            parsed.len()
         );
         return Err(Error::InvalidSetting { setting: "tls", reason });
     }
-    if all.is_empty() {
+    if parsed.is_empty() {
         Err(read_error("certificate", path, &pem::Error::NoItemsFound))
     } else {
-        Ok(all)
+        Ok(parsed)
     }
 }
 
-const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+const BEGIN_MARKER: &str = "-----BEGIN CERTIFICATE-----";
 
 /// Reads the first private key from a PEM file.
 pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {

@@ -71,12 +71,12 @@ impl Alertmanager {
     }
 
     /// Returns the URL of each Alertmanager's alerts API.
-    pub(super) fn endpoints(&self) -> Result<Vec<Url>, Error> {
+    pub(super) fn api_urls(&self) -> Result<Vec<Url>, Error> {
         if self.urls.is_empty() {
             let reason = "the list is empty; give one URL for each Alertmanager".to_owned();
             return Err(Error::InvalidSetting { setting: "urls", reason });
         }
-        let endpoint = |text: &String| {
+        let to_api_url = |text: &String| {
             let mut url = Url::parse_setting(text)?;
             if url.query.is_some() {
                 let reason = "the URL of an Alertmanager must not have a query".to_owned();
@@ -85,7 +85,7 @@ impl Alertmanager {
             url.path = format!("{}/api/v2/alerts", url.path.trim_end_matches('/'));
             Ok(url)
         };
-        self.urls.iter().map(endpoint).collect()
+        self.urls.iter().map(to_api_url).collect()
     }
 }
 
@@ -102,7 +102,7 @@ pub(super) fn deliver_with(client: Client) -> Deliver {
 }
 
 /// Serializes labels as a JSON object.
-pub(super) fn as_map<S: Serializer>(
+pub(super) fn serialize_labels<S: Serializer>(
     labels: &impl Borrow<Labels>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
@@ -110,6 +110,6 @@ pub(super) fn as_map<S: Serializer>(
 }
 
 /// Serializes a Unix time in milliseconds as RFC 3339 text.
-pub(super) fn as_time<S: Serializer>(time_ms: &i64, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize_time<S: Serializer>(time_ms: &i64, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&rfc3339_millis(*time_ms))
 }

@@ -15,7 +15,7 @@ use tachometer_engine::runtime::{EngineExt as _, EngineHandle};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::identity::add_instance;
-use tachometer_net::settings::{check_names, with_name};
+use tachometer_net::settings::{check_names, with_endpoint_name};
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_rules::status::millis;
@@ -53,7 +53,7 @@ impl_from_handlers!(Alertmanager, Webhook, Log, Callback);
 pub fn check_settings(handler: &Handler) -> Result<(), Error> {
     match &handler.kind {
         Kind::Alertmanager(handler) => {
-            handler.endpoints()?;
+            handler.api_urls()?;
             check_duration("resend_delay", handler.resend_delay)?;
         }
         Kind::Webhook(handler) => drop(Url::parse_setting(&handler.url)?),
@@ -73,7 +73,7 @@ impl Handler {
     /// settings name.
     fn clients(&self) -> Result<Vec<Client>, Error> {
         let (urls, http) = match &self.kind {
-            Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
+            Kind::Alertmanager(handler) => (handler.api_urls()?, &handler.http),
             Kind::Webhook(handler) => (vec![Url::parse_setting(&handler.url)?], &handler.http),
             Kind::Log(_) | Kind::Callback(_) => return Ok(Vec::new()),
         };
@@ -177,11 +177,11 @@ impl NotifierBuilder {
             flush_timeout: self.flush_timeout,
             engine: self.engine,
         };
-        notifier.tracker.get_mut().subscriptions.labels = labels;
+        notifier.tracker.get_mut().subscriptions.default_external_labels = labels;
         for (name, handler) in self.handlers {
             // If this fails, dropping `notifier` stops the threads that have already started.
             let started = notifier.start_handler(&self.registry, &name, handler);
-            started.map_err(|error| with_name(error, "handler", &name))?;
+            started.map_err(|error| with_endpoint_name(error, "handler", &name))?;
         }
         Ok(notifier)
     }
@@ -223,7 +223,7 @@ impl Notifier {
         };
         let subscriptions = &mut self.tracker.get_mut().subscriptions;
         subscriptions.needs_pending |= settings.sends_pending;
-        let notices = NotificationKind::Notices { pending: settings.sends_pending };
+        let notices = NotificationKind::Notices { includes_pending: settings.sends_pending };
         match handler.kind {
             Kind::Log(mut log) => {
                 start(notices, "log", Box::new(move |entries, _| log.deliver(entries)))?;

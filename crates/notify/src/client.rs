@@ -4,7 +4,7 @@ use serde::Serialize;
 use std::time::Duration;
 use tachometer_engine::runtime::unix_now;
 use tachometer_net::client::{Client, Failure, Method};
-use tachometer_net::delivery::{Outcome, Reason, retry_after};
+use tachometer_net::delivery::{Outcome, Reason, parse_retry_after};
 
 /// Posts `body` and waits up to `timeout` for the response.
 ///
@@ -30,12 +30,12 @@ pub(super) fn post(
     if let 200..=299 = status {
         return Outcome::Delivered;
     }
-    let message = match response.message().as_str() {
+    let message = match response.body_excerpt().as_str() {
         "" => format!("{origin} responded with {status}"),
         details => format!("{origin} responded with {status}: {details}"),
     };
-    if matches!(status, 408 | 429 | 500..=599) || response.awaits_credentials() {
-        let delay = response.header("retry-after").and_then(|value| retry_after(value, unix_now()));
+    if matches!(status, 408 | 429 | 500..=599) || response.is_retryable_auth_failure() {
+        let delay = response.header("retry-after").and_then(|value| parse_retry_after(value, unix_now()));
         return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
     }
     let advice = match status {

@@ -27,9 +27,9 @@ pub(super) enum NotificationKind {
     Alerts(usize),
     /// Webhook messages about each rule group that changed, with at most `max_alerts` alerts each.
     Groups { max_alerts: usize },
-    /// State changes of single alerts. Alerts that have not fired are included only if `pending` is
-    /// set.
-    Notices { pending: bool },
+    /// State changes of single alerts. Alerts that have not fired are included only if
+    /// `includes_pending` is set.
+    Notices { includes_pending: bool },
 }
 
 #[derive(Debug)]
@@ -63,8 +63,8 @@ impl Endpoint {
         };
         let backoff = Backoff::new(min_backoff, max_backoff, MAX_NOTIFY_RETRY_AFTER);
         let mailbox = Mailbox::new(Delivery::new(queue, backoff));
-        let attempt = "start a thread for notifications";
-        let worker = Worker::spawn("tachometer-notify", attempt, mailbox, run);
+        let operation = "start a thread for notifications";
+        let worker = Worker::spawn("tachometer-notify", operation, mailbox, run);
         Ok(Endpoint { kind, worker: worker.map_err(spawn_error)? })
     }
 
@@ -76,16 +76,16 @@ impl Endpoint {
                 entries.extend(due.postable_alerts[index].iter().cloned().map(Notification::Alert));
             }
             NotificationKind::Groups { max_alerts } => {
-                for change in &due.changes {
+                for change in &due.group_changes {
                     let messages = webhook::messages(change, max_alerts);
                     entries.extend(messages.map(Arc::new).map(Notification::Group));
                 }
             }
-            NotificationKind::Notices { pending } => {
+            NotificationKind::Notices { includes_pending } => {
                 for notice in &due.notices {
                     let has_fired = notice.from == AlertState::Firing
                         || matches!(notice.to, AlertState::Firing | AlertState::Resolved);
-                    if has_fired || pending {
+                    if has_fired || includes_pending {
                         entries.push(Notification::Notice(notice.clone()));
                     }
                 }

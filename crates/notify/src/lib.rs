@@ -63,7 +63,7 @@ pub struct Notifier {
     tracker: Mutex<Tracker>,
     endpoints: Vec<Endpoint>,
     flush_timeout: Duration,
-    /// Used to detect a forked child process, in which the threads do not exist.
+    /// Its `is_inherited` method detects a forked child process, in which the threads do not exist.
     engine: EngineHandle,
 }
 

@@ -26,11 +26,11 @@ pub struct Log {
     writer: Box<dyn Write + Send>,
     pub(super) delivery: DeliverySettings,
     /// The notice that `line` was formatted from.
-    current: Option<Arc<Notice>>,
+    current_notice: Option<Arc<Notice>>,
     /// The line that is being written, or was written last.
     line: Vec<u8>,
     /// The number of bytes of `line` that the writer has accepted.
-    written: usize,
+    written_bytes: usize,
 }
 
 tachometer_engine::debug! { Log { delivery } }
@@ -59,30 +59,30 @@ impl Log {
     /// ```
     pub fn to(writer: impl Write + Send + 'static) -> Log {
         let (writer, delivery) = (Box::new(writer), DeliverySettings::default());
-        Log { writer, delivery, current: None, line: Vec::new(), written: 0 }
+        Log { writer, delivery, current_notice: None, line: Vec::new(), written_bytes: 0 }
     }
 
     /// Writes the line for `notice`. If an earlier call failed for the same notice, continues where
     /// that call stopped.
     fn write_notice(&mut self, notice: &Arc<Notice>) -> io::Result<()> {
-        if !self.current.as_ref().is_some_and(|current| Arc::ptr_eq(current, notice)) {
+        if !self.current_notice.as_ref().is_some_and(|current_notice| Arc::ptr_eq(current_notice, notice)) {
             // The previous notice may have been dropped after a partial write. Finish its line.
-            if self.written > 0 {
+            if self.written_bytes > 0 {
                 self.finish_line()?;
             }
-            self.current = Some(notice.clone());
+            self.current_notice = Some(notice.clone());
             self.line = format_line(notice).into_bytes();
-            self.written = 0;
+            self.written_bytes = 0;
         }
         self.finish_line()
     }
 
     /// Writes the rest of `line`, and flushes the writer.
     fn finish_line(&mut self) -> io::Result<()> {
-        while let Some(rest) = self.line.get(self.written..).filter(|rest| !rest.is_empty()) {
+        while let Some(rest) = self.line.get(self.written_bytes..).filter(|rest| !rest.is_empty()) {
             match self.writer.write(rest) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
-                Ok(len) => self.written += len,
+                Ok(len) => self.written_bytes += len,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }

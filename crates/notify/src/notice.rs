@@ -1,6 +1,7 @@
-//! The payloads of notifications: state changes, group changes and Alertmanager alerts.
+//! The contents of notifications. A log or callback receives a [`Notice`], a webhook receives a
+//! [`GroupMessage`], and Alertmanager receives a [`PostableAlert`].
 
-use super::alertmanager::{as_map, as_time};
+use super::alertmanager::{serialize_labels, serialize_time};
 use serde::{Serialize, Serializer};
 use std::ops::Range;
 use std::sync::Arc;
@@ -40,29 +41,29 @@ pub(super) enum Notification {
     /// An alert for Alertmanager.
     Alert(Arc<PostableAlert>),
     /// A webhook message about a rule group.
-    Group(Arc<Message>),
+    Group(Arc<GroupMessage>),
     /// A state change for a log or a callback.
     Notice(Arc<Notice>),
 }
 
 /// The part of a group's change that fits in one webhook message.
 #[derive(Debug)]
-pub(super) struct Message {
+pub(super) struct GroupMessage {
     pub(super) change: Arc<GroupChange>,
     /// The range of `change.changed` that this message includes.
-    pub(super) changed: Range<usize>,
+    pub(super) changed_range: Range<usize>,
     /// The number of alerts from the start of `change.still_firing` that this message includes.
     pub(super) still_firing_count: usize,
 }
 
-impl Message {
+impl GroupMessage {
     /// Returns the number of alerts in the message.
     pub(super) fn len(&self) -> usize {
-        self.changed.len() + self.still_firing_count
+        self.changed_range.len() + self.still_firing_count
     }
 
     /// Returns `true` if any alert in the group is firing, even one outside this message.
-    pub(super) fn is_firing(&self) -> bool {
+    pub(super) fn is_group_firing(&self) -> bool {
         let is_firing = |reported: &ReportedAlert| reported.alert.resolved_at_ms.is_none();
         !self.change.still_firing.is_empty() || self.change.changed.iter().any(is_firing)
     }
@@ -70,11 +71,11 @@ impl Message {
 
 /// Identifies an Alertmanager alert by its labels, its start time and whether it has resolved.
 /// Notifications with the same key are copies of each other.
-pub(super) type Key = (Labels, i64, bool);
+pub(super) type AlertKey = (Labels, i64, bool);
 
 impl Notification {
     /// Returns the key of an Alertmanager alert, or `None` for other notifications.
-    pub(super) fn key(&self) -> Option<Key> {
+    pub(super) fn key(&self) -> Option<AlertKey> {
         match self {
             Notification::Alert(alert) => {
                 Some((alert.labels.clone(), alert.starts_ms, alert.is_resolved))
@@ -98,7 +99,7 @@ impl Notification {
         match self {
             Notification::Alert(_) => Vec::new(),
             Notification::Group(message) => {
-                let changed = message.change.changed.get(message.changed.clone());
+                let changed = message.change.changed.get(message.changed_range.clone());
                 let alerts = changed.into_iter().flatten().map(|reported| &reported.alert);
                 alerts.map(|alert| (&alert.labels, alert.resolved_at_ms.is_none())).collect()
             }
@@ -109,10 +110,10 @@ impl Notification {
     }
 
     /// Returns `true` if the notification reports no firing alert.
-    pub(super) fn is_resolved(&self) -> bool {
+    pub(super) fn reports_nothing_firing(&self) -> bool {
         match self {
             Notification::Alert(alert) => alert.is_resolved,
-            Notification::Group(message) => !message.is_firing(),
+            Notification::Group(message) => !message.is_group_firing(),
             Notification::Notice(notice) => notice.to != AlertState::Firing,
         }
     }
@@ -148,21 +149,21 @@ pub(super) struct GroupChange {
 /// An alert in the format of Alertmanager's API.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct PostableAlert {
-    #[serde(serialize_with = "as_map")]
+    #[serde(serialize_with = "serialize_labels")]
     pub(super) labels: Labels,
-    #[serde(serialize_with = "as_map", skip_serializing_if = "Labels::is_empty")]
+    #[serde(serialize_with = "serialize_labels", skip_serializing_if = "Labels::is_empty")]
     pub(super) annotations: Labels,
-    #[serde(rename = "startsAt", serialize_with = "as_time")]
+    #[serde(rename = "startsAt", serialize_with = "serialize_time")]
     pub(super) starts_ms: i64,
-    #[serde(rename = "endsAt", serialize_with = "as_time")]
+    #[serde(rename = "endsAt", serialize_with = "serialize_time")]
     pub(super) ends_ms: i64,
-    #[serde(rename = "generatorURL", serialize_with = "as_text")]
+    #[serde(rename = "generatorURL", serialize_with = "serialize_text")]
     pub(super) generator_url: Arc<str>,
     #[serde(skip)]
     pub(super) is_resolved: bool,
 }
 
-fn as_text<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_text<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(text)
 }
 
@@ -171,9 +172,9 @@ pub(super) fn starts_ms(alert: &Alert) -> i64 {
     alert.fired_at_ms.unwrap_or(alert.active_at_ms)
 }
 
-/// Returns `labels` together with the `external` labels, which identify the sender of an alert. If
+/// Returns `labels` together with `external_labels`, which identify the sender of an alert. If
 /// both have a label of the same name, the value in `labels` is kept.
-pub(super) fn with_external(labels: &Labels, external: &Labels) -> Labels {
-    let missing = external.iter().filter(|(name, _)| labels.get(name).is_none());
+pub(super) fn with_external_labels(labels: &Labels, external_labels: &Labels) -> Labels {
+    let missing = external_labels.iter().filter(|(name, _)| labels.get(name).is_none());
     missing.fold(labels.clone(), |labels, (name, value)| labels.with(name, value))
 }

@@ -12,7 +12,7 @@
 //! alert so that it can be reported later. See [`Queue::take_missed`].
 
 use super::metrics::{DropReason, Reporter};
-use super::notice::{Key, Notification};
+use super::notice::{AlertKey, Notification};
 use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tachometer_net::delivery::{self, Outcome, Reason, Status};
@@ -44,7 +44,7 @@ struct Entries {
     /// The positions of the entries that report no firing alert.
     resolved: BTreeSet<u64>,
     /// The position of the latest copy of each Alertmanager alert.
-    by_key: HashMap<Key, u64>,
+    by_key: HashMap<AlertKey, u64>,
     /// The total number of alerts in the entries.
     alert_count: usize,
     /// The position that was assigned last. Positions start at 1.
@@ -87,7 +87,7 @@ impl Queue {
                 }
                 self.reporter.count_dropped(DropReason::Full, 1);
                 self.reporter
-                    .log_loss("its queue is full; restore the receiver or raise the queue's size");
+                    .log_data_loss("its queue is full; restore the receiver or raise the queue's size");
             }
         }
         self.reporter.set_waiting(self.entries.by_position.len());
@@ -135,7 +135,7 @@ impl Queue {
     fn drop_at_shutdown(&mut self, count: usize) {
         if count > 0 {
             self.reporter.count_dropped(DropReason::Shutdown, count as u64);
-            self.reporter.log_loss("the notifier stopped before everything was delivered");
+            self.reporter.log_data_loss("the notifier stopped before everything was delivered");
         }
     }
 
@@ -196,7 +196,7 @@ impl Entries {
         if let Some(key) = key {
             self.by_key.insert(key, position);
         }
-        if entry.is_resolved() {
+        if entry.reports_nothing_firing() {
             self.resolved.insert(position);
         }
         self.alert_count += entry.alert_count();

@@ -7,7 +7,7 @@
 //! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
 //! alerts that it held back are sent to every handler if they are still firing.
 
-use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external};
+use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external_labels};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(super) struct Subscriptions {
     pub(super) needs_pending: bool,
     /// The default external labels, which are added to alerts to identify their sender. A label of
     /// the same name in the rules' settings takes precedence.
-    pub(super) labels: Labels,
+    pub(super) default_external_labels: Labels,
 }
 
 /// The notifications that are due after one evaluation.
@@ -39,7 +39,7 @@ pub(super) struct DueNotifications {
     /// The state changes for logs and callbacks.
     pub(super) notices: Vec<Arc<Notice>>,
     /// The changes to each rule group, for webhooks.
-    pub(super) changes: Vec<Arc<GroupChange>>,
+    pub(super) group_changes: Vec<Arc<GroupChange>>,
 }
 
 #[derive(Debug, Default)]
@@ -65,14 +65,14 @@ struct RuleId {
 #[derive(Debug)]
 struct TrackedAlert {
     /// The number of the last evaluation that included the alert.
-    last_seen: u64,
+    last_evaluation: u64,
     /// When the alert started firing. A different time means that it has resolved and fired again.
     fired_at_ms: Option<i64>,
     /// A copy of the alert from when it was reported as firing. `None` until then, and again once
     /// the alert has resolved.
     reported: Option<ReportedAlert>,
     /// When the alert was last queued for each Alertmanager handler.
-    sent_ms: Vec<Option<i64>>,
+    last_queued_ms: Vec<Option<i64>>,
 }
 
 /// The changed alerts, by file and group.
@@ -95,7 +95,7 @@ impl Tracker {
             due.notices = pending_notices(evaluation, rules);
         }
         let mut changed = ChangesByGroup::new();
-        let external = with_external(&rules.settings().external_labels, &self.subscriptions.labels);
+        let external_labels = with_external_labels(&rules.settings().external_labels, &self.subscriptions.default_external_labels);
         for group_state in groups(rules) {
             let group_rules = group_state.group.rules();
             for (index, (rule, state)) in group_rules.iter().zip(&group_state.rules).enumerate() {
@@ -113,7 +113,7 @@ impl Tracker {
                     now_ms,
                     rules,
                     missed,
-                    external: &external,
+                    external_labels: &external_labels,
                     interval_ms: millis(group_state.interval),
                     evaluation_number: self.evaluation_number,
                     rule_id: &rule_id,
@@ -130,13 +130,13 @@ impl Tracker {
         self.remove_absent(now_ms, rules, &mut due);
         if self.subscriptions.needs_groups {
             for ((file, group), changed) in changed {
-                due.changes.push(Arc::new(GroupChange {
+                due.group_changes.push(Arc::new(GroupChange {
                     still_firing: self.other_firing_alerts(&file, &group, &changed, rules, now_ms),
                     file: file.into(),
                     group: group.into(),
                     changed,
                     external_url: rules.settings().external_url.trim_end_matches('/').into(),
-                    external_labels: external.clone(),
+                    external_labels: external_labels.clone(),
                 }));
             }
         }
@@ -149,7 +149,7 @@ impl Tracker {
     fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut DueNotifications) {
         self.alerts.retain(|rule_id, alerts| {
             alerts.retain(|_, tracked| {
-                if tracked.last_seen == self.evaluation_number {
+                if tracked.last_evaluation == self.evaluation_number {
                     return true;
                 }
                 if let Some(mut reported) = tracked.reported.take()
@@ -204,7 +204,7 @@ struct RuleContext<'a> {
     rules: &'a Rules,
     missed: &'a HashSet<Labels>,
     /// The external labels, which are added to each alert for Alertmanager.
-    external: &'a Labels,
+    external_labels: &'a Labels,
     /// The evaluation interval of the rule's group.
     interval_ms: i64,
     evaluation_number: u64,
@@ -243,17 +243,17 @@ impl RuleContext<'_> {
             AlertState::Pending | AlertState::Inactive => return,
         };
         let tracked = tracked_alerts.entry(alert.labels.clone()).or_insert_with(|| TrackedAlert {
-            last_seen: 0,
+            last_evaluation: 0,
             fired_at_ms: alert.fired_at_ms,
             reported: None,
-            sent_ms: vec![None; self.subscriptions.resend_delays_ms.len()],
+            last_queued_ms: vec![None; self.subscriptions.resend_delays_ms.len()],
         });
-        tracked.last_seen = self.evaluation_number;
+        tracked.last_evaluation = self.evaluation_number;
         // An alert that has fired again is treated as a new one.
         if tracked.fired_at_ms != alert.fired_at_ms {
             tracked.fired_at_ms = alert.fired_at_ms;
             tracked.reported = None;
-            tracked.sent_ms.fill(None);
+            tracked.last_queued_ms.fill(None);
         }
         let silenced = OnceCell::new();
         let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
@@ -283,32 +283,32 @@ impl RuleContext<'_> {
             changed.entry(group).or_default().push(to_reported());
         }
         // Queue the alert for each Alertmanager handler that is due to receive it.
-        for (index, sent) in tracked.sent_ms.iter_mut().enumerate() {
-            let resend_ms = self.subscriptions.resend_delays_ms[index];
-            let is_due = match *sent {
+        for (index, queued_ms) in tracked.last_queued_ms.iter_mut().enumerate() {
+            let resend_delay_ms = self.subscriptions.resend_delays_ms[index];
+            let is_due = match *queued_ms {
                 None => is_firing || is_first_evaluation,
                 // Resend if the alert has resolved since it was last sent, if the clock went
                 // backwards so that the elapsed time is unknown, or if the delay has passed.
-                Some(sent) => {
-                    alert.resolved_at_ms.is_some_and(|resolved| resolved > sent)
-                        || self.now_ms < sent
-                        || self.now_ms - sent > resend_ms
+                Some(queued_ms) => {
+                    alert.resolved_at_ms.is_some_and(|resolved| resolved > queued_ms)
+                        || self.now_ms < queued_ms
+                        || self.now_ms - queued_ms > resend_delay_ms
                 }
             };
             if is_due && !is_silenced() {
-                *sent = Some(self.now_ms);
-                due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, resend_ms)));
+                *queued_ms = Some(self.now_ms);
+                due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, resend_delay_ms)));
             }
         }
     }
 
-    fn postable_alert(&self, alert: &Alert, resend_ms: i64) -> PostableAlert {
+    fn postable_alert(&self, alert: &Alert, resend_delay_ms: i64) -> PostableAlert {
         // Alertmanager resolves the alert at `ends_ms` unless it is resent. As in Prometheus, four
         // periods leave time for two evaluations or deliveries to fail.
-        let validity_ms = 4_i64.saturating_mul(resend_ms.max(self.interval_ms));
+        let validity_ms = 4_i64.saturating_mul(resend_delay_ms.max(self.interval_ms));
         let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(validity_ms));
         PostableAlert {
-            labels: with_external(&alert.labels, self.external),
+            labels: with_external_labels(&alert.labels, self.external_labels),
             annotations: alert.annotations.clone(),
             starts_ms: starts_ms(alert),
             ends_ms,

@@ -1,10 +1,10 @@
 //! The handler that posts messages in version 4 of Alertmanager's webhook format.
 
-use super::alertmanager::as_map;
+use super::alertmanager::serialize_labels;
 use super::client::post;
 use super::delivery::DeliverySettings;
 use super::endpoint::Deliver;
-use super::notice::{GroupChange, Message, Notification, ReportedAlert, starts_ms, with_external};
+use super::notice::{GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels};
 use serde::Serialize;
 use std::sync::Arc;
 use tachometer_net::client::Client;
@@ -70,12 +70,12 @@ impl Webhook {
 pub(super) fn messages(
     change: &Arc<GroupChange>,
     capacity: usize,
-) -> impl Iterator<Item = Message> {
+) -> impl Iterator<Item = GroupMessage> {
     let max_len = capacity.clamp(1, MAX_WEBHOOK_ALERTS);
     (0..change.changed.len()).step_by(max_len).map(move |from| {
         let to = change.changed.len().min(from + max_len);
         let still_firing_count = change.still_firing.len().min(max_len - (to - from));
-        Message { change: change.clone(), changed: from..to, still_firing_count }
+        GroupMessage { change: change.clone(), changed_range: from..to, still_firing_count }
     })
 }
 
@@ -95,11 +95,11 @@ struct Body<'a> {
     receiver: &'a str,
     status: &'static str,
     alerts: Vec<WebhookAlert<'a>>,
-    #[serde(serialize_with = "as_map")]
+    #[serde(serialize_with = "serialize_labels")]
     group_labels: Labels,
-    #[serde(serialize_with = "as_map")]
+    #[serde(serialize_with = "serialize_labels")]
     common_labels: Labels,
-    #[serde(serialize_with = "as_map")]
+    #[serde(serialize_with = "serialize_labels")]
     common_annotations: Labels,
     #[serde(rename = "externalURL")]
     external_url: &'a str,
@@ -113,9 +113,9 @@ struct Body<'a> {
 #[serde(rename_all = "camelCase")]
 struct WebhookAlert<'a> {
     status: &'static str,
-    #[serde(serialize_with = "as_map")]
+    #[serde(serialize_with = "serialize_labels")]
     labels: Labels,
-    #[serde(serialize_with = "as_map")]
+    #[serde(serialize_with = "serialize_labels")]
     annotations: &'a Labels,
     starts_at: String,
     ends_at: String,
@@ -129,9 +129,9 @@ fn status(is_firing: bool) -> &'static str {
 }
 
 impl<'a> Body<'a> {
-    fn new(message: &'a Message, receiver: &'a str) -> Body<'a> {
+    fn new(message: &'a GroupMessage, receiver: &'a str) -> Body<'a> {
         let change = &message.change;
-        let changed = change.changed.get(message.changed.clone()).unwrap_or_default();
+        let changed = change.changed.get(message.changed_range.clone()).unwrap_or_default();
         let unchanged = change.still_firing.get(..message.still_firing_count).unwrap_or_default();
         let item =
             |reported: &'a ReportedAlert| WebhookAlert::new(reported, &change.external_labels);
@@ -140,7 +140,7 @@ impl<'a> Body<'a> {
             Labels::new([("rule_file", &*change.file), ("rule_group", &*change.group)]);
         Body {
             receiver,
-            status: status(message.is_firing()),
+            status: status(message.is_group_firing()),
             common_labels: common_labels_of(alerts.iter().map(|item| &item.labels)),
             common_annotations: common_labels_of(alerts.iter().map(|item| item.annotations)),
             external_url: &change.external_url,
@@ -156,9 +156,9 @@ impl<'a> Body<'a> {
 }
 
 impl<'a> WebhookAlert<'a> {
-    fn new(reported: &'a ReportedAlert, external: &Labels) -> WebhookAlert<'a> {
+    fn new(reported: &'a ReportedAlert, external_labels: &Labels) -> WebhookAlert<'a> {
         let alert = &reported.alert;
-        let labels = with_external(&alert.labels, external);
+        let labels = with_external_labels(&alert.labels, external_labels);
         WebhookAlert {
             status: status(alert.state == AlertState::Firing),
             fingerprint: fingerprint(labels.iter().flat_map(|(name, value)| [name, value])),

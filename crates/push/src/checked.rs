@@ -11,7 +11,7 @@ use tachometer_engine::Error;
 use tachometer_engine::naming::Labels;
 use tachometer_net::client::{Client, Dialer, Lookup, Options};
 use tachometer_net::identity::add_instance;
-use tachometer_net::settings::{self, with_name};
+use tachometer_net::settings::{self, with_endpoint_name};
 use tachometer_net::url::{Authority, Url};
 
 /// A [`Target`] whose address has been parsed and whose protocol has been created.
@@ -38,9 +38,9 @@ impl CheckedTarget {
     }
 
     /// Creates the target's client and reads its files. This does not connect.
-    pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
+    pub(super) fn create_transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
         let describe =
-            |error| with_name(self.environment.add_variable_name(error), "push target", &self.name);
+            |error| with_endpoint_name(self.environment.add_variable_name(error), "push target", &self.name);
         Ok(match &self.route {
             Route::Http { url, options } => {
                 let options = Options { lookup, ..options.clone() };
@@ -67,7 +67,7 @@ pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), 
         return Ok(());
     }
     let target = target.validate(name)?;
-    if read_files { target.transport(None).map(drop) } else { Ok(()) }
+    if read_files { target.create_transport(None).map(drop) } else { Ok(()) }
 }
 
 /// A target's transport protocol and parsed address.

@@ -67,7 +67,7 @@ impl Format {
 
     /// Creates the protocol. Fails if an option is invalid, or conflicts with the target's `gzip`
     /// setting or `address`.
-    pub(super) fn protocol(
+    pub(super) fn into_protocol(
         self,
         #[cfg_attr(not(feature = "remote-write"), expect(unused_variables))] gzip: bool,
         address: &Address,
@@ -98,9 +98,9 @@ impl Format {
             {
                 return Err(invalid("json", "OTLP over gRPC supports only protobuf"));
             }
-            Format::Otlp(settings) => {
-                let explicit = settings.explicit_buckets;
-                let encoder = settings.encoder().map_err(|error| invalid("resource", error))?;
+            Format::Otlp(options) => {
+                let explicit = options.explicit_buckets;
+                let encoder = options.into_encoder().map_err(|error| invalid("resource", error))?;
                 let mut protocol = OtlpProtocol::new(encoder);
                 if explicit {
                     protocol.use_explicit_buckets();
@@ -112,7 +112,7 @@ impl Format {
 }
 
 impl OtlpOptions {
-    fn encoder(self) -> Result<OtlpEncoder, Error> {
+    fn into_encoder(self) -> Result<OtlpEncoder, Error> {
         let encoder = if self.json { OtlpEncoder::json() } else { OtlpEncoder::protobuf() };
         let mut encoder = encoder.temporality(self.temporality);
         let instance = instance();
@@ -143,7 +143,7 @@ impl Endpoint {
     /// # Errors
     ///
     /// Returns an error if `base` already ends with the endpoint's path.
-    pub(super) fn url(&self, mut base: Url) -> Result<Url, Error> {
+    pub(super) fn append_to(&self, mut base: Url) -> Result<Url, Error> {
         base.path.truncate(base.path.trim_end_matches('/').len());
         if base.path.ends_with(self.path) {
             let path = self.path;
@@ -338,7 +338,7 @@ macro_rules! options {
         pub fn $name(mut self, $($value: $type),*) -> Target {
             match &mut self.format {
                 Format::$format($options) => $set,
-                _ => return self.unsupported(stringify!($name), $message),
+                _ => return self.mark_unsupported(stringify!($name), $message),
             }
             self
         }
@@ -382,7 +382,7 @@ impl Target {
             Format::RemoteWrite(remote) => remote.classic = classic,
             _ => {
                 let reason = "only remote write and OTLP targets have this setting";
-                return self.unsupported("classic_histograms", reason);
+                return self.mark_unsupported("classic_histograms", reason);
             }
         }
         self
@@ -404,7 +404,7 @@ impl Target {
             return self;
         }
         let reason = "only InfluxDB 2 targets have this setting; use `bearer_token` or `header`";
-        self.unsupported("token", reason)
+        self.mark_unsupported("token", reason)
     }
 
     /// Sets whether request bodies are compressed with gzip. Applies to HTTP targets only.
@@ -414,7 +414,7 @@ impl Target {
     /// and in the spool.
     pub fn gzip(mut self, gzip: bool) -> Target {
         if !matches!(self.address, Address::Url(..)) {
-            return self.unsupported("gzip", "only HTTP targets have this setting");
+            return self.mark_unsupported("gzip", "only HTTP targets have this setting");
         }
         self.settings.gzip = gzip;
         self

@@ -44,8 +44,8 @@ pub(super) struct Lane {
     deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
-    /// Implements the engine's `export_worst` setting, which exports only the worst values of a
-    /// label and combines the rest. `None` without that setting.
+    /// Implements the engine's `export_worst` setting, which groups series by the value of a label,
+    /// exports the worst-ranked groups and sums the rest. `None` without that setting.
     sums: Option<LabelSums>,
     /// Adds the target's labels and the ended series to each snapshot before it is encoded.
     outgoing: Outgoing,
@@ -56,8 +56,8 @@ pub(super) struct Lane {
     /// The gauge values of the last prepared snapshot. If a gauge ends with the same value, that
     /// value is not sent again. Reset when a payload is lost.
     sent_gauges: Cursor,
-    /// Ended series in payloads that await a response, with one entry per prepared snapshot.
-    ended_in_flight: VecDeque<RemovedSeries>,
+    /// Ended series in payloads that are not yet settled, with one entry per prepared snapshot.
+    unsettled_ended: VecDeque<RemovedSeries>,
     /// Whether a live series was left out of the last prepared snapshot, because an ended series
     /// had the same labels. The next push must then happen even if there is no newer snapshot.
     has_withheld_series: bool,
@@ -65,7 +65,7 @@ pub(super) struct Lane {
     /// [`StartContext::generation`].
     prepared_generation: u64,
     /// The number of payloads made from the last prepared snapshot.
-    prepared_parts: usize,
+    prepared_payload_count: usize,
     /// Whether a fallback to another format has been logged.
     has_logged_fallback: bool,
     /// See [`TargetStatus::rejected`].
@@ -116,16 +116,16 @@ impl Lane {
             ended: RemovedSeries::default(),
             max_ended: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
-            ended_in_flight: VecDeque::new(),
+            unsettled_ended: VecDeque::new(),
             has_withheld_series: false,
             prepared_generation: start.generation,
-            prepared_parts: 0,
+            prepared_payload_count: 0,
             has_logged_fallback: false,
             rejected: 0,
             last_rejection: None,
         };
         // A spool file from an earlier process may hold more than the current limits allow.
-        for (_, reason) in lane.spool.shrink() {
+        for (_, reason) in lane.spool.drop_excess() {
             lane.count_drop(reason);
         }
         lane
@@ -143,8 +143,8 @@ impl Lane {
         self.prepare_or_defer(latest, ended);
     }
 
-    /// Queues the final snapshot.
-    pub(super) fn finish(&mut self, final_snapshot: DueSnapshot, ended: RemovedSeries) {
+    /// Stops the regular pushes, and queues the final snapshot.
+    pub(super) fn queue_final_snapshot(&mut self, final_snapshot: DueSnapshot, ended: RemovedSeries) {
         self.next_push_at = None;
         self.final_snapshot = Some(final_snapshot.clone());
         self.prepare_or_defer(final_snapshot, ended);
@@ -206,16 +206,16 @@ impl Lane {
     fn prepare(&mut self, due_snapshot: &DueSnapshot) {
         let snapshot = &self.select_series(due_snapshot);
         self.prepared_generation = snapshot.generation();
-        self.prepared_parts = 0;
-        let supersedes = self.target.settings.supersedes;
-        // With `supersedes`, the new payload replaces all queued payloads except the one that is
-        // being sent. It must therefore include the ended series of the replaced payloads.
+        self.prepared_payload_count = 0;
+        let keeps_only_latest = self.target.settings.keeps_only_latest;
+        // With `keeps_only_latest`, the new payload replaces all queued payloads except the one
+        // that is being sent. It must therefore include the ended series of the replaced payloads.
         //
-        // Without `supersedes`, any entries of `ended_in_flight` belong to payloads that are
-        // already settled, so they are discarded.
-        let in_flight = usize::from(supersedes && self.spool.is_sending_entry_from_this_process());
-        let superseded = self.ended_in_flight.split_off(in_flight.min(self.ended_in_flight.len()));
-        if supersedes {
+        // Otherwise, any entries of `unsettled_ended` belong to payloads that have been settled
+        // since, so they are discarded.
+        let sending_count = usize::from(keeps_only_latest && self.spool.is_sending_entry_from_this_process());
+        let superseded = self.unsettled_ended.split_off(sending_count.min(self.unsettled_ended.len()));
+        if keeps_only_latest {
             for ended in superseded.into_iter().rev() {
                 self.requeue_ended(ended);
             }
@@ -229,8 +229,8 @@ impl Lane {
         // If the protocol waits for each delivery, or newer payloads replace older ones, remember
         // the ended series so that they can be resent if the payload is lost. Other targets get the
         // ended series only once, with the time of this snapshot.
-        if self.target.protocol.waits() || supersedes {
-            self.ended_in_flight.push_back(ended);
+        if self.target.protocol.waits() || keeps_only_latest {
+            self.unsettled_ended.push_back(ended);
         }
         self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
@@ -242,20 +242,20 @@ impl Lane {
         let protocol = &mut *self.target.protocol;
         let make = AssertUnwindSafe(|| make(protocol, &mut payloads));
         if catch_unwind(make).is_err() {
-            self.reporter.log_loss(PROTOCOL_PANICKED);
+            self.reporter.log_data_loss(PROTOCOL_PANICKED);
             return self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
         }
         for mut payload in payloads {
             if self.target.settings.gzip {
                 gzip::compress(&mut payload);
             }
-            let part = Part { generation: self.prepared_generation, index: self.prepared_parts };
-            self.prepared_parts += 1;
+            let part = Part { generation: self.prepared_generation, index: self.prepared_payload_count };
+            self.prepared_payload_count += 1;
             for (part, reason) in self.spool.push(payload, part) {
-                if reason == DropReason::Full && self.target.settings.supersedes {
+                if reason == DropReason::Full && self.target.settings.keeps_only_latest {
                     self.count_drop(DropReason::Superseded);
                 } else {
-                    self.discard(part, reason);
+                    self.handle_lost_payload(part, reason);
                 }
             }
         }
@@ -263,13 +263,13 @@ impl Lane {
 
     /// Counts a lost payload, requeues its ended series, and notifies the protocol. If an earlier
     /// process prepared the payload, `part` is `None` and the payload is only counted.
-    fn discard(&mut self, part: Option<Part>, reason: DropReason) {
+    fn handle_lost_payload(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
         self.sent_gauges = Cursor::new(Tracked::Scalars);
         // Requeue all of the snapshot's ended series. Some may have been delivered in another of
         // its payloads, but encoding their final values again does not count them twice.
-        let lost = self.ended_in_flight.pop_front().unwrap_or_default();
+        let lost = self.unsettled_ended.pop_front().unwrap_or_default();
         self.requeue_ended(lost);
         let protocol = &mut self.target.protocol;
         if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
@@ -285,7 +285,7 @@ impl Lane {
 
     fn count_drop(&mut self, reason: DropReason) {
         self.reporter.count_dropped(reason, 1);
-        self.reporter.log_loss(match reason {
+        self.reporter.log_data_loss(match reason {
             // No data is lost when a newer payload replaces an older one. A refusal was already
             // logged with its outcome.
             DropReason::Superseded | DropReason::Refused => return,
@@ -332,7 +332,7 @@ impl Lane {
         let waiting_bytes = self.spool.bytes();
         self.spool.is_sending = false;
         for entry in self.spool.close() {
-            self.discard(entry.part, DropReason::Shutdown);
+            self.handle_lost_payload(entry.part, DropReason::Shutdown);
         }
         if self.deferred.is_some() {
             self.count_drop(DropReason::Shutdown);

@@ -315,7 +315,7 @@ impl PusherBuilder {
                 continue;
             }
             let target = target.validate(&name)?;
-            let transport = target.transport(self.lookup.clone())?;
+            let transport = target.create_transport(self.lookup.clone())?;
             let mut spool = Spool::new(target.settings.spool);
             if let Some(path) = &target.settings.spool_file {
                 spool.use_file(path, &self.engine).map_err(|error| {
@@ -357,6 +357,7 @@ impl PusherBuilder {
         let (engine, flush) = (self.engine, OnceLock::new());
         let inner = Arc::new(Inner { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&inner);
+        // The pusher does not need snapshots to precompute each histogram's increase (its gain).
         inner.engine.subscribe_without_gains(subscriber);
         // Pick up a snapshot that was published before the subscription began.
         inner.shared.record_snapshot(inner.engine.latest());

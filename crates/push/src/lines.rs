@@ -14,11 +14,11 @@ pub(super) fn send(dialer: &Dialer, lines: &[u8], deadline: Deadline) -> SendRes
     let written = socket.write_all(lines);
     let written =
         written.and_then(|()| socket.tcp().map_or(Ok(()), |tcp| tcp.shutdown(Shutdown::Write)));
-    written.map_err(|error| Failure::of_io(&error, "while sending"))?;
+    written.map_err(|error| Failure::from_io(&error, "while sending"))?;
     // Discard whatever the peer sends, until it closes its side or has sent more than `limit`.
     let limit = MAX_PUSH_RESPONSE_BYTES as u64;
     let received = io::copy(&mut socket.take(limit + 1), &mut io::sink())
-        .map_err(|error| Failure::of_io(&error, "while waiting for the server to finish"))?;
+        .map_err(|error| Failure::from_io(&error, "while waiting for the server to finish"))?;
     if received > limit {
         let message = "the server keeps sending data; check its port";
         return Err(Outcome::failed(Reason::Malformed, message));

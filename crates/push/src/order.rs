@@ -26,15 +26,15 @@ pub(super) struct Ticket {
     /// Closes when the previous request has connected or failed.
     previous: Option<Receiver<()>>,
     /// Dropping this lets the next request start.
-    next: Sender<()>,
+    release_next: Sender<()>,
 }
 
 impl ConnectOrder {
     /// Takes the next place in the queue.
     pub(super) fn ticket(&self) -> Ticket {
-        let (next, receiver) = channel();
+        let (release_next, receiver) = channel();
         let previous = self.0.lock().replace(receiver);
-        Ticket { previous, next }
+        Ticket { previous, release_next }
     }
 }
 
@@ -45,7 +45,7 @@ impl Ticket {
         if let Some(previous) = self.previous {
             let _ = previous.recv_timeout(timeout.min(MAX_WAIT));
         }
-        self.next
+        self.release_next
     }
 }
 

@@ -23,7 +23,7 @@ impl Group {
     /// # Errors
     ///
     /// Returns an error if `base` or a label is invalid.
-    pub(super) fn url(&self, mut base: Url) -> Result<Url, String> {
+    pub(super) fn append_to(&self, mut base: Url) -> Result<Url, String> {
         if base.query.is_some() {
             return Err("a Pushgateway's URL must not have a query".to_owned());
         }

@@ -40,12 +40,12 @@ impl RemoteWrite {
     }
 
     /// Returns the index of `generation` in `pending`.
-    fn position(&self, generation: u64) -> Option<usize> {
+    fn pending_index(&self, generation: u64) -> Option<usize> {
         self.pending.iter().position(|pending| pending.generation == generation)
     }
 }
 
-fn payload(version: RemoteWriteVersion, body: Vec<u8>) -> Payload {
+fn new_payload(version: RemoteWriteVersion, body: Vec<u8>) -> Payload {
     let headers = version.headers().map(|(name, value)| (name.to_owned(), value.to_owned()));
     Payload { body, headers: headers.into(), query: String::new() }
 }
@@ -63,9 +63,9 @@ fn version_of(payload: &Payload) -> RemoteWriteVersion {
 /// Only version 2.0 reports partial writes. The response then has status 400, and its headers give
 /// the number of points that were written. The payload's remaining points were rejected.
 fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
-    let [samples, histograms, _] = RemoteWriteVersion::COUNTED;
+    let [samples_header, histograms_header, _] = RemoteWriteVersion::COUNTED;
     let count = |name| answer.header(name)?.parse::<u64>().ok();
-    let counts = [samples, histograms].map(count);
+    let counts = [samples_header, histograms_header].map(count);
     let written = counts.into_iter().flatten().fold(0, u64::saturating_add);
     if answer.status != 400 || written == 0 || version_of(payload) == RemoteWriteVersion::V1 {
         return None;
@@ -78,7 +78,7 @@ impl Protocol for RemoteWrite {
         let version = self.encoder.version();
         let first_payload = payloads.len();
         let bodies = self.encoder.encode(snapshot);
-        payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
+        payloads.extend(bodies.map(|body| new_payload(version, body.to_vec())));
         let sent_once = SentOnce::of(&self.encoder);
         let unacknowledged = payloads.len() - first_payload;
         if !sent_once.is_empty() && unacknowledged > 0 {
@@ -88,7 +88,7 @@ impl Protocol for RemoteWrite {
     }
 
     fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
-        if let Some(index) = self.position(part.generation) {
+        if let Some(index) = self.pending_index(part.generation) {
             self.pending[index].unacknowledged -= 1;
             if self.pending[index].unacknowledged == 0 {
                 self.pending.remove(index);
@@ -110,7 +110,7 @@ impl Protocol for RemoteWrite {
                 // The receiver does not support 2.0. Use 1.0 from now on, and convert this payload.
                 self.encoder.set_version(RemoteWriteVersion::V1);
                 let v1_body = downgrade::convert_body(&payload.body);
-                let fallback = v1_body.map(|body| self::payload(RemoteWriteVersion::V1, body));
+                let fallback = v1_body.map(|body| new_payload(RemoteWriteVersion::V1, body));
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
@@ -138,21 +138,21 @@ impl Protocol for RemoteWrite {
             return None;
         }
         let classic = fall_back_to_classic(&mut self.encoder, &payload.body, version_of(payload))?;
-        Some(Verdict::Instead(self::payload(RemoteWriteVersion::V1, classic)))
+        Some(Verdict::Instead(new_payload(RemoteWriteVersion::V1, classic)))
     }
 
     fn finish(&mut self, last: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         if self.end_series {
             let version = self.encoder.version();
             let bodies = self.encoder.end(last.unix_time());
-            payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
+            payloads.extend(bodies.map(|body| new_payload(version, body.to_vec())));
         }
     }
 
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
         if let Some(pending) =
-            self.position(part.generation).and_then(|index| self.pending.remove(index))
+            self.pending_index(part.generation).and_then(|index| self.pending.remove(index))
         {
             pending.sent_once.send_again(&mut self.encoder);
         }

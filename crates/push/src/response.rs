@@ -8,5 +8,5 @@ pub use crate::otlp::partial_success as otlp_answer;
 /// Decodes up to `max_chars` characters of a `grpc-message` header. No secrets are redacted.
 #[cfg(feature = "grpc")]
 pub fn grpc_text(encoded: &[u8], max_chars: usize) -> String {
-    crate::grpc::details::text(encoded, &Default::default(), max_chars)
+    crate::grpc::details::decode_status_message(encoded, &Default::default(), max_chars)
 }

@@ -33,7 +33,7 @@ pub(super) struct LatestSnapshot {
     ended: Vec<RemovedSeries>,
     /// The maximum number of series in each [`RemovedSeries`]. It grows to the size of the largest
     /// snapshot, so that all series can end at once.
-    limit: usize,
+    max_ended: usize,
     /// Tracks the ended series that the engine's `export_worst` setting combines into sums. `None`
     /// without that setting.
     tracker: Option<Arc<SumTracker>>,
@@ -46,7 +46,7 @@ impl LatestSnapshot {
         tracker: Option<Arc<SumTracker>>,
     ) -> LatestSnapshot {
         let ended = vec![RemovedSeries::default(); targets];
-        LatestSnapshot { latest, ended, limit: MAX_PUSH_GONE_SERIES, tracker }
+        LatestSnapshot { latest, ended, max_ended: MAX_PUSH_GONE_SERIES, tracker }
     }
 }
 
@@ -54,12 +54,12 @@ impl Shared {
     /// Stores `snapshot` as the latest, and collects the series that ended since the previous one.
     /// Does nothing unless `snapshot` is newer.
     pub(super) fn record_snapshot(&self, snapshot: Arc<Snapshot>) {
-        let LatestSnapshot { latest, ended, limit, tracker } = &mut *self.latest_snapshot.lock();
+        let LatestSnapshot { latest, ended, max_ended, tracker } = &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {
-            *limit = latest.len().max(*limit);
+            *max_ended = latest.len().max(*max_ended);
             // Skip the series that are exported as part of a sum, because `tracker` keeps those.
             for ended in ended.iter_mut() {
-                ended.add_except(latest, &snapshot, *limit, |layout, family, series| {
+                ended.add_except(latest, &snapshot, *max_ended, |layout, family, series| {
                     tracker.as_ref().is_some_and(|tracker| tracker.combines(layout, family, series))
                 });
             }
@@ -102,7 +102,7 @@ impl Scheduler {
     pub(super) fn run(mut self) -> Flush {
         // Start sending any payloads that an earlier process left in a spool file.
         for index in 0..self.lanes.len() {
-            self.update(index, |_, _, _| {});
+            self.update_lane(index, |_, _, _| {});
         }
         let mut flush_deadline = None;
         loop {
@@ -129,7 +129,7 @@ impl Scheduler {
     /// and publishes the lane's status.
     ///
     /// The sender's lock is held throughout, so no attempt starts while the spool changes.
-    fn update(
+    fn update_lane(
         &mut self,
         index: usize,
         change: impl FnOnce(&mut Lane, &mut Delivery<SpoolHead>, &Shared),
@@ -151,7 +151,7 @@ impl Scheduler {
         let now = Instant::now();
         for index in 0..self.lanes.len() {
             if self.lanes[index].next_push_at.is_some_and(|due| due <= now) {
-                self.update(index, |lane, _, shared| {
+                self.update_lane(index, |lane, _, shared| {
                     let (latest, ended) = shared.take_push_input(index);
                     lane.start_push(now, latest, ended);
                 });
@@ -160,7 +160,7 @@ impl Scheduler {
     }
 
     fn finish_attempt(&mut self, index: usize, attempt: Attempt) {
-        self.update(index, |lane, delivery, _| {
+        self.update_lane(index, |lane, delivery, _| {
             if attempt.udp_bytes_sent > 0 {
                 delivery.record_progress();
             }
@@ -172,9 +172,9 @@ impl Scheduler {
     fn begin_flush(&mut self) -> Instant {
         let deadline = Deadline::after(self.flush_timeout);
         for index in 0..self.lanes.len() {
-            self.update(index, |lane, delivery, shared| {
+            self.update_lane(index, |lane, delivery, shared| {
                 let (latest, ended) = shared.take_push_input(index);
-                lane.finish(latest, ended);
+                lane.queue_final_snapshot(latest, ended);
                 delivery.begin_flush(deadline);
             });
         }

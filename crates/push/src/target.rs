@@ -8,7 +8,7 @@ use super::kinds::{Endpoint, Format};
 use super::otlp::environment::Environment;
 use super::protocol::{Page, Protocol};
 use super::pushgateway::Group;
-use super::spool::Bounds;
+use super::spool::Capacity;
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
@@ -16,7 +16,7 @@ use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, TextEncoder};
 use tachometer_net::client::{Dialer, Headers, Options};
 use tachometer_net::secret::{Credential, Redactor, Secret};
-use tachometer_net::settings::{self, Header, with_name};
+use tachometer_net::settings::{self, Header, with_endpoint_name};
 use tachometer_net::url::{Authority, Url};
 use tachometer_support::limits::{
     DEFAULT_PUSH_DATAGRAM_BYTES, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
@@ -122,10 +122,10 @@ pub(super) struct Settings {
     pub(super) time_limit: Duration,
     pub(super) min_backoff: Duration,
     pub(super) max_backoff: Duration,
-    pub(super) spool: Bounds,
+    pub(super) spool: Capacity,
     pub(super) spool_file: Option<PathBuf>,
-    /// Whether each payload makes all earlier ones redundant.
-    pub(super) supersedes: bool,
+    /// Whether only the latest payload is queued, because it makes all earlier ones redundant.
+    pub(super) keeps_only_latest: bool,
     /// The labels to add to every series.
     pub(super) labels: Vec<(String, String)>,
     /// Whether to add a default `instance` label.
@@ -167,9 +167,9 @@ impl Target {
             time_limit: DEFAULT_PUSH_TIME_LIMIT,
             min_backoff: DEFAULT_PUSH_RETRY_FIRST,
             max_backoff: DEFAULT_PUSH_RETRY_LONGEST,
-            spool: Bounds { entries: DEFAULT_PUSH_SPOOL_ENTRIES, bytes: DEFAULT_PUSH_SPOOL_BYTES },
+            spool: Capacity { entries: DEFAULT_PUSH_SPOOL_ENTRIES, bytes: DEFAULT_PUSH_SPOOL_BYTES },
             spool_file: None,
-            supersedes: false,
+            keeps_only_latest: false,
             labels: Vec::new(),
             adds_instance: false,
             gzip: false,
@@ -219,7 +219,7 @@ impl Target {
         let format = Format::from_encoder(TextEncoder::new());
         let mut target = Self::from_url(url, UrlKind::Group(Group::new(job.into())), format);
         target.settings.method = Method::Put;
-        target.settings.supersedes = true;
+        target.settings.keeps_only_latest = true;
         target
     }
 
@@ -281,14 +281,14 @@ impl Target {
             self.address,
             Address::Url(_, UrlKind::Exact | UrlKind::Endpoint(_) | UrlKind::Group(_))
         ) {
-            return self.unsupported("method", "only HTTP targets have this setting");
+            return self.mark_unsupported("method", "only HTTP targets have this setting");
         }
         self.settings.method = new_method;
         self
     }
 
     /// Makes the target fail validation, because its kind does not have `setting`.
-    pub(super) fn unsupported(mut self, setting: &'static str, reason: &'static str) -> Target {
+    pub(super) fn mark_unsupported(mut self, setting: &'static str, reason: &'static str) -> Target {
         self.unsupported_setting = Some((setting, reason));
         self
     }
@@ -318,7 +318,7 @@ impl Target {
     ///
     /// When the spool is full, the oldest payload is dropped.
     pub fn spool(mut self, entries: usize, bytes: usize) -> Target {
-        self.settings.spool = Bounds { entries, bytes };
+        self.settings.spool = Capacity { entries, bytes };
         self
     }
 
@@ -356,25 +356,25 @@ impl Target {
     pub fn datagram_bytes(mut self, max_bytes: usize) -> Target {
         match &mut self.address {
             Address::Datagrams(_, bytes) => *bytes = max_bytes,
-            _ => return self.unsupported("datagram_bytes", "this target has no datagrams"),
+            _ => return self.mark_unsupported("datagram_bytes", "this target has no datagrams"),
         }
         self
     }
 
     /// Validates the settings of the target called `name`, without reading any file.
     pub(super) fn validate(mut self, name: &str) -> Result<CheckedTarget, Error> {
-        let named = |error| with_name(error, "push target", name);
+        let named = |error| with_endpoint_name(error, "push target", name);
         if let Some((setting, reason)) = self.unsupported_setting {
             return Err(named(invalid(setting, reason)));
         }
         self.settings.check().map_err(named)?;
-        if self.settings.supersedes {
+        if self.settings.keeps_only_latest {
             self.settings.spool.entries = 1;
         }
         let Target { address, format, http, settings, environment, .. } = self;
         let route =
             address.route(&http).map_err(|error| named(environment.add_variable_name(error)))?;
-        let protocol = format.protocol(settings.gzip, &address).map_err(named)?;
+        let protocol = format.into_protocol(settings.gzip, &address).map_err(named)?;
         Ok(CheckedTarget { name: name.to_owned(), route, http, environment, protocol, settings })
     }
 }
@@ -399,7 +399,7 @@ impl Settings {
             );
             return Err(invalid("retry", reason));
         }
-        let Bounds { entries, bytes } = self.spool;
+        let Capacity { entries, bytes } = self.spool;
         if entries == 0 || bytes == 0 || bytes > MAX_PUSH_SPOOL_BYTES {
             let reason = format!(
                 "{entries} payloads and {bytes} bytes; there must be room for one payload, and at \
@@ -432,18 +432,18 @@ impl Address {
 fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result<Route, Error> {
     let bad_url = |reason| invalid("url", format!("bad URL: {reason}"));
     let url = Url::parse(url).map_err(bad_url)?;
-    Dialer::check(&url, http)?;
+    Dialer::check_settings(&url, http)?;
     check_headers(&http.headers, url_kind)?;
     // Collect the secrets of the configured query now. The parameters that are added below are not
     // secret.
     let options = Options::redacting_query(&url);
     let url = match url_kind {
         UrlKind::Exact => url,
-        UrlKind::Endpoint(endpoint) => endpoint.url(url)?,
-        UrlKind::Group(group) => group.url(url).map_err(|reason| invalid("grouping", reason))?,
+        UrlKind::Endpoint(endpoint) => endpoint.append_to(url)?,
+        UrlKind::Group(group) => group.append_to(url).map_err(|reason| invalid("grouping", reason))?,
         #[cfg(feature = "grpc")]
         UrlKind::Grpc => {
-            grpc::uri(&url).map_err(bad_url)?;
+            grpc::export_uri(&url).map_err(bad_url)?;
             return Ok(Route::Grpc(url));
         }
     };

@@ -21,7 +21,7 @@ pub(super) struct Response {
     pub(super) headers: Vec<(String, String)>,
     /// The start of the body.
     pub(super) body: Vec<u8>,
-    /// The secrets that the request contained.
+    /// Removes the request's secrets from the body before it is logged.
     pub(super) redactor: Redactor,
 }
 
@@ -87,7 +87,7 @@ impl Transport {
             let timed_out = matches!(result, Err(Outcome::Failed { reason: Reason::Timeout, .. }));
             // After a timeout, the dialer switches to another address. Prevent that if some
             // datagrams were sent, so that the rest of the payload goes to the same address.
-            dialer.failed(timed_out && *udp_bytes_sent == 0);
+            dialer.record_failure(timed_out && *udp_bytes_sent == 0);
         }
         result
     }
@@ -111,8 +111,9 @@ fn send_http(
     let headers: Vec<_> = payload.headers.iter().map(|(name, value)| (&**name, &**value)).collect();
     let mut response = client.send(method, &query, &headers, &payload.body, timeout)?;
     let status = response.status();
-    if response.awaits_credentials() {
-        let details = response.message();
+    if response.is_retryable_auth_failure() {
+        // The server rejected credentials that come from a file, which may be updated soon.
+        let details = response.body_excerpt();
         let message =
             format!("the server answered {status}: {details}; check the target's credentials");
         return Err(Outcome::failed(Reason::Status, message));

@@ -107,7 +107,7 @@ impl Source for CommandSource {
         let stdout = run(&self.program, &self.arguments, limits)?;
         match &self.output {
             Output::Metrics(format) => format::read(*format, &stdout, Some(limits)),
-            Output::Mapped(mapping) => mapping.read_within(&stdout, Some(limits)),
+            Output::Mapped(mapping) => mapping.read_with_limits(&stdout, Some(limits)),
         }
     }
 }

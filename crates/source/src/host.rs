@@ -39,7 +39,7 @@ pub struct HostSource {
     disk: PathBuf,
     node_id: Option<String>,
     /// The total and idle CPU ticks at the previous poll.
-    last_cpu: Option<(f64, f64)>,
+    last_cpu_ticks: Option<(f64, f64)>,
     traffic: Traffic,
 }
 
@@ -78,7 +78,7 @@ impl HostSource {
             root: "/proc".into(),
             disk: "/".into(),
             node_id: None,
-            last_cpu: None,
+            last_cpu_ticks: None,
             traffic: Traffic::default(),
         };
         source.reset_cpu_baseline();
@@ -109,7 +109,7 @@ impl HostSource {
 
     /// Starts measuring CPU usage from now.
     fn reset_cpu_baseline(&mut self) {
-        self.last_cpu = self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
+        self.last_cpu_ticks = self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
     }
 
     /// Reads a file of at most `limit` bytes under the procfs root.
@@ -137,7 +137,7 @@ impl Source for HostSource {
             let node = node.iter().map(|node| ("node_id", &**node));
             Sample::number(node.chain(direction.map(|direction| ("direction", direction))), value)
         };
-        let mut gauge = |name: &str, help: &str, value: Option<f64>| {
+        let mut add_gauge = |name: &str, help: &str, value: Option<f64>| {
             if let Some(value) = value {
                 let family = samples.family(name, SampleKind::Gauge, help);
                 family.series.push(sample(value, None));
@@ -146,16 +146,16 @@ impl Source for HostSource {
         // Only `stat` is required. If it is missing, `root` is not a procfs.
         let ticks = cpu_ticks(&self.read_file("stat", limits.bytes)?);
         let help = "The fraction of CPU time that was not idle since the previous poll.";
-        gauge("node_cpu_usage", help, cpu_usage(self.last_cpu, ticks));
-        self.last_cpu = ticks;
+        add_gauge("node_cpu_usage", help, cpu_usage(self.last_cpu_ticks, ticks));
+        self.last_cpu_ticks = ticks;
         let memory = self.read_file("meminfo", limits.bytes).unwrap_or_default();
         let help = "The fraction of memory that is not available to programs.";
-        gauge("node_memory_usage", help, memory_usage(&memory));
+        add_gauge("node_memory_usage", help, memory_usage(&memory));
         let help = "The used fraction of the file system.";
-        gauge("node_disk_usage", help, disk_usage(&self.disk));
+        add_gauge("node_disk_usage", help, disk_usage(&self.disk));
         let uptime = self.read_file("uptime", limits.bytes).unwrap_or_default();
         let help = "The time since the machine started.";
-        gauge("system_uptime_seconds", help, first_number(&uptime));
+        add_gauge("system_uptime_seconds", help, first_number(&uptime));
         let devices = self.read_file("net/dev", limits.bytes).ok();
         if let Some([received, sent]) = devices.and_then(|text| self.traffic.update(&text)) {
             let help = "Bytes transferred by all network interfaces except loopback, by direction.";

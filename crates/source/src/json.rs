@@ -74,6 +74,6 @@ impl Source for JsonSource {
     /// incorrectly.
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let response = http::get(&self.client, "application/json", limits)?;
-        self.mapping.read_within(&response.body, Some(limits))
+        self.mapping.read_with_limits(&response.body, Some(limits))
     }
 }

@@ -1,7 +1,7 @@
 //! Self-monitoring metrics for sources, recorded if the engine records its own metrics.
 
 use super::SourceError;
-use super::series::{DropReason, DroppedSeries};
+use super::series::{LeftOutReason, LeftOutSeries};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
@@ -37,7 +37,7 @@ tachometer_engine::bundle! {
         problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(MAX_SERIES);
         /// Dropped series and unparsable families, by reason.
         left_out: Family<Counter, 2> = "left_out_total",
-            keys(["source", "reason"]), limit(MAX_SERIES * DropReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
+            keys(["source", "reason"]), limit(MAX_SERIES * LeftOutReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
     }
 }
 
@@ -56,7 +56,7 @@ pub(super) struct SourceMetrics {
     polls: Counter,
     /// In the order of [`REASONS`].
     failures: [Counter; REASONS.len()],
-    /// Indexed by [`DropReason`].
+    /// Indexed by [`LeftOutReason`].
     left_out: Vec<Counter>,
     /// The name of the source.
     name: String,
@@ -83,7 +83,7 @@ pub(super) const RECEIVER_PANIC_REASON: &str = "receiver";
 
 impl SourceMetrics {
     pub(super) fn new(metrics: &Sources, source: &str) -> SourceMetrics {
-        let left_out = DropReason::VALUES.iter();
+        let left_out = LeftOutReason::VALUES.iter();
         SourceMetrics {
             up: metrics.up.handle([source]),
             age: metrics.age.handle([source]),
@@ -125,8 +125,8 @@ impl SourceMetrics {
         }
     }
 
-    pub(super) fn record_left_out(&self, left_out: &DroppedSeries) {
-        for (counter, (count, _)) in self.left_out.iter().zip(&left_out.counts) {
+    pub(super) fn record_left_out(&self, left_out: &LeftOutSeries) {
+        for (counter, (count, _)) in self.left_out.iter().zip(&left_out.by_reason) {
             counter.add(*count);
         }
     }

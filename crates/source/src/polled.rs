@@ -1,13 +1,13 @@
 //! One source in a set, with its polls, status and series.
 //!
-//! A poll has three steps. [`PolledSource::begin`] starts the timeout. The polling thread then
+//! A poll has three steps. [`PolledSource::begin_poll`] starts the timeout. The polling thread then
 //! calls the source, and holds only the lock that prevents concurrent polls. Finally,
-//! [`PolledSource::end`] publishes the result. If [`PolledSource::check`] finds in the meantime
-//! that the timeout has expired, the poll fails and its late result is discarded. `begin`, `end`
-//! and `check` hold the state lock, so each poll is reported exactly once.
+//! [`PolledSource::finish_poll`] publishes the result. If [`PolledSource::check_deadlines`] finds
+//! in the meantime that the timeout has expired, the poll fails and its late result is discarded.
+//! These three methods hold the state lock, so each poll is reported exactly once.
 
 use super::metrics::{RECEIVER_PANIC_REASON, SourceMetrics, Sources};
-use super::series::{DropReason, DroppedSeries, SourceSeries};
+use super::series::{LeftOutReason, LeftOutSeries, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -37,12 +37,12 @@ struct State {
     /// Whether the source was removed. Later results are discarded.
     removed: bool,
     /// When the last successful poll started.
-    last_good: Option<Moment>,
+    last_success: Option<Moment>,
     /// The status after the last poll. [`PolledSource::status`] fills in the fields that change
     /// between polls.
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
-    due: Duration,
+    next_poll_at: Duration,
     /// The source's series in the engine. `None` if [`PollSettings::shown`] is off, in which case
     /// only receivers get the samples.
     series: Option<SourceSeries>,
@@ -57,24 +57,24 @@ struct State {
     metrics: Option<SourceMetrics>,
 }
 
-/// The result of [`PolledSource::check`].
+/// The result of [`PolledSource::check_deadlines`].
 #[derive(Debug, Default)]
 pub(super) struct CheckResult {
     /// The start, timeout and error of a poll that has just timed out.
     pub(super) timed_out: Option<(Moment, Duration, SourceError)>,
     /// Whether the source's series have just ended.
-    pub(super) ended: bool,
+    pub(super) series_ended: bool,
     /// When to check again, on the engine's monotonic clock.
     pub(super) next_check: Option<Duration>,
 }
 
-/// The result of [`PolledSource::end`].
+/// The result of [`PolledSource::finish_poll`].
 pub(super) struct CompletedPoll {
     pub(super) started: Moment,
     pub(super) took: Duration,
     pub(super) result: Result<Samples, SourceError>,
     /// Whether this poll ended the source's series.
-    pub(super) ended: bool,
+    pub(super) series_ended: bool,
 }
 
 impl PolledSource {
@@ -96,9 +96,9 @@ impl PolledSource {
             started: None,
             timed_out: false,
             removed: false,
-            last_good: None,
+            last_success: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
-            due: engine.now().elapsed,
+            next_poll_at: engine.now().elapsed,
             separate_up: series.as_ref().filter(|_| has_separate_up).map(SourceSeries::new_for_up),
             series,
             condition: reports_degradation
@@ -114,8 +114,8 @@ impl PolledSource {
     }
 
     /// When the next poll is due, on the engine's monotonic clock.
-    pub(super) fn due(&self) -> Duration {
-        self.state.lock().due
+    pub(super) fn next_poll_at(&self) -> Duration {
+        self.state.lock().next_poll_at
     }
 
     pub(super) fn is_polling(&self) -> bool {
@@ -128,7 +128,7 @@ impl PolledSource {
     }
 
     /// Marks the start of a poll. Returns `false` if the source was removed.
-    pub(super) fn begin(&self, now: Moment) -> bool {
+    pub(super) fn begin_poll(&self, now: Moment) -> bool {
         let mut state = self.state.lock();
         if !state.removed {
             state.started = Some(now);
@@ -141,7 +141,7 @@ impl PolledSource {
     /// the poll was already reported as timed out, or if the source was removed.
     ///
     /// If `is_manual_clock` is set, the schedule has no random offset.
-    pub(super) fn end(
+    pub(super) fn finish_poll(
         &self,
         now: Moment,
         result: Result<Samples, SourceError>,
@@ -157,17 +157,18 @@ impl PolledSource {
         let limits = &self.settings.limits;
         let mut result = match result {
             _ if took > limits.time => Err(SourceError::TimedOut { limit: limits.time }),
+            // The weight is the number of series, with each bucket and quantile counted as one.
             Ok(samples) if samples.weight() > limits.series => {
                 let series = samples.weight();
                 Err(SourceError::TooManySeries { series, limit: limits.series })
             }
             result => result,
         };
-        state.schedule(started.elapsed, self.settings.interval, is_manual_clock);
+        state.schedule_next_poll(started.elapsed, self.settings.interval, is_manual_clock);
         if timed_out {
             return None;
         }
-        let ended = match &mut result {
+        let series_ended = match &mut result {
             Ok(samples) => {
                 samples.remove_empty_labels();
                 let oversized = samples.drop_oversized();
@@ -177,7 +178,7 @@ impl PolledSource {
             Err(_) => state.publish_failure(started, &self.settings),
         };
         self.record_poll(&mut state, took, result.as_ref());
-        Some(CompletedPoll { started, took, result, ended })
+        Some(CompletedPoll { started, took, result, series_ended })
     }
 
     /// Updates the status, the metrics and the log after a poll has completed or timed out.
@@ -215,7 +216,7 @@ impl PolledSource {
     }
 
     /// Fails a poll that has timed out, and ends series that are stale.
-    pub(super) fn check(&self, now: Duration) -> CheckResult {
+    pub(super) fn check_deadlines(&self, now: Duration) -> CheckResult {
         let mut state = self.state.lock();
         let mut result = CheckResult::default();
         if state.removed {
@@ -227,21 +228,21 @@ impl PolledSource {
             if now > deadline {
                 let error = SourceError::TimedOut { limit };
                 state.timed_out = true;
-                result.ended = state.publish_failure(started, &self.settings);
+                result.series_ended = state.publish_failure(started, &self.settings);
                 self.record_poll(&mut state, limit, Err(&error));
                 result.timed_out = Some((started, limit, error));
             } else {
                 result.next_check = Some(deadline);
             }
         }
-        if let Some(last_good) = state.last_good.filter(|_| !state.status.stale) {
-            let stale_at = last_good.elapsed.saturating_add(self.settings.stale_timeout());
+        if let Some(last_success) = state.last_success.filter(|_| !state.status.stale) {
+            let stale_at = last_success.elapsed.saturating_add(self.settings.stale_timeout());
             if now > stale_at {
                 state.status.stale = true;
                 if let Some(series) = &mut state.series {
-                    series.interrupt();
+                    series.suspend();
                 }
-                result.ended = true;
+                result.series_ended = true;
             } else {
                 result.next_check =
                     Some(result.next_check.map_or(stale_at, |deadline| deadline.min(stale_at)));
@@ -258,7 +259,7 @@ impl PolledSource {
         if !state.removed
             && let Some(metrics) = &state.metrics
         {
-            let age = state.last_good.map(|good| now.saturating_sub(good.elapsed));
+            let age = state.last_success.map(|started| now.saturating_sub(started.elapsed));
             let series = state.series.as_ref().map_or(0, SourceSeries::len);
             metrics.set_gauges(state.status.up, age, series);
         }
@@ -266,7 +267,7 @@ impl PolledSource {
 
     /// Ends the series in a forked child, where the source is not polled. Does nothing if the state
     /// is locked, because a lock that was held at the fork is never released.
-    pub(super) fn end_in_child(&self) {
+    pub(super) fn end_series_in_forked_child(&self) {
         if let Some(mut state) = self.state.try_lock() {
             state.end_series();
         }
@@ -274,7 +275,7 @@ impl PolledSource {
 
     /// Marks the source as removed, and ends its series permanently. Returns `false` if the source
     /// was already stale.
-    pub(super) fn remove(&self) -> bool {
+    pub(super) fn mark_removed(&self) -> bool {
         let mut state = self.state.lock();
         state.removed = true;
         state.condition = None;
@@ -284,7 +285,7 @@ impl PolledSource {
     pub(super) fn status(&self, now: Duration) -> SourceStatus {
         let state = self.state.lock();
         SourceStatus {
-            age: state.last_good.map(|good| now.saturating_sub(good.elapsed)),
+            age: state.last_success.map(|started| now.saturating_sub(started.elapsed)),
             series: state.series.as_ref().map_or(0, SourceSeries::len),
             ..state.status.clone()
         }
@@ -295,12 +296,12 @@ impl State {
     /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed. If
     /// the poll that has just ended started early, or at least one interval late, the schedule
     /// restarts from that poll's start, `started`.
-    fn schedule(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
-        let next = self.due.saturating_add(interval);
-        self.due = if self.status.polls == 0 && !is_manual_clock {
+    fn schedule_next_poll(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
+        let next = self.next_poll_at.saturating_add(interval);
+        self.next_poll_at = if self.status.polls == 0 && !is_manual_clock {
             // Shorten the first interval at random, to spread out sources that started together.
             started.saturating_add(with_jitter(interval))
-        } else if (self.due..next).contains(&started) {
+        } else if (self.next_poll_at..next).contains(&started) {
             next
         } else {
             started.saturating_add(interval)
@@ -310,7 +311,7 @@ impl State {
     /// Ends all series, including `up`. Returns `false` if the source was already stale.
     fn end_series(&mut self) -> bool {
         for series in self.series.iter_mut().chain(&mut self.separate_up) {
-            series.end();
+            series.end_permanently();
         }
         !std::mem::replace(&mut self.status.stale, true)
     }
@@ -320,7 +321,7 @@ impl State {
         let ends_series = settings.stale_after.is_none();
         let series = if ends_series { &mut self.series } else { &mut self.separate_up };
         if let Some(series) = series {
-            series.fail(started.unix, settings.up_metric.then_some(false));
+            series.record_failure(started.unix, settings.up_metric.then_some(false));
         }
         ends_series && !std::mem::replace(&mut self.status.stale, true)
     }
@@ -340,17 +341,17 @@ impl State {
             separate.update(started.unix, &Samples::new(), up.take());
         }
         let update = |series: &mut SourceSeries| series.update(started.unix, samples, up);
-        let mut left_out = self.series.as_mut().map_or_else(DroppedSeries::default, update);
+        let mut left_out = self.series.as_mut().map_or_else(LeftOutSeries::default, update);
         let too_long = || "a name or label is too long, or there are too many labels".to_owned();
-        left_out.add(DropReason::Invalid, oversized, too_long);
+        left_out.add(LeftOutReason::Invalid, oversized, too_long);
         for error in samples.malformed() {
-            left_out.add(DropReason::Malformed, 1, || error.to_string());
+            left_out.add(LeftOutReason::Malformed, 1, || error.to_string());
         }
-        self.last_good = Some(started);
+        self.last_success = Some(started);
         self.status.last_good = Some(started.unix);
         self.status.stale = false;
         let reasons =
-            left_out.counts.iter().filter_map(|(count, error)| Some((*count, error.clone()?)));
+            left_out.by_reason.iter().filter_map(|(count, error)| Some((*count, error.clone()?)));
         self.status.left_out = reasons.collect();
         if let Some(metrics) = &self.metrics {
             metrics.record_left_out(&left_out);

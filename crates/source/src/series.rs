@@ -13,7 +13,7 @@ use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Re
 
 tachometer_engine::labels! {
     /// Why a series was left out.
-    pub(super) enum DropReason("reason") {
+    pub(super) enum LeftOutReason("reason") {
         /// The application or another source already has this series, or defines its metric
         /// differently.
         Conflict = "conflict",
@@ -26,23 +26,23 @@ tachometer_engine::labels! {
     }
 }
 
-/// The number of dropped series and the first error, for each reason.
+/// The number of series that were left out and the first error, for each reason.
 #[derive(Clone, Debug, Default)]
-pub(super) struct DroppedSeries {
-    /// Indexed by `DropReason`.
-    pub(super) counts: [(u64, Option<String>); DropReason::VALUES.len()],
+pub(super) struct LeftOutSeries {
+    /// Indexed by `LeftOutReason`.
+    pub(super) by_reason: [(u64, Option<String>); LeftOutReason::VALUES.len()],
 }
 
-impl DroppedSeries {
+impl LeftOutSeries {
     /// Counts `series` more series that were left out. `example` returns the error message, and is
     /// called only for the first series with this reason.
     pub(super) fn add(
         &mut self,
-        reason: DropReason,
+        reason: LeftOutReason,
         series: u64,
         example: impl FnOnce() -> String,
     ) {
-        let (count, first) = &mut self.counts[reason as usize];
+        let (count, first) = &mut self.by_reason[reason as usize];
         *count += series;
         if series > 0 {
             first.get_or_insert_with(example);
@@ -51,12 +51,12 @@ impl DroppedSeries {
 }
 
 /// The label that names the source of a series.
-const SOURCE: &str = "source";
+const SOURCE_LABEL: &str = "source";
 /// The metric that reports whether the last poll succeeded.
 const UP: SeriesKey<'static> = SeriesKey::new("up", &[]);
 /// The key of the series that holds the time of the last poll. No scraped sample can have the
 /// suffix `\0`, so the key differs from that of a scraped series with the same name.
-const TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
+const POLL_TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
 
 /// The series of one source.
 #[derive(Debug)]
@@ -78,7 +78,7 @@ struct SourceInfo {
     time_ms: Option<u64>,
     /// Whether the poll time is published as a series, which is needed only if the engine keeps a
     /// history.
-    needs_time: bool,
+    publishes_poll_time: bool,
 }
 
 impl SourceSeries {
@@ -91,9 +91,9 @@ impl SourceSeries {
         is_distinct: bool,
     ) -> SourceSeries {
         let mut added_labels = settings.labels.clone();
-        let has_source_label = added_labels.iter().any(|(label, _)| label == SOURCE);
+        let has_source_label = added_labels.iter().any(|(label, _)| label == SOURCE_LABEL);
         if settings.source_label.unwrap_or(!is_distinct) && !has_source_label {
-            added_labels.push((SOURCE.to_owned(), name.to_owned()));
+            added_labels.push((SOURCE_LABEL.to_owned(), name.to_owned()));
         }
         let (table, name) = (Table::new(registry, Origin::Scraped), name.to_owned());
         let info = SourceInfo {
@@ -101,7 +101,7 @@ impl SourceSeries {
             name,
             added_labels,
             time_ms: None,
-            needs_time: false,
+            publishes_poll_time: false,
         };
         SourceSeries { table, info, has_up: false }
     }
@@ -118,7 +118,7 @@ impl SourceSeries {
 
     /// Returns the number of series that came from the source, excluding `up` and the poll time.
     pub(super) fn len(&self) -> usize {
-        let synthetic = [self.has_up && self.table.contains(UP), self.table.contains(TIME)];
+        let synthetic = [self.has_up && self.table.contains(UP), self.table.contains(POLL_TIME)];
         self.table.len() - synthetic.into_iter().map(usize::from).sum::<usize>()
     }
 
@@ -129,8 +129,8 @@ impl SourceSeries {
         time: Duration,
         samples: &Samples,
         up: Option<bool>,
-    ) -> DroppedSeries {
-        self.info.begin_poll(time);
+    ) -> LeftOutSeries {
+        self.info.record_poll_start(time);
         self.has_up = up.is_some();
         let refusals = self.table.update(|update| {
             self.info.set_poll_series(update, up);
@@ -139,18 +139,18 @@ impl SourceSeries {
                 update.set(flat.key(), flat.kind, flat.value, describe);
             });
         });
-        // Do not count a rejected poll time as a dropped series, because the history then falls
+        // Do not count a rejected poll time as a left-out series, because the history then falls
         // back to snapshot times. Skip only one rejection: a scraped series can have the same name.
-        let mut is_time_rejected = self.info.needs_time && !self.table.contains(TIME);
-        let mut left_out = DroppedSeries::default();
+        let mut is_time_rejected = self.info.publishes_poll_time && !self.table.contains(POLL_TIME);
+        let mut left_out = LeftOutSeries::default();
         for Refusal { name, cause, error } in refusals {
             if name == SCRAPE_TIME && std::mem::take(&mut is_time_rejected) {
                 continue;
             }
             let reason = match cause {
-                Cause::Conflict | Cause::Bounds | Cause::Shape => DropReason::Conflict,
-                Cause::Duplicate => DropReason::Duplicate,
-                Cause::Invalid => DropReason::Invalid,
+                Cause::Conflict | Cause::Bounds | Cause::Shape => LeftOutReason::Conflict,
+                Cause::Duplicate => LeftOutReason::Duplicate,
+                Cause::Invalid => LeftOutReason::Invalid,
             };
             left_out.add(reason, 1, || format!("{name}: {error}"));
         }
@@ -159,27 +159,27 @@ impl SourceSeries {
 
     /// Publishes the failure of the poll that began at `time`: removes the polled series, and sets
     /// `up` if it is given. The next successful poll resumes the series.
-    pub(super) fn fail(&mut self, time: Duration, up: Option<bool>) {
-        self.info.begin_poll(time);
+    pub(super) fn record_failure(&mut self, time: Duration, up: Option<bool>) {
+        self.info.record_poll_start(time);
         self.has_up = up.is_some();
         self.table.interrupt(|update| self.info.set_poll_series(update, up));
     }
 
     /// Removes all series. The next successful poll resumes them, so the earlier values of counters
     /// and histograms are not counted again.
-    pub(super) fn interrupt(&mut self) {
+    pub(super) fn suspend(&mut self) {
         self.table.interrupt(|_| ());
     }
 
     /// Removes all series permanently.
-    pub(super) fn end(&mut self) {
+    pub(super) fn end_permanently(&mut self) {
         self.table.update(|_| ());
     }
 }
 
 impl SourceInfo {
     /// Records the start of a poll. `time` is the time since the Unix epoch.
-    fn begin_poll(&mut self, time: Duration) {
+    fn record_poll_start(&mut self, time: Duration) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         // The history identifies polls by their times, so the times must increase: if the clock has
         // not advanced, use the previous time plus 1 ms. If the clock goes back by a second or
@@ -188,7 +188,7 @@ impl SourceInfo {
             Some(last) if last >= now && last - now < 1_000 => last + 1,
             _ => now,
         });
-        self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
+        self.publishes_poll_time = self.publishes_poll_time || needs_scrape_times(&self.registry);
     }
 
     /// Sets the series that describe the poll: its time if that is needed, and `up` if it is given.
@@ -201,8 +201,8 @@ impl SourceInfo {
             precision: Precision::Two,
             buckets: Buckets::Auto,
         };
-        if let Some(time_ms) = self.time_ms.filter(|_| self.needs_time) {
-            update.set(TIME, Kind::Gauge, ExternalValue::ScrapeTime(time_ms as f64 / 1e3), || {
+        if let Some(time_ms) = self.time_ms.filter(|_| self.publishes_poll_time) {
+            update.set(POLL_TIME, Kind::Gauge, ExternalValue::ScrapeTime(time_ms as f64 / 1e3), || {
                 let help =
                     "When the source's last scrape started, in seconds since the Unix epoch.";
                 let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());

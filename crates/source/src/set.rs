@@ -58,7 +58,7 @@ pub(super) struct SourceSet {
 struct StopGuard {
     shared: Arc<SourceSet>,
     /// Each source's name and polling thread. Dropping a `Caller` stops its thread.
-    workers: Mutex<Vec<(String, Caller)>>,
+    pollers: Mutex<Vec<(String, Caller)>>,
 }
 
 /// Returns a builder for sources whose failures are neither logged nor shown in health reports. Use
@@ -104,12 +104,12 @@ impl SourcesBuilder {
             metrics: register_own_metrics(engine.registry(), metrics::Sources::register)?,
             watchdog: OnceLock::new(),
         });
-        let guard = Arc::new(StopGuard { shared: shared.clone(), workers: Mutex::default() });
+        let guard = Arc::new(StopGuard { shared: shared.clone(), pollers: Mutex::default() });
         let sources = Sources { shared: shared.clone(), guard };
         if !shared.engine.is_manual() {
             let set = shared.clone();
             // The thread waits for the delay that `check` returns, and exits on `None`.
-            let check = move || set.engine.if_alive().map(|_| set.check());
+            let check = move || set.engine.if_alive().map(|_| set.check_deadlines());
             let watchdog = Caller::start("tachometer-sources", "start the sources' thread", check)?;
             let _ = shared.watchdog.set(watchdog);
         }
@@ -139,6 +139,7 @@ impl Sources {
     /// - the operating system cannot start a thread.
     pub fn add(&self, source: impl Source + 'static, settings: PollSettings) -> Result<(), Error> {
         let shared = &self.shared;
+        // The engine is inherited if this process is a forked child.
         if shared.engine.is_inherited() {
             return Err(Error::NotRunning("these sources belong to the parent process"));
         }
@@ -182,7 +183,7 @@ impl Sources {
         let set = shared.clone();
         let poll = move || set.engine.if_alive().map(|_| set.poll_if_due(&entry));
         match Caller::start("tachometer-source", "start a source's thread", poll) {
-            Ok(worker) => self.guard.workers.lock().push((name, worker)),
+            Ok(poller) => self.guard.pollers.lock().push((name, poller)),
             Err(error) => {
                 shared.entries.lock().retain(|entry| entry.name != name);
                 return Err(error);
@@ -204,12 +205,12 @@ impl Sources {
         let entry = entries.remove(index);
         drop(entries);
         self.shared.end_series(&entry);
-        let mut workers = self.guard.workers.lock();
-        let index = workers.iter().position(|(source_name, _)| source_name == name);
-        let worker = index.map(|index| workers.swap_remove(index));
-        // Dropping the worker may wait for its thread to exit, so release the lock first.
-        drop(workers);
-        drop(worker);
+        let mut pollers = self.guard.pollers.lock();
+        let index = pollers.iter().position(|(source_name, _)| source_name == name);
+        let poller = index.map(|index| pollers.swap_remove(index));
+        // Dropping the poller may wait for its thread to exit, so release the lock first.
+        drop(pollers);
+        drop(poller);
         true
     }
 
@@ -235,10 +236,10 @@ impl Sources {
         if self.shared.engine.is_manual() {
             let now = self.shared.engine.now().elapsed;
             let entries = self.shared.entries();
-            for entry in entries.iter().filter(|entry| entry.due() <= now) {
+            for entry in entries.iter().filter(|entry| entry.next_poll_at() <= now) {
                 self.shared.poll(entry);
             }
-            self.shared.check();
+            self.shared.check_deadlines();
         }
     }
 
@@ -248,7 +249,7 @@ impl Sources {
         for entry in self.shared.entries() {
             self.shared.poll(&entry);
         }
-        self.shared.check();
+        self.shared.check_deadlines();
     }
 }
 
@@ -265,36 +266,36 @@ impl SourceSet {
     /// Polls one source, unless it is already being polled.
     fn poll(&self, entry: &PolledSource) {
         let Some(mut source) = entry.source.try_lock() else { return };
-        if !entry.begin(self.engine.now()) {
+        if !entry.begin_poll(self.engine.now()) {
             return;
         }
         self.schedule_watchdog(entry);
         let limits = entry.settings.limits;
         let result = catch_unwind(AssertUnwindSafe(|| source.poll(&limits)));
         let result = result.unwrap_or(Err(SourceError::Panicked));
-        let completed = entry.end(self.engine.now(), result, self.engine.is_manual());
+        let completed = entry.finish_poll(self.engine.now(), result, self.engine.is_manual());
         self.schedule_watchdog(entry);
-        if let Some(CompletedPoll { started: time, took, result, ended }) = completed {
+        if let Some(CompletedPoll { started: time, took, result, series_ended }) = completed {
             let polled = Polled { source: &entry.name, time, took, outcome: result.as_ref() };
             self.notify_receivers(entry, |receiver| receiver.polled(&polled));
-            if ended {
+            if series_ended {
                 self.notify_ended(entry, time);
             }
         }
     }
 
     /// Handles timeouts and stale series. Returns the time until the next check.
-    fn check(&self) -> Duration {
+    fn check_deadlines(&self) -> Duration {
         let now = self.engine.now();
         let mut next_check: Option<Duration> = None;
         for entry in self.entries() {
-            let result = entry.check(now.elapsed);
+            let result = entry.check_deadlines(now.elapsed);
             next_check = next_check.into_iter().chain(result.next_check).min();
             if let Some((time, took, error)) = result.timed_out {
                 let polled = Polled { source: &entry.name, time, took, outcome: Err(&error) };
                 self.notify_receivers(&entry, |receiver| receiver.polled(&polled));
             }
-            if result.ended {
+            if result.series_ended {
                 self.notify_ended(&entry, now);
             }
         }
@@ -306,7 +307,7 @@ impl SourceSet {
 
     /// Ends the series of a source that is removed.
     fn end_series(&self, entry: &PolledSource) {
-        if entry.remove() {
+        if entry.mark_removed() {
             self.notify_ended(entry, self.engine.now());
         }
     }
@@ -331,13 +332,13 @@ impl SourceSet {
             // held at the time of the fork is never released.
             if let Some(entries) = self.entries.try_lock() {
                 for entry in entries.iter() {
-                    entry.end_in_child();
+                    entry.end_series_in_forked_child();
                 }
             }
             return;
         }
         if self.engine.is_manual() {
-            self.check();
+            self.check_deadlines();
         }
         let now = self.engine.now().elapsed;
         for entry in self.entries() {
@@ -347,7 +348,7 @@ impl SourceSet {
 
     /// Polls a source if it is due. Returns the time until the next poll.
     fn poll_if_due(&self, entry: &PolledSource) -> Duration {
-        let until_due = || entry.due().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
+        let until_due = || entry.next_poll_at().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
         if until_due().is_zero() {
             if entry.awaits_snapshot()
                 && entry.settings.interval

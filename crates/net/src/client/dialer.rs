@@ -26,7 +26,7 @@ pub struct Dialer {
     #[cfg(feature = "tls")]
     tls: Option<TlsClient>,
     /// The number of failed requests. A connection opened before a failure is not reused.
-    failures: AtomicU64,
+    failure_count: AtomicU64,
     /// The most recent connection, which `abort` shuts down.
     latest_stream: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
@@ -55,7 +55,7 @@ impl Dialer {
             uses_tunnel: false,
             #[cfg(feature = "tls")]
             tls: None,
-            failures: AtomicU64::new(0),
+            failure_count: AtomicU64::new(0),
             latest_stream: Mutex::default(),
             is_aborted: AtomicBool::new(false),
             on_connect: Mutex::default(),
@@ -75,7 +75,7 @@ impl Dialer {
         protocol: Protocol,
         lookup: Option<Arc<Lookup>>,
     ) -> Result<Dialer, Error> {
-        Dialer::check(url, settings)?;
+        Dialer::check_settings(url, settings)?;
         let proxy = match (&settings.proxy, &lookup) {
             (None, Some(_)) => None,
             (setting, _) => Proxy::select(url, setting.as_ref())?,
@@ -97,7 +97,7 @@ impl Dialer {
     ///
     /// # Errors
     /// Returns an error if the TLS settings do not fit the URL or the proxy's URL is invalid.
-    pub fn check(url: &Url, settings: &Settings) -> Result<(), Error> {
+    pub fn check_settings(url: &Url, settings: &Settings) -> Result<(), Error> {
         let invalid = |setting, reason: &str| {
             Err(Error::InvalidSetting { setting, reason: reason.to_owned() })
         };
@@ -141,9 +141,9 @@ impl Dialer {
                 .remaining()
                 .map(|remaining| remaining / (addresses.len() - tried).min(2) as u32);
             match timeout.and_then(|timeout| TcpStream::connect_timeout(address, timeout)) {
-                Ok(stream) => return self.prepare(stream, deadline),
+                Ok(stream) => return self.finish_connecting(stream, deadline),
                 Err(_) if deadline.remaining().is_err() => {
-                    return Err(Failure::of_io(&ErrorKind::TimedOut.into(), "while connecting"));
+                    return Err(Failure::from_io(&ErrorKind::TimedOut.into(), "while connecting"));
                 }
                 Err(error) => last_error = format!("{address}: {error}"),
             }
@@ -162,7 +162,7 @@ impl Dialer {
 
     /// Registers a new connection so that `abort` can shut it down, and opens the tunnel through
     /// the proxy if one is needed.
-    fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
+    fn finish_connecting(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
         self.drop_on_connect(None);
         // Ignore an error, because without this option requests only take longer.
         let _ = stream.set_nodelay(true);
@@ -170,7 +170,7 @@ impl Dialer {
         *self.latest_stream.lock() = Arc::downgrade(&stream);
         if self.is_aborted() {
             let error = io::Error::from(ErrorKind::ConnectionAborted);
-            return Err(Failure::of_io(&error, "while connecting"));
+            return Err(Failure::from_io(&error, "while connecting"));
         }
         let mut socket = Socket { stream: Stream::Tcp(stream), deadline };
         if let Some(proxy) = self.proxy.as_ref().filter(|_| self.uses_tunnel) {
@@ -186,20 +186,20 @@ impl Dialer {
 
     /// Records a failed request. The next request resolves the hostname again and uses a new
     /// connection. If the request `timed_out`, the next request also tries another address first.
-    pub fn failed(&self, timed_out: bool) {
+    pub fn record_failure(&self, timed_out: bool) {
         self.resolver.invalidate(timed_out);
-        self.failures.fetch_add(1, Ordering::Relaxed);
+        self.failure_count.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the number of failed requests so far.
-    pub(super) fn failures(&self) -> u64 {
-        self.failures.load(Ordering::Relaxed)
+    pub(super) fn failure_count(&self) -> u64 {
+        self.failure_count.load(Ordering::Relaxed)
     }
 
     /// Shuts down the latest connection, and makes all later ones fail.
     pub fn abort(&self) {
-        // Relaxed is enough because of the `latest_stream` lock: either `prepare` sees this flag,
-        // or this method sees the stream that `prepare` stored.
+        // Relaxed is enough because of the `latest_stream` lock: either `finish_connecting` sees
+        // this flag, or this method sees the stream that `finish_connecting` stored.
         self.is_aborted.store(true, Ordering::Relaxed);
         if let Some(stream) = self.latest_stream.lock().upgrade() {
             let _ = stream.shutdown(Shutdown::Both);

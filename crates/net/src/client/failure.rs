@@ -41,7 +41,7 @@ impl Failure {
 
     /// Classifies the I/O error of a connection. `during` names the step for the message, such as
     /// "while connecting".
-    pub fn of_io(error: &io::Error, during: &str) -> Failure {
+    pub fn from_io(error: &io::Error, during: &str) -> Failure {
         let inner = error.get_ref();
         // The connector passes a `Failure` through `ureq` by wrapping it in an `io::Error`.
         if let Some(failure) = inner.and_then(|inner| inner.downcast_ref::<Failure>()) {
@@ -68,8 +68,8 @@ impl Failure {
     pub(super) fn from_ureq(error: &ureq::Error) -> Failure {
         const DURING: &str = "before the response was complete";
         let message = match error {
-            ureq::Error::Timeout(_) => return Failure::of_io(&ErrorKind::TimedOut.into(), DURING),
-            ureq::Error::Io(error) => return Failure::of_io(error, DURING),
+            ureq::Error::Timeout(_) => return Failure::from_io(&ErrorKind::TimedOut.into(), DURING),
+            ureq::Error::Io(error) => return Failure::from_io(error, DURING),
             ureq::Error::Protocol(error) => {
                 format!("the response is not HTTP: {}", sanitize_message(&error.to_string()))
             }

@@ -9,16 +9,16 @@ use tachometer_engine::Error;
 /// Validated headers.
 #[derive(Debug)]
 pub struct Headers {
-    values: Vec<(HeaderName, Reloading<Value>)>,
+    values: Vec<(HeaderName, Reloading<ValueWithSecrets>)>,
     /// The secrets that do not come from headers.
     redactor: Redactor,
     /// Whether the secret of any header is read from a file.
-    has_files: bool,
+    has_secrets_from_files: bool,
 }
 
 /// The value of a header, and the secrets in it that must be redacted from responses.
 #[derive(Clone)]
-struct Value {
+struct ValueWithSecrets {
     header: HeaderValue,
     secrets: Vec<Secret>,
 }
@@ -41,14 +41,14 @@ impl Headers {
             let convert = move |text: &str| header_value(&header_name, &scheme, text);
             values.push((name, secret.reloading("header", convert)?));
         }
-        let has_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
-        Ok(Headers { values, redactor, has_files })
+        let has_secrets_from_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
+        Ok(Headers { values, redactor, has_secrets_from_files })
     }
 
     /// Returns `true` if a secret comes from a file. The file can change, so a request whose
     /// credentials were rejected may succeed later.
-    pub fn can_change(&self) -> bool {
-        self.has_files
+    pub fn has_secrets_from_files(&self) -> bool {
+        self.has_secrets_from_files
     }
 
     /// Inserts the headers into `request` with their current values. Returns a redactor that
@@ -56,7 +56,7 @@ impl Headers {
     pub fn apply(&self, request: &mut HeaderMap) -> Redactor {
         let mut redactor = self.redactor.clone();
         for (name, value) in &self.values {
-            let Value { header, secrets } = value.get();
+            let ValueWithSecrets { header, secrets } = value.get();
             request.insert(name, header);
             for secret in secrets.iter() {
                 redactor.add(secret.reveal());
@@ -67,7 +67,7 @@ impl Headers {
 }
 
 /// Builds the value of the header `name` from `secret`. The error is a message for the user.
-fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Value, String> {
+fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<ValueWithSecrets, String> {
     let mut secrets = vec![Secret::new(secret)];
     let text = match scheme {
         Scheme::Plain => secret.to_owned(),
@@ -80,5 +80,5 @@ fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Valu
     let mut header = HeaderValue::from_str(&text)
         .map_err(|_| format!("the value of {name} must be one line of text"))?;
     header.set_sensitive(true);
-    Ok(Value { header, secrets })
+    Ok(ValueWithSecrets { header, secrets })
 }

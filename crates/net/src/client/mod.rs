@@ -47,8 +47,8 @@ pub struct Options {
     pub keep_alive: bool,
     /// Replaces the system resolver.
     pub lookup: Option<Arc<Lookup>>,
-    /// The secrets of a request besides those in its headers.
-    pub secrets: Redactor,
+    /// Redacts the secrets that a request has outside its headers, such as in its query.
+    pub redactor: Redactor,
 }
 
 tachometer_engine::debug! { Options { keep_alive } }
@@ -63,7 +63,7 @@ impl Options {
     /// may contain a token.
     pub fn redacting_query(url: &Url) -> Options {
         let mut options = Options::default();
-        options.secrets.add_query(url.query.as_deref().unwrap_or_default());
+        options.redactor.add_query(url.query.as_deref().unwrap_or_default());
         options
     }
 }
@@ -73,7 +73,7 @@ pub struct Client {
     agent: Agent,
     route: Route,
     /// The prefix of each request's URL.
-    base: String,
+    base_url: String,
     /// See [`Client::origin`].
     origin: String,
     headers: Headers,
@@ -99,10 +99,10 @@ impl Client {
     /// Returns an error if a header is invalid.
     #[cfg(unix)]
     pub fn at_socket(socket: &Path, path: &str, settings: &Settings) -> Result<Client, Error> {
-        let base = format!("http://localhost{path}");
+        let base_url = format!("http://localhost{path}");
         let origin = format!("unix:{}", socket.display());
         let route = Route::Unix(socket.to_owned());
-        Client::with_route(route, base, origin, settings, Options::keep_alive())
+        Client::with_route(route, base_url, origin, settings, Options::keep_alive())
     }
 
     /// Returns an error, because this system has no Unix sockets.
@@ -117,12 +117,12 @@ impl Client {
 
     fn with_route(
         route: Route,
-        base: String,
+        base_url: String,
         origin: String,
         settings: &Settings,
         options: Options,
     ) -> Result<Client, Error> {
-        let Options { keep_alive, secrets, .. } = options;
+        let Options { keep_alive, redactor, .. } = options;
         for Header { name, .. } in &settings.headers {
             if keep_alive && RESERVED_HEADERS.contains(&&*name.to_ascii_lowercase()) {
                 let reason = format!("{name:?}: the client sets this header itself");
@@ -144,8 +144,8 @@ impl Client {
                 .max_response_header_size(MAX_PUSH_RESPONSE_HEAD_BYTES)
         };
         let agent = Agent::with_parts(config.build(), route.clone(), NoResolver);
-        let headers = Headers::new(&settings.headers, secrets)?;
-        Ok(Client { agent, route, base, origin, headers, keep_alive })
+        let headers = Headers::new(&settings.headers, redactor)?;
+        Ok(Client { agent, route, base_url, origin, headers, keep_alive })
     }
 
     /// Returns the scheme, host and port, or `unix:PATH` for a Unix socket. Unlike the rest of the
@@ -174,26 +174,26 @@ impl Client {
         timeout: Duration,
     ) -> Result<ClientResponse, Failure> {
         let mut request = Request::new(());
-        let uri = Uri::try_from(format!("{}{suffix}", self.base));
+        let uri = Uri::try_from(format!("{}{suffix}", self.base_url));
         *request.uri_mut() =
             uri.map_err(|error| Failure::new(FailureKind::Malformed, error.to_string()))?;
         *request.method_mut() = method;
         let redactor = self.fill_headers(request.headers_mut(), headers);
         let deadline = Deadline::after(timeout);
         let mut result = self.send_once(request.clone(), body, deadline);
-        if self.keep_alive && result.as_ref().is_err_and(is_closed) {
+        if self.keep_alive && result.as_ref().is_err_and(is_connection_closed) {
             result = self.send_once(request, body, deadline);
         }
         let result = result.map_err(|error| Failure::from_ureq(&error));
         if !result.as_ref().is_ok_and(|response| response.status().is_success()) {
             let timed_out =
                 result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
-            self.dialer().inspect(|dialer| dialer.failed(timed_out));
+            self.dialer().inspect(|dialer| dialer.record_failure(timed_out));
         }
         Ok(ClientResponse {
             response: result?,
             redactor,
-            credentials_can_change: self.headers.can_change(),
+            credentials_can_change: self.headers.has_secrets_from_files(),
         })
     }
 
@@ -233,7 +233,7 @@ impl Client {
 }
 
 /// Returns `true` if `error` means that the connection was closed.
-fn is_closed(error: &ureq::Error) -> bool {
+fn is_connection_closed(error: &ureq::Error) -> bool {
     use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
     let ureq::Error::Io(error) = error else { return false };
     matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof)
@@ -255,7 +255,7 @@ impl ClientResponse {
 
     /// Returns `true` if the server rejected credentials that come from a file. The file may be
     /// about to get new credentials, so the request may succeed later.
-    pub fn awaits_credentials(&self) -> bool {
+    pub fn is_retryable_auth_failure(&self) -> bool {
         self.credentials_can_change && matches!(self.status(), 401 | 403)
     }
 
@@ -270,7 +270,7 @@ impl ClientResponse {
         self.response.headers().get(name)?.to_str().ok()
     }
 
-    /// Returns the secrets that the request contained.
+    /// Returns a redactor that removes the request's secrets from text.
     pub fn redactor(&self) -> &Redactor {
         &self.redactor
     }
@@ -296,7 +296,7 @@ impl ClientResponse {
     }
 
     /// Returns the start of the body as one line without secrets, for an error message.
-    pub fn message(&mut self) -> String {
+    pub fn body_excerpt(&mut self) -> String {
         let body = self.partial_body();
         sanitize_message(&self.redactor.redact(&String::from_utf8_lossy(&body)))
     }

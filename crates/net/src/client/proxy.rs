@@ -65,7 +65,7 @@ impl Proxy {
 
     /// Asks the proxy at the other end of `socket` for a tunnel to `target`.
     pub(super) fn tunnel(&self, socket: &mut Socket, target: &Authority) -> Result<(), Failure> {
-        let to_failure = |error| Failure::of_io(&error, "while waiting for the proxy");
+        let to_failure = |error| Failure::from_io(&error, "while waiting for the proxy");
         let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n");
         if let Some(value) = &self.authorization {
             request += &format!("Proxy-Authorization: {}\r\n", value.reveal());

@@ -34,16 +34,16 @@ struct State {
     /// The addresses from the last lookup, or the reason why it failed.
     result: Result<Vec<SocketAddr>, String>,
     /// The time until which `result` may be reused.
-    expires: Option<Instant>,
+    expires_at: Option<Instant>,
     /// Whether a lookup is in progress.
-    is_running: bool,
+    is_resolving: bool,
     /// The index of the address to try first, modulo the number of addresses.
-    first: usize,
+    first_index: usize,
 }
 
 impl Resolver {
     pub(super) fn new(authority: Authority, lookup: Option<Arc<Lookup>>) -> Resolver {
-        let state = State { result: Ok(Vec::new()), expires: None, is_running: false, first: 0 };
+        let state = State { result: Ok(Vec::new()), expires_at: None, is_resolving: false, first_index: 0 };
         Resolver { authority, lookup, state: Mailbox::new(state) }
     }
 
@@ -57,18 +57,18 @@ impl Resolver {
             Failure::new(FailureKind::Resolve, message)
         };
         let mut state = self.state.lock();
-        if state.expires.is_none_or(|expires| expires <= Instant::now()) {
-            if !state.is_running {
+        if state.expires_at.is_none_or(|expires_at| expires_at <= Instant::now()) {
+            if !state.is_resolving {
                 self.start_lookup().map_err(|error| to_failure(&error))?;
-                state.is_running = true;
+                state.is_resolving = true;
             }
-            state = self.state.wait_while(state, Some(deadline.0), |state| state.is_running);
-            if state.is_running {
+            state = self.state.wait_while(state, Some(deadline.0), |state| state.is_resolving);
+            if state.is_resolving {
                 return Err(to_failure(&"the timeout expired"));
             }
         }
         let mut addresses = state.result.clone().map_err(|reason| to_failure(&reason))?;
-        let first = state.first.checked_rem(addresses.len());
+        let first = state.first_index.checked_rem(addresses.len());
         addresses.rotate_left(first.ok_or_else(|| to_failure(&"it has no address"))?);
         Ok(addresses)
     }
@@ -77,8 +77,8 @@ impl Resolver {
     /// tries another address first, so that an unresponsive address does not hide the others.
     pub(super) fn invalidate(&self, timed_out: bool) {
         let mut state = self.state.lock();
-        state.expires = None;
-        state.first += usize::from(timed_out);
+        state.expires_at = None;
+        state.first_index += usize::from(timed_out);
     }
 
     /// Starts a thread that looks up the hostname and stores the result in `state`.
@@ -95,9 +95,9 @@ impl Resolver {
                 .unwrap_or_else(|_| Err(io::Error::other("the resolver panicked")));
             let is_usable = result.as_ref().is_ok_and(|found| !found.is_empty());
             state.update(|state| {
-                state.expires = is_usable.then(|| Instant::now() + MAX_AGE);
+                state.expires_at = is_usable.then(|| Instant::now() + MAX_AGE);
                 state.result = result.map_err(|error| error.to_string());
-                state.is_running = false;
+                state.is_resolving = false;
             });
         };
         spawn_thread("tachometer-dns", resolve).map(drop)

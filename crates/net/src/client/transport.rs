@@ -53,7 +53,7 @@ impl Route {
 }
 
 /// Converts a timeout of `ureq` to a deadline.
-fn deadline(timeout: NextTimeout) -> Deadline {
+fn to_deadline(timeout: NextTimeout) -> Deadline {
     let is_unlimited = timeout.after.is_not_happening();
     Deadline::after(if is_unlimited { Duration::MAX } else { *timeout.after })
 }
@@ -69,8 +69,8 @@ impl Connector for Route {
         let (config, uri) = (details.config, details.uri);
         let is_forwarded = self.dialer().is_some_and(|dialer| dialer.forwarding_proxy().is_some());
         Ok(Some(Connection {
-            failures_at_open: self.dialer().map_or(0, Dialer::failures),
-            stream: self.open(deadline(details.timeout)).map_err(io::Error::other)?,
+            failures_at_open: self.dialer().map_or(0, Dialer::failure_count),
+            stream: self.open(to_deadline(details.timeout)).map_err(io::Error::other)?,
             route: self.clone(),
             buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
             is_tls: details.needs_tls(),
@@ -166,7 +166,7 @@ impl Transport for Connection {
         if self.has_write_failed {
             return Ok(());
         }
-        self.stream.socket().deadline = deadline(timeout);
+        self.stream.socket().deadline = to_deadline(timeout);
         let output = &self.buffers.output()[..amount];
         // The first slash in the request line is the start of the path.
         let insertion = self.origin.take().zip(output.iter().position(|byte| *byte == b'/'));
@@ -178,7 +178,7 @@ impl Transport for Connection {
         };
         match written.and_then(|()| self.stream.flush()) {
             Err(error) if error.kind() == ErrorKind::TimedOut => {
-                Err(io::Error::other(Failure::of_io(&error, "while sending the request")).into())
+                Err(io::Error::other(Failure::from_io(&error, "while sending the request")).into())
             }
             written => {
                 self.has_write_failed = written.is_err();
@@ -188,7 +188,7 @@ impl Transport for Connection {
     }
 
     fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, ureq::Error> {
-        self.stream.socket().deadline = deadline(timeout);
+        self.stream.socket().deadline = to_deadline(timeout);
         let amount = self.stream.receive(self.buffers.input_append_buf())?;
         self.buffers.input_appended(amount);
         Ok(amount > 0)
@@ -197,7 +197,7 @@ impl Transport for Connection {
     fn is_open(&mut self) -> bool {
         self.is_reusable
             && !self.has_write_failed
-            && self.route.dialer().is_none_or(|dialer| dialer.failures() == self.failures_at_open)
+            && self.route.dialer().is_none_or(|dialer| dialer.failure_count() == self.failures_at_open)
             && self.stream.socket().is_idle()
     }
 

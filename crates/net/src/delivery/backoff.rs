@@ -17,7 +17,7 @@ pub struct Backoff {
     /// The end of the exponential backoff.
     backoff_until: Option<Instant>,
     /// The end of the delay that the server requested.
-    requested_until: Option<Instant>,
+    retry_after_until: Option<Instant>,
 }
 
 impl Backoff {
@@ -30,7 +30,7 @@ impl Backoff {
             max_retry_after,
             failures: 0,
             backoff_until: None,
-            requested_until: None,
+            retry_after_until: None,
         }
     }
 
@@ -40,18 +40,18 @@ impl Backoff {
         let doubled = self.initial_delay.saturating_mul(1 << self.failures.min(30));
         self.failures = self.failures.saturating_add(1);
         self.backoff_until = Some(now + with_jitter(doubled.min(self.max_delay)));
-        self.requested_until = retry_after.map(|delay| now + delay.min(self.max_retry_after));
+        self.retry_after_until = retry_after.map(|delay| now + delay.min(self.max_retry_after));
     }
 
     /// Returns the earliest time of the next attempt, or `None` if no delay is pending.
     pub(super) fn retry_at(&self) -> Option<Instant> {
-        self.backoff_until.max(self.requested_until)
+        self.backoff_until.max(self.retry_after_until)
     }
 
-    /// Clears the pending delay when an attempt starts.
-    pub(super) fn begin_attempt(&mut self) {
+    /// Clears the backoff and the requested delay, but keeps the number of failures.
+    pub(super) fn clear_delays(&mut self) {
         self.backoff_until = None;
-        self.requested_until = None;
+        self.retry_after_until = None;
     }
 
     /// Cancels the exponential backoff, so that the next failure starts from `initial_delay` again.
@@ -73,7 +73,7 @@ pub fn with_jitter(max: Duration) -> Duration {
 
 /// Parses a `Retry-After` value, which is a number of seconds or a date, into a delay. Returns
 /// `None` if it is neither. `now` is the time since the Unix epoch.
-pub fn retry_after(value: &str, now: Duration) -> Option<Duration> {
+pub fn parse_retry_after(value: &str, now: Duration) -> Option<Duration> {
     if !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()) {
         // Saturate if the number overflows.
         return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX)));
@@ -121,7 +121,7 @@ mod tests {
         backoff.record_failure(Some(SECOND), now);
         backoff.reset();
         assert_eq!(backoff.retry_at(), Some(now + SECOND));
-        backoff.begin_attempt();
+        backoff.clear_delays();
         assert_eq!(backoff.retry_at(), None);
     }
 
@@ -135,13 +135,13 @@ mod tests {
     fn retry_after_accepts_seconds_and_dates() {
         // Sun, 06 Nov 1994 08:49:37 GMT, which is 23 seconds before `date`.
         let now = Duration::from_secs(784_111_777);
-        assert_eq!(retry_after("120", now), Some(Duration::from_secs(120)));
+        assert_eq!(parse_retry_after("120", now), Some(Duration::from_secs(120)));
         let date = "Sun, 06 Nov 1994 08:50:00 GMT";
-        assert_eq!(retry_after(date, now), Some(Duration::from_secs(23)));
-        assert_eq!(retry_after(date, now + now), Some(Duration::ZERO));
-        assert_eq!(retry_after("9".repeat(40).as_str(), now).unwrap().as_secs(), u64::MAX);
+        assert_eq!(parse_retry_after(date, now), Some(Duration::from_secs(23)));
+        assert_eq!(parse_retry_after(date, now + now), Some(Duration::ZERO));
+        assert_eq!(parse_retry_after("9".repeat(40).as_str(), now).unwrap().as_secs(), u64::MAX);
         for bad in ["", "-1", "1.5", "soon", "Wed, 31 Dec 1969 23:59:59 GMT"] {
-            assert_eq!(retry_after(bad, now), None);
+            assert_eq!(parse_retry_after(bad, now), None);
         }
     }
 

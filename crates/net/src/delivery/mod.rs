@@ -12,7 +12,7 @@ mod backoff;
 mod outcome;
 mod reporter;
 
-pub use backoff::{Backoff, retry_after, with_jitter};
+pub use backoff::{Backoff, parse_retry_after, with_jitter};
 pub use outcome::{Outcome, Reason};
 pub use reporter::{Metrics, Reporter, Status, Wording};
 
@@ -46,7 +46,7 @@ pub struct Delivery<Q: Queue> {
     flush_deadline: Option<Instant>,
     /// Whether the attempt in progress started before the final flush. If such an attempt fails, it
     /// is retried without a backoff, so that the flush makes at least one attempt of its own.
-    predates_flush: bool,
+    attempt_predates_flush: bool,
 }
 
 impl<Q: Queue> Delivery<Q> {
@@ -58,7 +58,7 @@ impl<Q: Queue> Delivery<Q> {
             is_attempting: false,
             batch: None,
             flush_deadline: None,
-            predates_flush: false,
+            attempt_predates_flush: false,
         }
     }
 
@@ -73,7 +73,7 @@ impl<Q: Queue> Delivery<Q> {
         if self.is_attempting || self.backoff.retry_at().is_some_and(|at| now < at) {
             return;
         }
-        self.backoff.begin_attempt();
+        self.backoff.clear_delays();
         self.batch = self.queue.next_batch();
         self.is_attempting = self.batch.is_some();
     }
@@ -88,7 +88,7 @@ impl<Q: Queue> Delivery<Q> {
             // The endpoint has responded, so there is no need to back off.
             _ => self.backoff.reset(),
         }
-        if std::mem::take(&mut self.predates_flush) {
+        if std::mem::take(&mut self.attempt_predates_flush) {
             self.backoff.reset();
         }
     }
@@ -106,7 +106,7 @@ impl<Q: Queue> Delivery<Q> {
             return;
         }
         self.flush_deadline = Some(deadline);
-        self.predates_flush = self.is_attempting;
+        self.attempt_predates_flush = self.is_attempting;
         self.backoff.reset();
     }
 

@@ -66,9 +66,9 @@ pub struct Reporter<F: LabelEnum, D: LabelEnum> {
     endpoint: String,
     wording: &'static Wording,
     /// Raised while attempts fail.
-    failing: Condition,
+    failure_condition: Condition,
     /// Raised when items are dropped.
-    loss: Condition,
+    loss_condition: Condition,
 }
 
 impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
@@ -82,35 +82,35 @@ impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
         metrics: Option<Metrics<F, D>>,
     ) -> Self {
         let Wording { recovered, items_are, .. } = wording;
-        let failing = engine.condition(part, format!("{endpoint} {recovered}"));
-        let loss = engine.condition(part, format!("{endpoint}: {items_are} no longer dropped"));
-        Reporter { status: Status::default(), metrics, endpoint, wording, failing, loss }
+        let failure_condition = engine.condition(part, format!("{endpoint} {recovered}"));
+        let loss_condition = engine.condition(part, format!("{endpoint}: {items_are} no longer dropped"));
+        Reporter { status: Status::default(), metrics, endpoint, wording, failure_condition, loss_condition }
     }
 
-    /// Reports the outcome of an attempt to send `items` items. If the items are dropped, the
+    /// Reports the outcome of sending `item_count` items. If the items are dropped, the
     /// caller must also call [`count_dropped`](Self::count_dropped).
-    pub fn report(&mut self, outcome: &Outcome, items: u64) {
+    pub fn report(&mut self, outcome: &Outcome, item_count: u64) {
         match outcome {
             Outcome::Delivered => {
                 let now = unix_now();
-                self.failing.clear();
-                self.status.sent += items;
+                self.failure_condition.clear();
+                self.status.sent += item_count;
                 self.status.last_success = Some(now);
                 self.status.last_error = None;
                 if let Some(metrics) = &self.metrics {
-                    metrics.sent.add(items);
+                    metrics.sent.add(item_count);
                     metrics.last_success.set(now.as_secs_f64());
                 }
             }
             Outcome::Failed { reason, message, .. } => {
                 let Wording { failing, retrying, .. } = self.wording;
                 let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
-                self.failing.raise(Level::Warn, warning);
+                self.failure_condition.raise(Level::Warn, warning);
                 self.count_failure(*reason, message);
             }
             Outcome::Resend { message } => self.count_failure(Reason::Refused, message),
             Outcome::Dropped { reason, message } => {
-                self.log_loss(message);
+                self.log_data_loss(message);
                 self.count_failure(*reason, message);
             }
         }
@@ -129,24 +129,24 @@ impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
     }
 
     /// Counts dropped items, without logging them.
-    pub fn count_dropped(&mut self, reason: D, items: u64) {
-        self.status.dropped += items;
+    pub fn count_dropped(&mut self, reason: D, item_count: u64) {
+        self.status.dropped += item_count;
         if let Some(metrics) = &self.metrics {
-            metrics.dropped.at(reason).add(items);
+            metrics.dropped.at(reason).add(item_count);
         }
     }
 
     /// Logs that items are dropped because of `cause`.
-    pub fn log_loss(&self, cause: impl Display) {
+    pub fn log_data_loss(&self, cause: impl Display) {
         let message = format!("{}: {} dropped: {cause}", self.endpoint, self.wording.items_are);
-        self.loss.occurred(Level::Error, message);
+        self.loss_condition.occurred(Level::Error, message);
     }
 
     /// Sets the number of queued items.
-    pub fn set_waiting(&mut self, items: usize) {
-        self.status.waiting = items;
+    pub fn set_waiting(&mut self, item_count: usize) {
+        self.status.waiting = item_count;
         if let Some(metrics) = &self.metrics {
-            metrics.waiting.set(items as f64);
+            metrics.waiting.set(item_count as f64);
         }
     }
 }

@@ -37,12 +37,12 @@ impl TlsClient {
         let (ca, identity) = (settings.ca.clone(), settings.identity.clone());
         let identity_paths = identity.iter().flat_map(|(certificate, key)| [certificate, key]);
         let paths = ca.iter().chain(identity_paths).cloned().collect();
-        let load = move || config(ca.as_deref(), identity.as_ref(), protocol).map(Arc::new);
+        let load = move || build_config(ca.as_deref(), identity.as_ref(), protocol).map(Arc::new);
         Ok(TlsClient { config: Reloading::new(paths, load)?, server })
     }
 
     /// Returns the current configuration and the server's name.
-    pub fn current(&self) -> (Arc<ClientConfig>, ServerName<'static>) {
+    pub fn config_and_server_name(&self) -> (Arc<ClientConfig>, ServerName<'static>) {
         (self.config.get(), self.server.clone())
     }
 
@@ -50,7 +50,7 @@ impl TlsClient {
         &self,
         mut socket: Socket,
     ) -> Result<StreamOwned<ClientConnection, Socket>, Failure> {
-        let (config, server) = self.current();
+        let (config, server) = self.config_and_server_name();
         let mut session = ClientConnection::new(config, server)
             .map_err(|error| Failure::new(FailureKind::Tls, describe_error(&error)))?;
         while session.is_handshaking() {
@@ -61,7 +61,7 @@ impl TlsClient {
 
     /// Classifies an error during the handshake.
     pub fn handshake_failure(error: &io::Error) -> Failure {
-        match Failure::of_io(error, "during the TLS handshake") {
+        match Failure::from_io(error, "during the TLS handshake") {
             Failure { kind: FailureKind::Closed, message } => {
                 Failure::new(FailureKind::Tls, format!("{message}; {NOT_TLS_ADVICE}"))
             }
@@ -72,7 +72,7 @@ impl TlsClient {
 
 /// Builds a configuration from PEM files. `ca` has the trusted authorities, which replace the
 /// system's. `identity` has the paths of the client certificate and its key.
-fn config(
+fn build_config(
     ca: Option<&Path>,
     identity: Option<&(PathBuf, PathBuf)>,
     protocol: Protocol,
@@ -81,10 +81,10 @@ fn config(
         setting: "tls",
         reason: error.to_string(),
     };
-    let listed = ca.map(certificates).transpose()?.unwrap_or_default();
-    let roots = ca.map_or_else(system_roots, |path| listed_roots(&listed, path))?;
+    let ca_certificates = ca.map(certificates).transpose()?.unwrap_or_default();
+    let roots = ca.map_or_else(system_roots, |path| ca_file_roots(&ca_certificates, path))?;
     let webpki = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
-    let verifier = Verifier { webpki: webpki.map_err(|error| invalid(&error))?, listed };
+    let verifier = Verifier { webpki: webpki.map_err(|error| invalid(&error))?, ca_certificates };
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| invalid(&error))?
@@ -117,10 +117,10 @@ fn system_roots() -> Result<RootCertStore, Error> {
     Ok(roots)
 }
 
-/// Returns a store that trusts the `listed` certificates, which were read from `path`.
-fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootCertStore, Error> {
+/// Returns a store that trusts `ca_certificates`, which were read from `path`.
+fn ca_file_roots(ca_certificates: &[CertificateDer<'static>], path: &Path) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
-    for certificate in listed {
+    for certificate in ca_certificates {
         roots.add(certificate.clone()).map_err(|error| Error::InvalidSetting {
             setting: "ca_file",
             reason: format!("{} has a certificate that cannot be used: {error}", path.display()),
@@ -136,7 +136,7 @@ fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootC
 struct Verifier {
     webpki: Arc<WebPkiServerVerifier>,
     /// The certificates in `ca_file`.
-    listed: Vec<CertificateDer<'static>>,
+    ca_certificates: Vec<CertificateDer<'static>>,
 }
 
 /// Returns `true` if a server's certificate was rejected because it is marked as an authority.
@@ -158,7 +158,7 @@ impl ServerCertVerifier for Verifier {
         match self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now) {
             // When webpki returns this error, it has checked the validity period but not yet the
             // server's name, so check the name here.
-            Err(error) if is_ca_used_as_end_entity(&error) && self.listed.contains(certificate) => {
+            Err(error) if is_ca_used_as_end_entity(&error) && self.ca_certificates.contains(certificate) => {
                 verify_server_name(&certificate.try_into()?, name)?;
                 Ok(ServerCertVerified::assertion())
             }

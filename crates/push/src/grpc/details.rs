@@ -9,7 +9,7 @@ use tachometer_export::fields::Fields;
 use tachometer_net::secret::Redactor;
 
 /// Returns the prefix of a message of `len` bytes: a compression flag and the big-endian length.
-pub(crate) fn prefix(compressed: bool, len: u32) -> [u8; 5] {
+pub(crate) fn message_prefix(compressed: bool, len: u32) -> [u8; 5] {
     let [a, b, c, d] = len.to_be_bytes();
     [u8::from(compressed), a, b, c, d]
 }
@@ -25,7 +25,7 @@ pub fn message(bytes: &[u8]) -> Option<&[u8]> {
 
 /// Decodes up to `max_chars` characters of a `grpc-message` header. Secrets are redacted, and
 /// control characters are escaped.
-pub(crate) fn text(encoded: &[u8], redactor: &Redactor, max_chars: usize) -> String {
+pub(crate) fn decode_status_message(encoded: &[u8], redactor: &Redactor, max_chars: usize) -> String {
     let text = percent_encoding::percent_decode(encoded).decode_utf8_lossy();
     // Redact first, because a truncated or escaped secret would no longer be recognized.
     let text: String = redactor.redact(&text).chars().take(max_chars).collect();

@@ -38,7 +38,7 @@ const MAX_MESSAGE_BYTES: usize = 4 << 20;
 const METHOD: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
 /// Returns the URI of the export method on the server at `url`.
-pub(super) fn uri(url: &Url) -> Result<Uri, String> {
+pub(super) fn export_uri(url: &Url) -> Result<Uri, String> {
     if url.path != "/" || url.query.is_some() {
         return Err("gRPC uses a fixed path, so write it as http://host:port".to_owned());
     }
@@ -66,7 +66,7 @@ pub(super) struct Client {
 }
 
 /// The context needed to interpret the response to one call.
-struct Call {
+struct CallContext {
     redactor: Redactor,
     /// Whether credentials come from a file, so that a rejected call may succeed later.
     credentials_can_change: bool,
@@ -80,7 +80,7 @@ impl Client {
     ) -> Result<Client, Error> {
         Ok(Client {
             dialer: Dialer::new(url, settings, Protocol::Http2, lookup)?,
-            uri: uri(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })?,
+            uri: export_uri(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })?,
             headers: Headers::new(&settings.headers, Redactor::default())?,
         })
     }
@@ -104,12 +104,12 @@ impl Client {
         remaining: Duration,
     ) -> SendResult {
         let stream = async_stream(socket).map_err(|error| io_failure(&error))?;
-        let mut request = request(&self.uri, payload, remaining);
+        let mut request = request_head(&self.uri, payload, remaining);
         let redactor = self.headers.apply(request.headers_mut());
-        let call = Call { redactor, credentials_can_change: self.headers.can_change() };
+        let context = CallContext { redactor, credentials_can_change: self.headers.has_secrets_from_files() };
         #[cfg(feature = "tls")]
         if let Some(tls) = self.dialer.tls() {
-            let (config, server) = tls.current();
+            let (config, server) = tls.config_and_server_name();
             let stream = tokio_rustls::TlsConnector::from(config).connect(server, stream).await;
             let stream = stream
                 .map_err(|error| tachometer_net::tls::TlsClient::handshake_failure(&error))?;
@@ -118,9 +118,9 @@ impl Client {
                                handshake (ALPN)";
                 return Err(Outcome::failed(Reason::Tls, message));
             }
-            return connect_and_call(stream, request, payload.clone(), call).await;
+            return connect_and_call(stream, request, payload.clone(), context).await;
         }
-        connect_and_call(stream, request, payload.clone(), call).await
+        connect_and_call(stream, request, payload.clone(), context).await
     }
 }
 
@@ -131,7 +131,7 @@ fn async_stream(socket: &Socket) -> io::Result<TcpStream> {
 }
 
 /// Builds the request head for a call with `remaining` time until its deadline.
-fn request(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<()> {
+fn request_head(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<()> {
     let mut request = http::Request::new(());
     *request.method_mut() = http::Method::POST;
     *request.version_mut() = http::Version::HTTP_2;
@@ -162,14 +162,14 @@ async fn connect_and_call(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     request: http::Request<()>,
     payload: Arc<Payload>,
-    call: Call,
+    context: CallContext,
 ) -> SendResult {
     const WINDOW: u32 = MAX_PUSH_RESPONSE_BYTES as u32;
     let mut builder = Builder::new();
     builder.enable_push(false).max_header_list_size(MAX_PUSH_RESPONSE_HEAD_BYTES as u32);
     builder.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
     let (sender, mut connection) = builder.handshake(stream).await.map_err(h2_failure)?;
-    let mut exchange = pin!(send_request(sender, request, payload, call));
+    let mut exchange = pin!(send_request(sender, request, payload, context));
     let finished = poll_fn(|cx| {
         // `exchange` is polled before and after the connection. The first poll queues frames for
         // the connection to send. The second reads whatever the connection has received.
@@ -213,7 +213,7 @@ async fn send_request(
     sender: SendRequest<Bytes>,
     request: http::Request<()>,
     payload: Arc<Payload>,
-    call: Call,
+    context: CallContext,
 ) -> Result<SendResult, h2::Error> {
     let malformed = |message: String| Ok(Err(Outcome::failed(Reason::Malformed, message)));
     let mut sender = sender.ready().await?;
@@ -221,18 +221,18 @@ async fn send_request(
     let (response, mut stream) = sender.send_request(request, false)?;
     // The length always fits, because the target's queue accepts no payload of 4 GiB or more.
     let len = u32::try_from(payload.body.len()).unwrap_or(u32::MAX);
-    stream.send_data(Bytes::copy_from_slice(&details::prefix(compressed, len)), false)?;
+    stream.send_data(Bytes::copy_from_slice(&details::message_prefix(compressed, len)), false)?;
     stream.send_data(Bytes::from_owner(Body(payload)), true)?;
 
     let (head, mut body) = response.await?.into_parts();
     // A "trailers-only" response has the gRPC status in its headers, and no message.
-    if let Some(result) = status::result(&head.headers, &[], &call) {
+    if let Some(result) = status::call_result(&head.headers, &[], &context) {
         return Ok(result);
     }
     let status = head.status.as_u16();
     if !head.status.is_success() {
         // The response comes from a proxy in front of the gRPC server.
-        if call.credentials_can_change && matches!(status, 401 | 403) {
+        if context.credentials_can_change && matches!(status, 401 | 403) {
             let message = format!("the server answered {status}; check the target's credentials");
             return Ok(Err(Outcome::failed(Reason::Status, message)));
         }
@@ -259,14 +259,14 @@ async fn send_request(
         message.extend_from_slice(&chunk[..chunk.len().min(capacity)]);
     }
     let trailers = body.trailers().await?.unwrap_or_default();
-    match status::result(&trailers, &message, &call) {
+    match status::call_result(&trailers, &message, &context) {
         Some(result) => Ok(result),
         None => malformed("the response ends without a grpc-status".to_owned()),
     }
 }
 
 fn io_failure(error: &io::Error) -> Outcome {
-    Failure::of_io(error, "before the response was complete").into()
+    Failure::from_io(error, "before the response was complete").into()
 }
 
 fn h2_failure(error: h2::Error) -> Outcome {

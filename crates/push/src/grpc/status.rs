@@ -1,13 +1,13 @@
 //! Maps a gRPC status to an outcome, as the OTLP specification requires
 //! (<https://opentelemetry.io/docs/specs/otlp/#failures>).
 
-use super::{Call, details};
+use super::{CallContext, details};
 use crate::transport::{Response, SendResult};
 use http::HeaderMap;
 use tachometer_net::delivery::{Outcome, Reason};
 
 /// The maximum number of characters of a server's message to include in an error.
-const MAX_MESSAGE_CHARS: usize = 200;
+const MAX_STATUS_MESSAGE_CHARS: usize = 200;
 
 /// The status names, in the order of their codes, starting at zero.
 const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS \
@@ -16,7 +16,7 @@ const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEE
 
 /// Returns the result of a call whose response has `headers` and `message`, or `None` if the
 /// headers have no `grpc-status`. `headers` may also be the response's trailers.
-pub(super) fn result(headers: &HeaderMap, message: &[u8], call: &Call) -> Option<SendResult> {
+pub(super) fn call_result(headers: &HeaderMap, message: &[u8], context: &CallContext) -> Option<SendResult> {
     let status = headers.get("grpc-status")?.as_bytes();
     let code = std::str::from_utf8(status).ok().and_then(|text| text.parse::<usize>().ok());
     let Some(code) = code else {
@@ -24,21 +24,21 @@ pub(super) fn result(headers: &HeaderMap, message: &[u8], call: &Call) -> Option
         return Some(Err(Outcome::failed(Reason::Malformed, message)));
     };
     if code != 0 {
-        return Some(Err(failure(code, headers, call)));
+        return Some(Err(failure(code, headers, context)));
     }
     // The status `OK` means that the request was accepted, so treat an invalid message as empty.
     let body = details::message(message).unwrap_or_default().to_vec();
-    Some(Ok(Response { body, redactor: call.redactor.clone(), ..Response::ok() }))
+    Some(Ok(Response { body, redactor: context.redactor.clone(), ..Response::ok() }))
 }
 
 /// Returns the outcome of a call whose status `code` is not `OK`.
-fn failure(code: usize, headers: &HeaderMap, call: &Call) -> Outcome {
+fn failure(code: usize, headers: &HeaderMap, context: &CallContext) -> Outcome {
     let mut message = match STATUS_NAMES.split(' ').nth(code) {
         Some(name) => format!("the server answered {name}"),
         None => format!("the server responded with the unknown gRPC status {code}"),
     };
     if let Some(text) = headers.get("grpc-message").filter(|text| !text.is_empty()) {
-        let text = details::text(text.as_bytes(), &call.redactor, MAX_MESSAGE_CHARS);
+        let text = details::decode_status_message(text.as_bytes(), &context.redactor, MAX_STATUS_MESSAGE_CHARS);
         message = format!("{message}: {text}");
     }
     let delay = headers.get("grpc-status-details-bin");
@@ -47,7 +47,7 @@ fn failure(code: usize, headers: &HeaderMap, call: &Call) -> Outcome {
         // CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE and DATA_LOSS.
         1 | 4 | 10 | 11 | 14 | 15 => true,
         // PERMISSION_DENIED and UNAUTHENTICATED. Credentials from a file may be replaced soon.
-        7 | 16 => call.credentials_can_change,
+        7 | 16 => context.credentials_can_change,
         // RESOURCE_EXHAUSTED is temporary only if the server specifies a delay.
         8 => delay.is_some(),
         _ => false,
@@ -74,12 +74,12 @@ mod tests {
 
     #[test]
     fn a_secret_is_redacted_before_the_message_is_escaped() {
-        let mut call = Call { redactor: Default::default(), credentials_can_change: false };
-        call.redactor.add(r#"hun"ter\2"#);
+        let mut context = CallContext { redactor: Default::default(), credentials_can_change: false };
+        context.redactor.add(r#"hun"ter\2"#);
         let mut headers = HeaderMap::new();
         headers.insert("grpc-status", HeaderValue::from_static("14"));
         headers.insert("grpc-message", HeaderValue::from_static("bad%0Ahun%22ter%5C2"));
-        let Some(Err(Outcome::Failed { message, .. })) = result(&headers, &[], &call) else {
+        let Some(Err(Outcome::Failed { message, .. })) = call_result(&headers, &[], &context) else {
             panic!("UNAVAILABLE must be retried");
         };
         assert_eq!(message, r"the server answered UNAVAILABLE: bad\n[redacted]");

@@ -10,7 +10,7 @@ use crate::transport::Response;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::unix_now;
-use tachometer_net::delivery::{Outcome, Reason, retry_after};
+use tachometer_net::delivery::{Outcome, Reason, parse_retry_after};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
@@ -26,7 +26,7 @@ impl Lane {
             Err(outcome) => {
                 // Datagrams that the operating system accepted must not be sent twice.
                 self.spool.trim_first(attempt.udp_bytes_sent);
-                self.apply(outcome)
+                self.apply_outcome(outcome)
             }
         };
         self.prepare_deferred();
@@ -34,20 +34,20 @@ impl Lane {
     }
 
     /// Reports `outcome`, and removes the first payload if it was delivered or dropped.
-    fn apply(&mut self, outcome: Outcome) -> Outcome {
+    fn apply_outcome(&mut self, outcome: Outcome) -> Outcome {
         self.reporter.report(&outcome, 1);
         match outcome {
             Outcome::Delivered => {
                 let part = self.spool.pop().and_then(|entry| entry.part);
                 // The ended series in this payload have arrived, so the next payload need not
                 // repeat them.
-                if part.is_some() && self.target.settings.supersedes {
-                    self.ended_in_flight.pop_front();
+                if part.is_some() && self.target.settings.keeps_only_latest {
+                    self.unsettled_ended.pop_front();
                 }
             }
             Outcome::Dropped { .. } => {
                 let part = self.spool.pop().and_then(|entry| entry.part);
-                self.discard(part, DropReason::Refused);
+                self.handle_lost_payload(part, DropReason::Refused);
             }
             Outcome::Failed { .. } | Outcome::Resend { .. } => {}
         }
@@ -63,30 +63,31 @@ impl Lane {
         // remote write version, and then reject the replacement's native histograms with a 5xx.
         let can_replace = entry.replacements < if response.status < 500 { 1 } else { 2 };
         let protocol = &mut self.target.protocol;
+        // Each call returns the protocol's verdict. `None` means that the payload is retried.
         let interpret = AssertUnwindSafe(|| match response.status {
             429 | 500.. => protocol.unavailable(entry.part, &entry.payload, &answer),
             _ => Some(protocol.answered(entry.part, &entry.payload, &answer)),
         });
         match catch_unwind(interpret) {
-            Ok(None) => self.apply(retry(response)),
-            Ok(Some(Verdict::Taken)) => self.accept(response),
+            Ok(None) => self.apply_outcome(retry_outcome(response)),
+            Ok(Some(Verdict::Taken)) => self.mark_delivered(response),
             Ok(Some(Verdict::Partly { rejected, message })) => {
-                let outcome = self.accept(response);
+                let outcome = self.mark_delivered(response);
                 self.record_rejected(rejected, sanitize(&response.redactor.redact(&message)));
                 outcome
             }
-            Ok(Some(Verdict::Instead(payload))) if can_replace => self.replace(payload, response),
+            Ok(Some(Verdict::Instead(payload))) if can_replace => self.replace_payload(payload, response),
             Ok(Some(Verdict::Instead(_))) if answer.is_success() => {
                 // The payload cannot be replaced again, so trust the success status.
                 self.report_fallback(response);
-                self.apply(Outcome::Delivered)
+                self.apply_outcome(Outcome::Delivered)
             }
-            Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => self.apply(refusal(response)),
+            Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => self.apply_outcome(refusal_outcome(response)),
             Err(_) => {
                 // The protocol panicked, so derive the outcome from the status alone.
                 let by_status =
-                    if answer.is_success() { Outcome::Delivered } else { refusal(response) };
-                let outcome = self.apply(by_status);
+                    if answer.is_success() { Outcome::Delivered } else { refusal_outcome(response) };
+                let outcome = self.apply_outcome(by_status);
                 self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
                 outcome
             }
@@ -95,11 +96,11 @@ impl Lane {
 
     /// Counts the first payload as delivered. A protocol can accept a response that has an error
     /// status, as after a partial write. That error is then reported too.
-    fn accept(&mut self, response: &Response) -> Outcome {
+    fn mark_delivered(&mut self, response: &Response) -> Outcome {
         if !response.answer().is_success() {
-            self.reporter.report(&refusal(response), 1);
+            self.reporter.report(&refusal_outcome(response), 1);
         }
-        self.apply(Outcome::Delivered)
+        self.apply_outcome(Outcome::Delivered)
     }
 
     /// Records that the target rejected some points of a payload, or returned a warning.
@@ -109,17 +110,17 @@ impl Lane {
             metrics.rejected_points.add(rejected);
         }
         if rejected > 0 {
-            self.reporter.log_loss(format_args!("it rejected {rejected} points: {message}"));
+            self.reporter.log_data_loss(format_args!("it rejected {rejected} points: {message}"));
         }
         self.last_rejection = Some(message);
     }
 
     /// Replaces the first payload with one in another format.
-    fn replace(&mut self, mut payload: Payload, response: &Response) -> Outcome {
+    fn replace_payload(&mut self, mut payload: Payload, response: &Response) -> Outcome {
         if self.target.settings.gzip {
             gzip::compress(&mut payload);
         }
-        self.spool.replace(payload);
+        self.spool.replace_first(payload);
         self.report_fallback(response)
     }
 
@@ -130,14 +131,14 @@ impl Lane {
         if !std::mem::replace(&mut self.has_logged_fallback, true) {
             log_message(Level::Warn, format_args!("push target {:?}: {message}", self.target.name));
         }
-        self.apply(Outcome::Resend { message })
+        self.apply_outcome(Outcome::Resend { message })
     }
 }
 
 /// Returns the outcome of a response after which the payload is sent again unchanged.
-fn retry(response: &Response) -> Outcome {
+fn retry_outcome(response: &Response) -> Outcome {
     let delay = match (response.status, response.answer().header("retry-after")) {
-        (429 | 503, Some(value)) => retry_after(value, unix_now()),
+        (429 | 503, Some(value)) => parse_retry_after(value, unix_now()),
         _ => None,
     };
     Outcome::Failed { reason: Reason::Status, message: describe(response), retry_after: delay }
@@ -150,7 +151,7 @@ fn describe(response: &Response) -> String {
 }
 
 /// Returns the outcome of a response that causes the payload to be dropped.
-fn refusal(response: &Response) -> Outcome {
+fn refusal_outcome(response: &Response) -> Outcome {
     let advice = match response.status {
         200..=299 => "the response does not match the protocol version",
         300..=399 => "redirects are not followed; configure the final URL",

@@ -68,13 +68,13 @@ impl Target {
     /// case-insensitive, and an invalid value is ignored with a warning. An unusable endpoint or
     /// TLS file is an error that names its variable.
     pub fn otlp_from_env() -> Target {
-        match choice(&exporter_variable("PROTOCOL"), &["grpc", "http/json", "http/protobuf"]) {
+        match enum_variable(&exporter_variable("PROTOCOL"), &["grpc", "http/json", "http/protobuf"]) {
             #[cfg(feature = "grpc")]
             Some("grpc") => Target::otlp_grpc(""),
             #[cfg(not(feature = "grpc"))]
             Some("grpc") => {
                 let reason = "grpc requires the `grpc` feature of tachometer";
-                Target::otlp("").unsupported("OTEL_EXPORTER_OTLP_PROTOCOL", reason)
+                Target::otlp("").mark_unsupported("OTEL_EXPORTER_OTLP_PROTOCOL", reason)
             }
             protocol => Target::otlp("").json(protocol == Some("http/json")),
         }
@@ -125,7 +125,7 @@ impl Target {
             [&exporter_variable("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(duration_variable);
         settings.time_limit = timeouts.into_iter().flatten().min().unwrap_or(settings.time_limit);
         let preference = exporter_variable("TEMPORALITY_PREFERENCE");
-        let temporality = match choice(&preference, &["cumulative", "delta", "lowmemory"]) {
+        let temporality = match enum_variable(&preference, &["cumulative", "delta", "lowmemory"]) {
             Some("delta" | "lowmemory") => Temporality::Delta,
             _ => Temporality::Cumulative,
         };
@@ -203,7 +203,7 @@ fn duration_variable(name: &str) -> Option<Duration> {
 }
 
 /// Reads a variable whose value is one of `values`. Case is ignored.
-fn choice(name: &str, values: &[&'static str]) -> Option<&'static str> {
+fn enum_variable(name: &str, values: &[&'static str]) -> Option<&'static str> {
     parse_variable(name, |text| {
         values.iter().find(|value| value.eq_ignore_ascii_case(text)).copied()
     })
@@ -212,7 +212,7 @@ fn choice(name: &str, values: &[&'static str]) -> Option<&'static str> {
 /// Reads a variable that has two valid values, given as `off` and `on`. Returns `true` only if the
 /// variable has the value `on`.
 fn is_enabled(name: &str, off: &'static str, on: &'static str) -> bool {
-    choice(name, &[off, on]) == Some(on)
+    enum_variable(name, &[off, on]) == Some(on)
 }
 
 /// Parses `key=value,key=value`, whose parts are percent-encoded.

@@ -42,17 +42,17 @@ impl Bounds {
         }
     }
 
-    /// Returns the converted request, or `None` if it is invalid. `is_exact` means that the
-    /// request has the histograms' full resolution, because no buckets were merged to encode it.
-    pub(super) fn convert(&self, request: &[u8], is_json: bool, is_exact: bool) -> Option<Vec<u8>> {
-        let converter = Converter { bounds: self, is_exact };
+    /// Returns the converted request, or `None` if it is invalid. `has_full_resolution` means that
+    /// no buckets were merged to encode the request.
+    pub(super) fn convert(&self, request: &[u8], is_json: bool, has_full_resolution: bool) -> Option<Vec<u8>> {
+        let converter = Converter { bounds: self, has_full_resolution };
         if is_json {
             let mut request = serde_json::from_slice(request).ok()?;
-            converter.json(&mut request)?;
+            converter.convert_json(&mut request)?;
             return serde_json::to_vec(&request).ok();
         }
         // The metrics are at `resource_metrics` (field 1), `scope_metrics` (2), `metrics` (2).
-        let in_scope = |scope: &[u8]| map_field(scope, 2, |metric| converter.metric(metric));
+        let in_scope = |scope: &[u8]| map_field(scope, 2, |metric| converter.convert_metric(metric));
         map_field(request, 1, |resource| map_field(resource, 2, in_scope))
     }
 }
@@ -60,7 +60,7 @@ impl Bounds {
 /// The settings of one call to [`Bounds::convert`].
 struct Converter<'a> {
     bounds: &'a Bounds,
-    is_exact: bool,
+    has_full_resolution: bool,
 }
 
 impl Converter<'_> {
@@ -79,16 +79,16 @@ impl Converter<'_> {
     /// Returns one count for each bound, and one for larger values.
     ///
     /// A bound can fall inside an exponential bucket, whose count must then go to one side of it.
-    /// With `is_exact`, the count goes below the bound, where values equal to the bound belong.
-    /// Otherwise the count goes above the bound. Later requests with finer buckets can then only
-    /// move counts below the bound, so its cumulative count never decreases.
-    fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
+    /// With `has_full_resolution`, the count goes below the bound, where values equal to the bound
+    /// belong. Otherwise the count goes above the bound. Later requests with finer buckets can then
+    /// only move counts below the bound, so its cumulative count never decreases.
+    fn explicit_counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
         let lower_edge = |index: i64| (index as f64 * (-point.scale as f64).exp2()).exp2();
         for (index, count) in (point.offset..).zip(&point.counts).filter(|(_, count)| **count > 0) {
             let value =
-                if self.is_exact { lower_edge(index).next_up() } else { lower_edge(index + 1) };
+                if self.has_full_resolution { lower_edge(index).next_up() } else { lower_edge(index + 1) };
             counts[bounds.partition_point(|bound| *bound < value)] += count;
         }
         counts
@@ -96,7 +96,7 @@ impl Converter<'_> {
 
     /// Converts a `Metric`. Its fields are 1 `name`, 3 `unit`, 9 `histogram` and
     /// 10 `exponential_histogram`.
-    fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
+    fn convert_metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
         let text = |number| {
             let bytes = Fields::of(metric).find_map(|field| field.bytes(number));
             std::str::from_utf8(bytes.unwrap_or_default()).ok()
@@ -108,14 +108,14 @@ impl Converter<'_> {
                 continue;
             };
             let bounds = self.bounds(text(1)?, text(3)?);
-            let converted = map_field(histogram, 1, |point| self.point(point, bounds))?;
+            let converted = map_field(histogram, 1, |point| self.convert_point(point, bounds))?;
             write_message(&mut out, 9, &converted);
         }
         Some(out)
     }
 
     /// Converts an `ExponentialHistogramDataPoint` to a `HistogramDataPoint`.
-    fn point(&self, point: &[u8], bounds: &[f64]) -> Option<Vec<u8>> {
+    fn convert_point(&self, point: &[u8], bounds: &[f64]) -> Option<Vec<u8>> {
         let (mut out, mut buckets) = (Vec::new(), Exponential::default());
         for field in Fields::of(point) {
             let value = field.value;
@@ -148,14 +148,14 @@ impl Converter<'_> {
             }
         }
         // Fields 6 and 7 are `bucket_counts` and `explicit_bounds`.
-        let counts = self.counts(&buckets, bounds);
+        let counts = self.explicit_counts(&buckets, bounds);
         out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
         out.bytes(7, &bounds.iter().flat_map(|bound| bound.to_le_bytes()).collect::<Vec<_>>());
         Some(out)
     }
 
     /// Converts a whole JSON request in place.
-    fn json(&self, request: &mut Json) -> Option<()> {
+    fn convert_json(&self, request: &mut Json) -> Option<()> {
         let scopes = array_items(request, "resourceMetrics")
             .flat_map(|resource| array_items(resource, "scopeMetrics"));
         for metric in scopes.flat_map(|scope| array_items(scope, "metrics")) {
@@ -179,7 +179,7 @@ impl Converter<'_> {
                         .collect(),
                 };
                 point["bucketCounts"] =
-                    self.counts(&buckets, bounds).iter().map(u64::to_string).collect();
+                    self.explicit_counts(&buckets, bounds).iter().map(u64::to_string).collect();
                 point["explicitBounds"] = json!(bounds);
             }
             metric["histogram"] = histogram;

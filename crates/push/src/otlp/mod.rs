@@ -32,7 +32,7 @@ pub struct OtlpProtocol {
     /// The bucket bounds with which histograms are converted to explicit buckets.
     bounds: Bounds,
     /// Whether histograms are sent with explicit buckets.
-    is_explicit: bool,
+    uses_explicit_buckets: bool,
 }
 
 impl OtlpProtocol {
@@ -42,13 +42,13 @@ impl OtlpProtocol {
         OtlpProtocol {
             requests: OtlpRequests::new(encoder),
             bounds: Bounds::default(),
-            is_explicit: false,
+            uses_explicit_buckets: false,
         }
     }
 
     /// Converts the histograms of all later requests to explicit buckets.
     pub(super) fn use_explicit_buckets(&mut self) {
-        if !std::mem::replace(&mut self.is_explicit, true) {
+        if !std::mem::replace(&mut self.uses_explicit_buckets, true) {
             self.requests.keep_all_buckets();
         }
     }
@@ -63,9 +63,9 @@ impl OtlpProtocol {
         let is_json = is_json(payload);
         let content_type = if is_json { OtlpEncoder::JSON } else { OtlpEncoder::PROTOBUF };
         // The payload may have been encoded with buckets that are coarser than the recorded ones.
-        let is_exact = false;
+        let has_full_resolution = false;
         let body = gzip::decompress(payload)
-            .and_then(|body| self.bounds.convert(&body, is_json, is_exact));
+            .and_then(|body| self.bounds.convert(&body, is_json, has_full_resolution));
         body.map_or(Verdict::Refused, |body| Verdict::Instead(Payload::new(body, content_type)))
     }
 }
@@ -74,16 +74,16 @@ impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         // The size limit applies before the conversion to explicit buckets, which can make a
         // request several times as large. Divide the limit to leave room for that growth.
-        let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
+        let limit = MAX_OTLP_REQUEST_BYTES / if self.uses_explicit_buckets { 16 } else { 1 };
         // A snapshot without metrics produces no request.
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
         let content_type = self.requests.content_type();
         for mut body in bodies {
             let is_json = content_type == OtlpEncoder::JSON;
-            if self.is_explicit {
-                let is_exact = true;
-                body = self.bounds.convert(&body, is_json, is_exact).unwrap_or(body);
+            if self.uses_explicit_buckets {
+                let has_full_resolution = true;
+                body = self.bounds.convert(&body, is_json, has_full_resolution).unwrap_or(body);
             }
             payloads.push(Payload::new(body, content_type));
         }

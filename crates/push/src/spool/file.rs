@@ -22,10 +22,10 @@ pub(super) struct SpoolFile {
     path: PathBuf,
     /// A lock on the spool file itself. It excludes processes that run earlier releases, which do
     /// not check the separate lock file. Fields are dropped in order, so this lock is released
-    /// before `_owner`.
+    /// before `_lock_file`.
     lock: LockedFile,
     /// The lock on the separate lock file, whose name is `path` followed by `.lock`.
-    _owner: WriteLock,
+    _lock_file: WriteLock,
     /// The records of settled payloads that could not be written yet. They are written before any
     /// other record.
     unwritten: Vec<u8>,
@@ -39,7 +39,7 @@ impl SpoolFile {
     ///
     /// Returns any I/O error, or [`ErrorKind::InvalidData`] if the file is not a spool file.
     pub(super) fn open(path: &Path) -> io::Result<(SpoolFile, Contents, bool)> {
-        let owner = WriteLock::acquire(path)?;
+        let lock_file = WriteLock::acquire(path)?;
         let file = open_or_create(path)?;
         let lock = LockedFile::new(file.try_clone()?)?;
         // A valid file is smaller than `max_len`, because it is compacted at about twice the size
@@ -59,7 +59,7 @@ impl SpoolFile {
         let is_damaged = contents.valid_len > 0 && bytes.len() > contents.valid_len;
         let log = LogFile::open(file, contents.valid_len as u64).and_then(with_magic)?;
         let (path, unwritten) = (path.to_owned(), Vec::new());
-        let spool = SpoolFile { log, path, _owner: owner, lock, unwritten };
+        let spool = SpoolFile { log, path, _lock_file: lock_file, lock, unwritten };
         Ok((spool, contents, is_damaged))
     }
 

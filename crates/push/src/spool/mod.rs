@@ -2,8 +2,8 @@
 //! bounded in entries and bytes, and optionally backed by a file.
 //!
 //! Only the first entry is sent. While it is in flight, it cannot be dropped and does not count
-//! towards the bounds. The server may already have received the entry, so dropping it could count a
-//! delivered payload as lost.
+//! towards the capacity. The server may already have received the entry, so dropping it could count
+//! a delivered payload as lost.
 //!
 //! If the file is unusable (locked by another process, or on a full, read-only or missing disk),
 //! payloads are queued in memory only. The spool tries the file again whenever a payload is added.
@@ -33,7 +33,7 @@ pub(super) struct Entry {
     pub(super) payload: Arc<Payload>,
     /// The payload's snapshot and position. `None` if an earlier process prepared the payload.
     pub(super) part: Option<Part>,
-    /// How many times [`Spool::replace`] has replaced the payload.
+    /// How many times [`Spool::replace_first`] has replaced the payload.
     pub(super) replacements: u8,
     /// The size of the entry's record in the file, which is also used as its size in memory.
     bytes: usize,
@@ -43,7 +43,7 @@ pub(super) struct Entry {
 
 /// The capacity of a spool.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Bounds {
+pub(super) struct Capacity {
     pub(super) entries: usize,
     pub(super) bytes: usize,
 }
@@ -53,10 +53,10 @@ pub(super) struct Spool {
     entries: VecDeque<Entry>,
     /// The total size of `entries`.
     bytes: usize,
-    bounds: Bounds,
-    /// The spool's share of the process's memory budget. The spool requests twice `bounds.bytes`,
-    /// because the entry in flight does not count towards the bounds. It may be granted less.
-    claim: Claim,
+    capacity: Capacity,
+    /// The spool's share of the process's memory budget. The spool requests twice `capacity.bytes`,
+    /// because the entry in flight does not count towards the capacity. It may be granted less.
+    memory_claim: Claim,
     /// The number of the next entry.
     next_number: u64,
     file: Option<SpoolFile>,
@@ -72,12 +72,12 @@ pub(super) struct Spool {
 
 impl Spool {
     /// Creates a spool that is only in memory.
-    pub(super) fn new(bounds: Bounds) -> Spool {
+    pub(super) fn new(capacity: Capacity) -> Spool {
         Spool {
             entries: VecDeque::new(),
             bytes: 0,
-            bounds,
-            claim: Claim::new(MemoryPart::Queues, 2 * bounds.bytes),
+            capacity,
+            memory_claim: Claim::new(MemoryPart::Queues, 2 * capacity.bytes),
             next_number: 0,
             file: None,
             location: None,
@@ -97,7 +97,7 @@ impl Spool {
         let write_status =
             WriteStatus::new("the push spool", path, engine, diagnostics::Part::Push);
         self.location = Some((path.to_owned(), write_status));
-        match self.open() {
+        match self.catch_up_file() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),
             _ => Ok(()),
         }
@@ -105,7 +105,7 @@ impl Spool {
 
     /// Opens the file if it is configured but not yet open, and writes the entries that are only in
     /// memory.
-    fn open(&mut self) -> io::Result<()> {
+    fn catch_up_file(&mut self) -> io::Result<()> {
         if let (None, Some((path, write_status))) = (&self.file, &self.location) {
             let (file, contents, is_damaged) = SpoolFile::open(path).inspect_err(|error| {
                 let is_missing = error.kind() == ErrorKind::NotFound;
@@ -172,9 +172,9 @@ impl Spool {
     }
 
     /// Returns the maximum size of the queued entries, excluding the entry in flight. It is less
-    /// than `bounds.bytes` if the memory budget is tight.
+    /// than `capacity.bytes` if the memory budget is tight.
     fn max_bytes(&self) -> usize {
-        self.claim.limit() / 2
+        self.memory_claim.limit() / 2
     }
 
     /// Returns whether any queued payload was prepared by this process.
@@ -193,10 +193,10 @@ impl Spool {
             return vec![(Some(part), DropReason::TooLarge)];
         }
         // If the file cannot be opened, the payload is still queued in memory.
-        let _ = self.open();
+        let _ = self.catch_up_file();
         let entry = self.new_entry(payload, Some(part), 0);
         self.entries.push_back(entry);
-        self.shrink()
+        self.drop_excess()
     }
 
     /// Assigns the next number to a payload and writes it to the file.
@@ -209,18 +209,18 @@ impl Spool {
     }
 
     /// Drops the oldest entries until the rest fit. Returns the dropped payloads, with the reasons.
-    pub(super) fn shrink(&mut self) -> Vec<(Option<Part>, DropReason)> {
+    pub(super) fn drop_excess(&mut self) -> Vec<(Option<Part>, DropReason)> {
         let mut dropped = Vec::new();
         let in_flight = usize::from(self.is_sending);
         let in_flight_bytes = if self.is_sending { self.entries[0].bytes } else { 0 };
-        while self.entries.len() - in_flight > self.bounds.entries
+        while self.entries.len() - in_flight > self.capacity.entries
             || self.bytes - in_flight_bytes > self.max_bytes()
         {
             let Some(entry) = self.entries.remove(in_flight) else { break };
-            self.release(&entry);
+            self.record_removal(&entry);
             dropped.push((entry.part, DropReason::Full));
         }
-        self.claim.set_used(self.bytes);
+        self.memory_claim.set_used(self.bytes);
         dropped
     }
 
@@ -228,19 +228,19 @@ impl Spool {
     pub(super) fn pop(&mut self) -> Option<Entry> {
         self.is_sending = false;
         let entry = self.entries.pop_front()?;
-        self.release(&entry);
+        self.record_removal(&entry);
         Some(entry)
     }
 
     /// Replaces the payload of the first entry.
-    pub(super) fn replace(&mut self, payload: Payload) {
+    pub(super) fn replace_first(&mut self, payload: Payload) {
         self.is_sending = false;
         let Some(old) = self.entries.pop_front() else { return };
         // Write the new entry first, so that a crash cannot lose both. The new entry stays first in
         // memory, but comes after the other entries in the file.
         let new = self.new_entry(payload, old.part, old.replacements.saturating_add(1));
         self.entries.push_front(new);
-        self.release(&old);
+        self.record_removal(&old);
     }
 
     /// Removes `bytes` that were already delivered from the start of the first entry's body.
@@ -248,14 +248,14 @@ impl Spool {
         let Some(first) = self.first().filter(|_| bytes > 0) else { return };
         let mut payload = Payload::clone(&first.payload);
         payload.body.drain(..bytes.min(payload.body.len()));
-        self.replace(payload);
+        self.replace_first(payload);
     }
 
     /// Releases the memory budget of an entry that has left the queue, and records its removal in
     /// the file.
-    fn release(&mut self, entry: &Entry) {
+    fn record_removal(&mut self, entry: &Entry) {
         self.bytes -= entry.bytes;
-        self.claim.set_used(self.bytes);
+        self.memory_claim.set_used(self.bytes);
         if let Some(file) = &mut self.file {
             let waiting = self.entries.iter().map(|entry| (entry.number, &*entry.payload));
             let append_failed = file.append_settled(entry.number).is_err();
@@ -268,7 +268,7 @@ impl Spool {
 
     /// Syncs the file, and removes and returns the entries that are only in memory.
     pub(super) fn close(&mut self) -> Vec<Entry> {
-        let _ = self.open();
+        let _ = self.catch_up_file();
         if let Some(file) = &mut self.file {
             self.file_failures += u64::from(file.log.sync().is_err());
         }

@@ -26,7 +26,7 @@ pub(super) fn run(
     })?;
     let output = read_output(&mut child, limits, deadline);
     let (stdout, stderr_tail) = output.inspect_err(|_| kill_group(&mut child))?;
-    let status = wait(&mut child, deadline).map_err(|error| {
+    let status = wait_for_exit(&mut child, deadline).map_err(|error| {
         SourceError::failed(format!(
             "the command's exit status cannot be read: {error}; the application must not ignore \
              SIGCHLD, or reap processes that it did not start"
@@ -53,7 +53,7 @@ fn kill_group(child: &mut Child) {
     // The child has not been reaped, so its ID, which is also the group's, cannot have been reused.
     let _ = kill_process_group(child.id, Signal::KILL);
     // A process in uninterruptible sleep does not die at once, so the wait needs a timeout.
-    let _ = wait(child, Instant::now().checked_add(KILL_TIMEOUT));
+    let _ = wait_for_exit(child, Instant::now().checked_add(KILL_TIMEOUT));
 }
 
 /// How long to wait for a killed command to exit.
@@ -128,7 +128,7 @@ fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [boo
 
 /// Waits for the child to exit. Returns `None` if the deadline passes first, and an error if the
 /// child was reaped elsewhere.
-fn wait(child: &mut Child, deadline: Option<Instant>) -> std::io::Result<Option<ExitStatus>> {
+fn wait_for_exit(child: &mut Child, deadline: Option<Instant>) -> std::io::Result<Option<ExitStatus>> {
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));

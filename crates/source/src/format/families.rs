@@ -5,7 +5,7 @@ use super::super::{
     ClassicHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples, SourceError,
     SummaryValue,
 };
-use super::line::{Line, number};
+use super::line::{Line, parse_number};
 use std::collections::HashMap;
 use std::mem::take;
 
@@ -22,7 +22,7 @@ pub(super) struct Families {
     by_name: HashMap<String, usize>,
     /// The index in `builders` of the family of the previous sample or `# TYPE` line. The next
     /// sample usually belongs to the same family.
-    previous: usize,
+    previous_index: usize,
 }
 
 /// A family whose lines are still being parsed.
@@ -47,7 +47,7 @@ impl Families {
     }
 
     /// Returns the size of the families in bytes, excluding their series and strings.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         self.builders.len() * (size_of::<FamilyBuilder>() + size_of::<(String, usize)>())
     }
 
@@ -77,13 +77,13 @@ impl Families {
 
     /// Sets the type of the following samples. Earlier samples with the same name keep their type.
     pub(super) fn set_kind(&mut self, name: &str, kind: SampleKind) {
-        self.previous = self.find_or_add(name);
-        let FamilyBuilder { family, suffixed, .. } = &self.builders[self.previous];
+        self.previous_index = self.find_or_add(name);
+        let FamilyBuilder { family, suffixed, .. } = &self.builders[self.previous_index];
         let has_samples = !family.series.is_empty() || !suffixed.is_empty();
         if has_samples && family.kind != kind {
-            self.previous = self.add(name);
+            self.previous_index = self.add(name);
         }
-        self.builders[self.previous].family.kind = kind;
+        self.builders[self.previous_index].family.kind = kind;
     }
 
     /// Marks a family as malformed because one of its lines is invalid. `name` is the name on that
@@ -94,7 +94,7 @@ impl Families {
             let mut indexes = stems.filter_map(|stem| self.by_name.get(stem).copied());
             // In the Prometheus text format, only histograms and summaries add suffixes.
             indexes
-                .find(|&index| self.is_open_metrics || self.builders[index].family.kind.has_parts())
+                .find(|&index| self.is_open_metrics || self.builders[index].family.kind.is_composite())
         });
         let index = index.unwrap_or_else(|| self.add(name));
         self.builders[index].malformed.get_or_insert(error);
@@ -112,7 +112,7 @@ impl Families {
 
     pub(super) fn add_sample(&mut self, mut line: Line<'_>) -> Result<(), String> {
         // Try the previous sample's family first.
-        if let Some(builder) = self.builders.get_mut(self.previous)
+        if let Some(builder) = self.builders.get_mut(self.previous_index)
             && builder.try_add(&mut line, self.is_open_metrics)?
         {
             return Ok(());
@@ -123,21 +123,21 @@ impl Families {
                 && let Some(index) = self.find_or_add_declared(stem)
                 && self.builders[index].try_add(&mut line, self.is_open_metrics)?
             {
-                self.previous = index;
+                self.previous_index = index;
                 return Ok(());
             }
         }
         // A histogram or summary cannot hold a plain sample with its own name, so such a sample
         // starts an untyped family.
-        self.previous = match self.find_or_add_declared(&line.name) {
-            Some(index) if !self.builders[index].family.kind.has_parts() => index,
+        self.previous_index = match self.find_or_add_declared(&line.name) {
+            Some(index) if !self.builders[index].family.kind.is_composite() => index,
             _ => {
                 let index = self.add(&line.name);
                 self.builders[index].family.kind = SampleKind::Unknown;
                 index
             }
         };
-        self.builders[self.previous].try_add(&mut line, self.is_open_metrics).map(drop)
+        self.builders[self.previous_index].try_add(&mut line, self.is_open_metrics).map(drop)
     }
 
     /// Returns the index of the family `name`. A missing family is added only if a `# TYPE` line
@@ -159,7 +159,7 @@ const SUFFIXES: [&str; 8] =
 
 impl SampleKind {
     /// Returns whether each series consists of several samples, such as `_bucket` and `_sum`.
-    fn has_parts(self) -> bool {
+    fn is_composite(self) -> bool {
         matches!(self, SampleKind::Histogram | SampleKind::GaugeHistogram | SampleKind::Summary)
     }
 }
@@ -192,7 +192,7 @@ impl FamilyBuilder {
             // A sample that is a whole series: either it has the family's name, or it has the
             // suffix that OpenMetrics adds to a counter or an info metric.
             (kind, suffix)
-                if suffix.is_empty() && !kind.has_parts()
+                if suffix.is_empty() && !kind.is_composite()
                     || is_open_metrics
                         && matches!((kind, suffix), (Counter, "_total") | (Info, "_info")) =>
             {
@@ -217,7 +217,7 @@ impl FamilyBuilder {
         let mut labels = take(&mut line.labels);
         let index = labels.iter().position(|(label, _)| label == name);
         let bound = index.map(|index| labels.remove(index).1).unwrap_or_default();
-        let bound = number(&bound).map_err(|error| format!("{name}: {error}"))?;
+        let bound = parse_number(&bound).map_err(|error| format!("{name}: {error}"))?;
         if bound.is_nan() {
             return Err(format!("{name} is NaN"));
         }

@@ -20,28 +20,28 @@ struct Cursor<'a> {
 }
 
 /// Parses a line that is neither empty nor a comment.
-pub(super) fn parse(line: &str, open_metrics: bool) -> Result<Line<'_>, String> {
+pub(super) fn parse(line: &str, is_open_metrics: bool) -> Result<Line<'_>, String> {
     let mut cursor = Cursor { rest: line };
-    let mut name = cursor.name(|byte| byte == b':').map(Cow::Borrowed);
+    let mut name = cursor.unquoted_name(|byte| byte == b':').map(Cow::Borrowed);
     let mut labels = Vec::new();
     cursor.skip_blanks();
     if cursor.eat('{') {
-        cursor.labels(&mut name, &mut labels)?;
+        cursor.parse_labels(&mut name, &mut labels)?;
         cursor.skip_blanks();
     }
-    let name = name.ok_or_else(|| cursor.expected("a metric name"))?;
-    let value = number(cursor.word()?)?;
+    let name = name.ok_or_else(|| cursor.expected_error("a metric name"))?;
+    let value = parse_number(cursor.word()?)?;
     cursor.skip_blanks();
     let mut time_ms = None;
     if !cursor.rest.is_empty() && !cursor.rest.starts_with('#') {
-        time_ms = Some(parse_timestamp(cursor.word()?, open_metrics)?);
+        time_ms = Some(parse_timestamp(cursor.word()?, is_open_metrics)?);
         cursor.skip_blanks();
     }
-    if open_metrics && cursor.eat('#') {
+    if is_open_metrics && cursor.eat('#') {
         skip_exemplar(&mut cursor)?;
     }
     if !cursor.rest.is_empty() {
-        return Err(cursor.expected("the end of the line"));
+        return Err(cursor.expected_error("the end of the line"));
     }
     Ok(Line { name, labels, value, time_ms })
 }
@@ -51,7 +51,7 @@ pub(super) fn split_metric_name(comment: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut cursor = Cursor { rest: comment };
     cursor.skip_blanks();
     let quoted = cursor.eat('"');
-    let name = if quoted { cursor.quoted().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
+    let name = if quoted { cursor.quoted_string().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
     cursor.skip_blanks();
     (!name.is_empty()).then_some((name, cursor.rest))
 }
@@ -69,7 +69,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Returns the error for input that does not continue with `what`.
-    fn expected(&self, what: &str) -> String {
+    fn expected_error(&self, what: &str) -> String {
         match self.rest {
             "" => format!("expected {what}, found the end of the line"),
             rest => format!("expected {what}, found {}", excerpt(rest, 20)),
@@ -78,7 +78,7 @@ impl<'a> Cursor<'a> {
 
     /// Parses an unquoted name of letters, digits, underscores and the bytes that `is_also_valid`
     /// accepts.
-    fn name(&mut self, is_also_valid: impl Fn(u8) -> bool) -> Option<&'a str> {
+    fn unquoted_name(&mut self, is_also_valid: impl Fn(u8) -> bool) -> Option<&'a str> {
         let is_valid = |(offset, byte): (usize, u8)| {
             byte == b'_'
                 || byte.is_ascii_alphabetic()
@@ -103,7 +103,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Parses a quoted string whose opening quote has been consumed.
-    fn quoted(&mut self) -> Result<Cow<'a, str>, String> {
+    fn quoted_string(&mut self) -> Result<Cow<'a, str>, String> {
         let mut is_escaped = false;
         let end = self.rest.bytes().position(|byte| {
             let is_closing_quote = byte == b'"' && !is_escaped;
@@ -122,7 +122,7 @@ impl<'a> Cursor<'a> {
 
     /// Parses labels up to `}` into `labels`. If `name` is `None`, a quoted metric name may appear
     /// among the labels, as in `{"http.requests",code="200"}`, and is stored in `name`.
-    fn labels(
+    fn parse_labels(
         &mut self,
         name: &mut Option<Cow<'a, str>>,
         labels: &mut Vec<(String, String)>,
@@ -134,19 +134,19 @@ impl<'a> Cursor<'a> {
             }
             let quoted = self.eat('"');
             let label = if quoted {
-                self.quoted()?
-            } else if let Some(label) = self.name(|_| false) {
+                self.quoted_string()?
+            } else if let Some(label) = self.unquoted_name(|_| false) {
                 Cow::Borrowed(label)
             } else {
-                return Err(self.expected("a label or '}'"));
+                return Err(self.expected_error("a label or '}'"));
             };
             self.skip_blanks();
             if self.eat('=') {
                 self.skip_blanks();
                 if !self.eat('"') {
-                    return Err(self.expected(&format!("'\"' after {label}=")));
+                    return Err(self.expected_error(&format!("'\"' after {label}=")));
                 }
-                let value = self.quoted()?;
+                let value = self.quoted_string()?;
                 if label.is_empty() {
                     return Err("a label name must not be empty".to_owned());
                 }
@@ -154,11 +154,11 @@ impl<'a> Cursor<'a> {
             } else if quoted && name.is_none() && !label.is_empty() {
                 *name = Some(label);
             } else {
-                return Err(self.expected(&format!("'=' after label {label:?}")));
+                return Err(self.expected_error(&format!("'=' after label {label:?}")));
             }
             self.skip_blanks();
             if !self.eat(',') && !self.rest.starts_with('}') {
-                return Err(self.expected("',' or '}'"));
+                return Err(self.expected_error("',' or '}'"));
             }
         }
         labels.sort_by(|a, b| a.0.cmp(&b.0));
@@ -173,24 +173,24 @@ impl<'a> Cursor<'a> {
 fn skip_exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
     cursor.skip_blanks();
     if !cursor.eat('{') {
-        return Err(cursor.expected("'{' of an exemplar after '#'"));
+        return Err(cursor.expected_error("'{' of an exemplar after '#'"));
     }
     // Pass a placeholder name so that a quoted metric name is rejected.
-    cursor.labels(&mut Some(Cow::Borrowed("")), &mut Vec::new())?;
+    cursor.parse_labels(&mut Some(Cow::Borrowed("")), &mut Vec::new())?;
     cursor.skip_blanks();
-    number(cursor.word()?)?;
+    parse_number(cursor.word()?)?;
     cursor.skip_blanks();
     if !cursor.rest.is_empty() {
         // Only OpenMetrics has exemplars.
-        let open_metrics = true;
-        parse_timestamp(cursor.word()?, open_metrics)?;
+        let is_open_metrics = true;
+        parse_timestamp(cursor.word()?, is_open_metrics)?;
         cursor.skip_blanks();
     }
     Ok(())
 }
 
 /// Parses a number in Prometheus syntax.
-pub(super) fn number(word: &str) -> Result<f64, String> {
+pub(super) fn parse_number(word: &str) -> Result<f64, String> {
     // Allow only digits, signs, points and letters. Letters occur in exponents, `Inf` and `NaN`.
     let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
     let value = word.parse().ok().filter(|_| is_plain);
@@ -199,9 +199,9 @@ pub(super) fn number(word: &str) -> Result<f64, String> {
 
 /// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the Prometheus text format
 /// writes milliseconds.
-fn parse_timestamp(word: &str, open_metrics: bool) -> Result<i64, String> {
-    let ms = if open_metrics {
-        let ms = number(word).ok().map(|seconds| (seconds * 1e3).round());
+fn parse_timestamp(word: &str, is_open_metrics: bool) -> Result<i64, String> {
+    let ms = if is_open_metrics {
+        let ms = parse_number(word).ok().map(|seconds| (seconds * 1e3).round());
         // The limit is far beyond any real timestamp, and fits in an `i64`.
         ms.filter(|ms| ms.abs() < 1e18).map(|ms| ms as i64)
     } else {

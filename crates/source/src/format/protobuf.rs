@@ -34,7 +34,7 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
 
 /// Matches the fields of a message by number, in input order, with `$field` bound to the value of
 /// each. Unknown fields are skipped.
-macro_rules! read {
+macro_rules! read_fields {
     ($message:expr, $field:ident { $($number:pat $(if $is:expr)? => $read:expr,)* }) => {
         let mut fields = Fields::of($message);
         for found in fields.by_ref() {
@@ -52,7 +52,7 @@ fn parse_family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, Str
     let mut family = SampleFamily::default();
     // A missing enum field has the value 0.
     let (mut kind, mut metrics) = (0, Vec::new());
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => family.name = field.text()?,
         2 => family.help = field.text()?,
         3 => kind = field.uint()?,
@@ -91,18 +91,18 @@ fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result
         // charged below.
         allowance.borrow(BUCKET_EXPANSION * bytes.len())?;
     }
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => {
-            let (name, value) = label(field.bytes()?)?;
+            let (name, value) = parse_label(field.bytes()?)?;
             allowance.take_label(&name, &value)?;
             labels.push((name, value));
         },
-        2 if kind == SampleKind::Gauge => value = Some(scalar(field.bytes()?, &mut created)?),
-        3 if kind == SampleKind::Counter => value = Some(scalar(field.bytes()?, &mut created)?),
-        4 if kind == SampleKind::Summary => value = Some(summary(field.bytes()?, &mut created)?),
-        5 if kind == SampleKind::Unknown => value = Some(scalar(field.bytes()?, &mut created)?),
+        2 if kind == SampleKind::Gauge => value = Some(parse_scalar(field.bytes()?, &mut created)?),
+        3 if kind == SampleKind::Counter => value = Some(parse_scalar(field.bytes()?, &mut created)?),
+        4 if kind == SampleKind::Summary => value = Some(parse_summary(field.bytes()?, &mut created)?),
+        5 if kind == SampleKind::Unknown => value = Some(parse_scalar(field.bytes()?, &mut created)?),
         6 => time_ms = Some(field.uint()? as i64),
-        7 if is_histogram => value = Some(histogram(field.bytes()?, &mut created)?),
+        7 if is_histogram => value = Some(parse_histogram(field.bytes()?, &mut created)?),
     });
     let value = value.ok_or_else(|| format!("a series has no {} value", kind.name()))?;
     allowance.take(value.heap_bytes())?;
@@ -113,9 +113,9 @@ fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result
     }
 }
 
-fn label(bytes: &[u8]) -> Result<(String, String), String> {
+fn parse_label(bytes: &[u8]) -> Result<(String, String), String> {
     let (mut name, mut value) = (String::new(), String::new());
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => name = field.text()?,
         2 => value = field.text()?,
     });
@@ -126,42 +126,42 @@ fn label(bytes: &[u8]) -> Result<(String, String), String> {
 }
 
 /// Parses the value of a counter, gauge or untyped metric. If the message has a creation time, it
-/// is stored in `created`. [`summary`] and [`histogram`] do the same.
-fn scalar(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
+/// is stored in `created`. [`parse_summary`] and [`parse_histogram`] do the same.
+fn parse_scalar(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut value = 0.0;
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => value = field.double()?,
-        3 => *created = Some(timestamp(field.bytes()?)?),
+        3 => *created = Some(parse_timestamp(field.bytes()?)?),
     });
     Ok(SampleValue::Number(value))
 }
 
 /// Parses a `google.protobuf.Timestamp` into seconds since the Unix epoch.
-fn timestamp(bytes: &[u8]) -> Result<f64, String> {
+fn parse_timestamp(bytes: &[u8]) -> Result<f64, String> {
     let (mut seconds, mut nanos) = (0.0, 0.0);
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => seconds = field.uint()? as i64 as f64,
         2 => nanos = field.uint()? as i64 as f64,
     });
     Ok(seconds + nanos / 1e9)
 }
 
-fn summary(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
+fn parse_summary(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut summary = SummaryValue { count: Some(0.0), sum: Some(0.0), quantiles: Vec::new() };
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => summary.count = Some(field.uint()? as f64),
         2 => summary.sum = Some(field.double()?),
-        3 => summary.quantiles.push(quantile(field.bytes()?)?),
-        4 => *created = Some(timestamp(field.bytes()?)?),
+        3 => summary.quantiles.push(parse_quantile(field.bytes()?)?),
+        4 => *created = Some(parse_timestamp(field.bytes()?)?),
     });
     summary.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
     Ok(SampleValue::Summary(summary))
 }
 
 /// Parses a quantile and its value.
-fn quantile(bytes: &[u8]) -> Result<(f64, f64), String> {
+fn parse_quantile(bytes: &[u8]) -> Result<(f64, f64), String> {
     let mut pair = (0.0, 0.0);
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => pair.0 = field.double()?,
         2 => pair.1 = field.double()?,
     });
@@ -169,9 +169,9 @@ fn quantile(bytes: &[u8]) -> Result<(f64, f64), String> {
 }
 
 /// Parses a bucket into its upper bound and cumulative count.
-fn bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
+fn parse_bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
     let (mut bound, mut count) = (0.0, 0.0);
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => count = field.uint()? as f64,
         2 => bound = field.double()?,
         4 => count = field.double()?,
@@ -193,27 +193,27 @@ struct Buckets {
     counts: Vec<f64>,
 }
 
-fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
+fn parse_histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut native = NativeHistogram::default();
     let (mut positive, mut negative) = (Buckets::default(), Buckets::default());
     let (mut integer_count, mut float_count) = (0.0, None);
     let (mut integer_zero_count, mut float_zero_count) = (0.0, None);
-    read!(bytes, field {
+    read_fields!(bytes, field {
         1 => integer_count = field.uint()? as f64,
         2 => native.sum = field.double()?,
-        3 => native.classic.push(bucket(field.bytes()?)?),
+        3 => native.classic.push(parse_bucket(field.bytes()?)?),
         4 => float_count = Some(field.double()?),
         5 => native.schema = field.sint()?.clamp(i32::MIN.into(), i32::MAX.into()) as i32,
         6 => native.zero_threshold = field.double()?,
         7 => integer_zero_count = field.uint()? as f64,
         8 => float_zero_count = Some(field.double()?),
-        9 => negative.spans.push(span(field)?),
+        9 => negative.spans.push(parse_span(field)?),
         10 => field.sints(&mut negative.deltas)?,
         11 => field.doubles(&mut negative.counts)?,
-        12 => positive.spans.push(span(field)?),
+        12 => positive.spans.push(parse_span(field)?),
         13 => field.sints(&mut positive.deltas)?,
         14 => field.doubles(&mut positive.counts)?,
-        15 => *created = Some(timestamp(field.bytes()?)?),
+        15 => *created = Some(parse_timestamp(field.bytes()?)?),
     });
     // A histogram uses float counts if its float count is positive, and integer counts otherwise.
     native.count = float_count.filter(|float| *float > 0.0).unwrap_or(integer_count);
@@ -246,9 +246,9 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
 }
 
 /// Parses a span of native buckets into its offset and length.
-fn span(field: Value<'_>) -> Result<(i64, u64), String> {
+fn parse_span(field: Value<'_>) -> Result<(i64, u64), String> {
     let mut span = (0, 0);
-    read!(field.bytes()?, field {
+    read_fields!(field.bytes()?, field {
         1 => span.0 = field.sint()?,
         2 => span.1 = field.uint()?,
     });

@@ -12,7 +12,7 @@ const BLANK: [char; 2] = [' ', '\t'];
 /// Parses a text response. OpenMetrics must end with `# EOF`, so that truncation can be detected.
 pub(super) fn parse(
     input: &[u8],
-    open_metrics: bool,
+    is_open_metrics: bool,
     limits: Option<&PollLimits>,
 ) -> Result<Samples, SourceError> {
     let malformed = |line: usize, reason: &str| SourceError::Malformed {
@@ -34,7 +34,7 @@ pub(super) fn parse(
             _ => exceeded_error(error),
         }
     };
-    let mut families = Families::new(open_metrics);
+    let mut families = Families::new(is_open_metrics);
     // Read the types first, because a type also applies to the samples before its `# TYPE` line.
     for comment in lines().filter_map(|line| line.strip_prefix('#')) {
         if let Some(("TYPE", body)) = split_keyword(comment)
@@ -55,24 +55,24 @@ pub(super) fn parse(
         let label_count = line.bytes().filter(|byte| *byte == b'=').count();
         let bytes = size_of::<Sample>() + label_count * size_of::<(String, String)>() + line.len();
         allowance.take(bytes).map_err(too_large)?;
-        let family_bytes_before = families.bytes();
+        let family_bytes_before = families.memory_bytes();
         let result = match line.strip_prefix('#') {
-            Some(comment) if open_metrics && comment.trim_end() == " EOF" => {
+            Some(comment) if is_open_metrics && comment.trim_end() == " EOF" => {
                 saw_eof = true;
                 Ok(())
             }
-            Some(comment) => apply_comment(&mut families, comment, open_metrics),
+            Some(comment) => apply_comment(&mut families, comment, is_open_metrics),
             None if !is_utf8 && line.contains(char::REPLACEMENT_CHARACTER) => {
                 Err("the text is not valid UTF-8".to_owned())
             }
-            None => line::parse(line, open_metrics).and_then(|line| families.add_sample(line)),
+            None => line::parse(line, is_open_metrics).and_then(|line| families.add_sample(line)),
         };
         if let Err(reason) = result {
             families.mark_malformed(&name_on_line(line), malformed(line_number, &reason));
         }
-        allowance.take(families.bytes() - family_bytes_before).map_err(too_large)?;
+        allowance.take(families.memory_bytes() - family_bytes_before).map_err(too_large)?;
     }
-    if open_metrics && !saw_eof {
+    if is_open_metrics && !saw_eof {
         let reason = "the text does not end with # EOF, so it may have been cut off";
         return Err(malformed(line_number, reason));
     }
@@ -103,7 +103,7 @@ fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
 }
 
 /// Applies a `TYPE`, `HELP` or `UNIT` comment to its family, and ignores any other comment.
-fn apply_comment(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(), String> {
+fn apply_comment(families: &mut Families, comment: &str, is_open_metrics: bool) -> Result<(), String> {
     match split_keyword(comment) {
         Some(("TYPE", body)) => {
             let (name, kind) = parse_type(body)?;
@@ -114,8 +114,8 @@ fn apply_comment(families: &mut Families, comment: &str, open_metrics: bool) -> 
             let (name, body) =
                 name.ok_or_else(|| format!("expected a metric name after {keyword}"))?;
             match keyword {
-                "HELP" => families.set_help(&name, unescape(body, open_metrics)),
-                _ if open_metrics => families.set_unit(&name, body.trim_matches(BLANK)),
+                "HELP" => families.set_help(&name, unescape(body, is_open_metrics)),
+                _ if is_open_metrics => families.set_unit(&name, body.trim_matches(BLANK)),
                 _ => {}
             }
         }

@@ -187,11 +187,11 @@ impl Mapping {
     /// Returns an error with the line and column if the input is not valid JSON. Returns an error
     /// with the path if a required value is missing or a value has the wrong type.
     pub fn read(&self, input: &[u8]) -> Result<Samples, SourceError> {
-        self.read_within(input, None)
+        self.read_with_limits(input, None)
     }
 
     /// Like [`Mapping::read`], but applies the `limits` of a poll.
-    pub(super) fn read_within(
+    pub(super) fn read_with_limits(
         &self,
         input: &[u8],
         limits: Option<&PollLimits>,
@@ -215,9 +215,9 @@ impl CompiledMetric {
         let mut family = self.metric.family.clone();
         let mut last_lookups = vec![None; self.labels.len()];
         walk(&self.path.0, root, &mut Vec::new(), &mut |value, matches| {
-            let read = value::read(value, family.kind, self.metric.scale)
+            let converted = value::read(value, family.kind, self.metric.scale)
                 .map_err(|reason| format!("{}{reason}", self.path.format_with(matches)))?;
-            let Some(value) = read else { return Ok(()) };
+            let Some(value) = converted else { return Ok(()) };
             allowance.take(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
             for ((name, path), last_lookup) in self.labels.iter().zip(&mut last_lookups) {

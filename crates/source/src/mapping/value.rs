@@ -19,8 +19,8 @@ pub(super) fn read(
     let scaled = |value: Option<f64>| value.map(|value| value * scale);
     match kind {
         SampleKind::Histogram | SampleKind::GaugeHistogram => {
-            let (count, sum) = (field(value, "count")?, field(value, "sum")?);
-            let pairs = pairs(value, "buckets", "le", "count")?;
+            let (count, sum) = (numeric_member(value, "count")?, numeric_member(value, "sum")?);
+            let pairs = read_pairs(value, "buckets", "le", "count")?;
             let mut histogram = ClassicHistogram {
                 count: count.unwrap_or(f64::NAN),
                 sum: scaled(sum),
@@ -30,8 +30,8 @@ pub(super) fn read(
             Ok(Some(SampleValue::Classic(histogram)))
         }
         SampleKind::Summary => {
-            let (count, sum) = (field(value, "count")?, scaled(field(value, "sum")?));
-            let pairs = pairs(value, "quantiles", "quantile", "value")?;
+            let (count, sum) = (numeric_member(value, "count")?, scaled(numeric_member(value, "sum")?));
+            let pairs = read_pairs(value, "quantiles", "quantile", "value")?;
             let mut quantiles: Vec<_> =
                 pairs.into_iter().map(|(quantile, value)| (quantile, value * scale)).collect();
             quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
@@ -62,7 +62,7 @@ fn parse_number(text: &str) -> Result<f64, String> {
 }
 
 /// Reads an optional numeric member of an object.
-fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
+fn numeric_member(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     let Some(object) = value.as_object() else {
         return Err(": expected an object with the parts of a distribution".to_owned());
     };
@@ -78,7 +78,7 @@ fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
 ///
 /// The member can be written as `{"0.1": 3}`, `[[0.1, 3]]` or `[{"le": 0.1, "count": 3}]`. In the
 /// last form, `first_key` is `le` and `second_key` is `count`.
-fn pairs(
+fn read_pairs(
     value: Json<'_>,
     name: &str,
     first_key: &str,
