@@ -127,8 +127,9 @@ impl DurationInput {
 
 impl Thresholds {
     fn config(&self) -> AlertConfig {
-        let span =
-            |i: usize| self.durations_us[i].map(|micros| Span(Duration::from_micros(micros.into())));
+        let span = |i: usize| {
+            self.durations_us[i].map(|micros| Span(Duration::from_micros(micros.into())))
+        };
         let consensus = if self.is_raft { ConsensusKind::Raft } else { ConsensusKind::Hotstuff2 };
         AlertConfig {
             consensus,

@@ -202,8 +202,10 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
                 _ => 1.0,
             };
             let weight = 1 << (3 * models.len());
-            models
-                .insert(key.clone(), ModelMetric { kind: update.kind, weight, scale, update_count: 0 });
+            models.insert(
+                key.clone(),
+                ModelMetric { kind: update.kind, weight, scale, update_count: 0 },
+            );
         }
         let entry = models.get_mut(&key).expect("inserted above");
         if entry.kind != update.kind {

@@ -151,7 +151,8 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, expected: &NaiveHi
         (None, None) => {}
         (Some((min, max)), Some((exact_min, exact_max))) => {
             let figures = difference.precision().figures();
-            let (low, high) = (bucket_range(figures, exact_min).0, bucket_range(figures, exact_max).1);
+            let (low, high) =
+                (bucket_range(figures, exact_min).0, bucket_range(figures, exact_max).1);
             assert!((low..=exact_min).contains(&min), "the difference's minimum");
             assert!((exact_max..=high).contains(&max), "the difference's maximum");
         }

@@ -122,7 +122,11 @@ impl Metric {
                 for value in values {
                     match value % 3 {
                         0 => histogram.record(value),
-                        _ => histogram.record_with_exemplar(value, exemplar_ids(value).0, exemplar_ids(value).1),
+                        _ => histogram.record_with_exemplar(
+                            value,
+                            exemplar_ids(value).0,
+                            exemplar_ids(value).1,
+                        ),
                     }
                 }
             }

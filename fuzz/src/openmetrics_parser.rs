@@ -151,7 +151,12 @@ fn read_sample(line: &str) -> Result<Sample> {
         Some((value, rest)) => (value, Some(read_exemplar(rest)?)),
         None => (rest, None),
     };
-    Ok(Sample { name: name.to_owned(), labels: series_labels, value: read_number(value)?, exemplar })
+    Ok(Sample {
+        name: name.to_owned(),
+        labels: series_labels,
+        value: read_number(value)?,
+        exemplar,
+    })
 }
 
 /// Parses an exemplar from the text that follows `# {`.

@@ -102,14 +102,17 @@ pub fn run(plan: &Plan) {
                 && *key != "service.name"
         },
     ));
-    let mut encoders_and_receivers = [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
-        let encoder =
-            encoder.temporality(temporality).max_buckets(buckets).expect("at least the minimum");
-        let encoder = attributes.iter().fold(encoder, |encoder, (key, value)| {
-            encoder.resource(key, value).expect("a valid attribute")
+    let mut encoders_and_receivers =
+        [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
+            let encoder = encoder
+                .temporality(temporality)
+                .max_buckets(buckets)
+                .expect("at least the minimum");
+            let encoder = attributes.iter().fold(encoder, |encoder, (key, value)| {
+                encoder.resource(key, value).expect("a valid attribute")
+            });
+            (encoder, Receiver::new(temporality, buckets, &attributes))
         });
-        (encoder, Receiver::new(temporality, buckets, &attributes))
-    });
     for (index, round) in plan.rounds.iter().take(MAX_ROUNDS).enumerate() {
         clock.advance(Duration::from_millis(round.milliseconds.into()));
         for &(metric, amount, trace) in round.updates.iter().take(MAX_UPDATES) {
@@ -122,7 +125,8 @@ pub fn run(plan: &Plan) {
         }
         let unfiltered = engine.refresh();
         let mut positions = 0..;
-        let mut is_included = || round.omitted_mask >> (positions.next().unwrap_or(0) % 16) & 1 == 0;
+        let mut is_included =
+            || round.omitted_mask >> (positions.next().unwrap_or(0) % 16) & 1 == 0;
         let filtered_snapshot =
             (round.omitted_mask != 0).then(|| unfiltered.filtered(|_, _| is_included()));
         let snapshot = filtered_snapshot.as_ref().unwrap_or(&unfiltered);

@@ -36,7 +36,9 @@ impl Rival for EmptyLoop {
     }
 
     fn histogram(&self) -> Option<Recording> {
-        Some(Recording::unchecked(|lap| lap.time_latencies(&(), |(), ns| _ = std::hint::black_box(ns))))
+        Some(Recording::unchecked(|lap| {
+            lap.time_latencies(&(), |(), ns| _ = std::hint::black_box(ns))
+        }))
     }
 
     fn labels(&self) -> Option<Recording> {
@@ -126,7 +128,9 @@ impl Rival for ThreadLocalSlot {
                 let series: HashMap<(String, String), usize> =
                     label_pairs().iter().cloned().zip(0..).collect();
                 with_block(total, || {
-                    lap.time_label_pairs(|rpc, peer| add_to_slot(series[&BorrowedLabels(rpc, peer)]));
+                    lap.time_label_pairs(|rpc, peer| {
+                        add_to_slot(series[&BorrowedLabels(rpc, peer)])
+                    });
                 });
             },
             |total| total.load(Relaxed),
@@ -199,7 +203,9 @@ impl Rival for HdrHistogramMut {
             AtomicU64::new(0),
             |total, lap| {
                 let mut histogram = crate::hdrhistogram::histogram();
-                lap.time_latencies_mut(&mut histogram, |histogram, ns| histogram.saturating_record(ns));
+                lap.time_latencies_mut(&mut histogram, |histogram, ns| {
+                    histogram.saturating_record(ns)
+                });
                 total.fetch_add(histogram.len(), Relaxed);
             },
             |total| total.load(Relaxed),

@@ -66,7 +66,10 @@ impl Rival for FastTelemetry {
 
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
-            (format!("{}_total", workload::counter_family_name(family)), DynamicCounter::new(SHARDS))
+            (
+                format!("{}_total", workload::counter_family_name(family)),
+                DynamicCounter::new(SHARDS),
+            )
         };
         Some(scrape((0..COUNTER_FAMILIES).map(family).collect(), |counters, labels, value| {
             counters.add(labels, value as isize);

@@ -31,7 +31,9 @@ impl Rival for Recorder {
             Mutex::new(histogram().into_sync()),
             |histogram, lap| {
                 let mut recorder = histogram.lock().expect("no thread panicked").recorder();
-                lap.time_latencies_mut(&mut recorder, |recorder, ns| recorder.saturating_record(ns));
+                lap.time_latencies_mut(&mut recorder, |recorder, ns| {
+                    recorder.saturating_record(ns)
+                });
             },
             |histogram| {
                 let mut histogram = histogram.lock().expect("no thread panicked");

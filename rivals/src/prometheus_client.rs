@@ -82,7 +82,9 @@ impl Rival for PrometheusClient {
         Some(Recording::new(
             (registry, calls),
             |(_, calls), lap| {
-                lap.time_label_pairs(|rpc, peer| _ = calls.get_or_create(&Call::new(rpc, peer)).inc());
+                lap.time_label_pairs(|rpc, peer| {
+                    _ = calls.get_or_create(&Call::new(rpc, peer)).inc()
+                });
             },
             |(registry, _)| exposition::sum_of(&render(registry), "calls_total"),
         ))
@@ -92,7 +94,11 @@ impl Rival for PrometheusClient {
         let mut registry = Registry::default();
         let family = |family| {
             let counters = Family::<Call, Counter>::default();
-            registry.register(workload::counter_family_name(family), workload::HELP, counters.clone());
+            registry.register(
+                workload::counter_family_name(family),
+                workload::HELP,
+                counters.clone(),
+            );
             counters
         };
         let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();

@@ -319,7 +319,8 @@ fn isolation_duration(text: &str) -> Result<Duration, String> {
 fn fault_duration(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
     if !(fault::MIN_DURATION..=fault::MAX_DURATION).contains(&span) {
-        let [least, most] = [fault::MIN_DURATION, fault::MAX_DURATION].map(humantime::format_duration);
+        let [least, most] =
+            [fault::MIN_DURATION, fault::MAX_DURATION].map(humantime::format_duration);
         return Err(format!("the fault must last from {least} to {most}"));
     }
     Ok(span)

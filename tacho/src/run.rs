@@ -43,8 +43,15 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     // without metrics needs no monitor.
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
-    let start =
-        || Monitor::start_configured(&config, &shared, flags.listen.clone(), rules, S::DESCRIPTOR.built_in_rules);
+    let start = || {
+        Monitor::start_configured(
+            &config,
+            &shared,
+            flags.listen.clone(),
+            rules,
+            S::DESCRIPTOR.built_in_rules,
+        )
+    };
     let monitor = has_metrics.then(start).transpose()?;
     if let Some(location) = monitor.as_ref().and_then(Monitor::dashboard_location) {
         terminal::note_line(format_args!("dashboard at {location}"));

@@ -138,10 +138,17 @@ fn convert(mut family: MetricFamily, decoration: &Decoration) -> CollectedFamily
     let series = family.mut_metric().iter_mut().map(|metric| {
         let labels = metric.mut_label().iter_mut();
         let labels = labels.map(|label| (label.take_name(), label.take_value()));
-        (labels.chain(decoration.labels.iter().cloned()).collect(), collected_value(metric, metric_type))
+        (
+            labels.chain(decoration.labels.iter().cloned()).collect(),
+            collected_value(metric, metric_type),
+        )
     });
     let series = series.collect();
-    CollectedFamily { name: decoration.prefixed_name(family.name()), help: family.take_help(), series }
+    CollectedFamily {
+        name: decoration.prefixed_name(family.name()),
+        help: family.take_help(),
+        series,
+    }
 }
 
 fn collected_value(metric: &Metric, metric_type: MetricType) -> CollectedValue {

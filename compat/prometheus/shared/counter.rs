@@ -1,6 +1,8 @@
 //! Counters.
 
-use super::metric::{Native, cast, desc_of, family_message, is_same_type, new_series, scalar_message};
+use super::metric::{
+    Native, cast, desc_of, family_message, is_same_type, new_series, scalar_message,
+};
 use crate::core::{
     Atomic, AtomicF64, AtomicU64, Collector, Desc, Metric, MetricVec, MetricVecBuilder, Number,
 };

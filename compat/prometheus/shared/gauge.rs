@@ -1,6 +1,8 @@
 //! Gauges. Each gauge is a single atomic value that all threads share.
 
-use super::metric::{Native, cast, desc_of, family_message, is_same_type, new_series, scalar_message};
+use super::metric::{
+    Native, cast, desc_of, family_message, is_same_type, new_series, scalar_message,
+};
 use crate::core::{
     Atomic, AtomicF64, AtomicI64, AtomicU64, Collector, Desc, Describer, Metric, MetricVec,
     MetricVecBuilder, Number,

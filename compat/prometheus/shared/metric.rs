@@ -87,7 +87,11 @@ fn labelled_message(series: &Series) -> proto::Metric {
 }
 
 /// Returns the message for a counter or gauge series with the given value.
-pub(crate) fn scalar_message(series: &Series, metric_type: MetricType, value: f64) -> proto::Metric {
+pub(crate) fn scalar_message(
+    series: &Series,
+    metric_type: MetricType,
+    value: f64,
+) -> proto::Metric {
     let mut metric = labelled_message(series);
     match metric_type {
         MetricType::COUNTER => metric.mut_counter().set_value(value),

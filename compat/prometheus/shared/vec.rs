@@ -353,11 +353,17 @@ macro_rules! scalar_metric {
             }
 
             fn collect(&self) -> Vec<proto::MetricFamily> {
-                vec![family_message(desc_of(&self.series), MetricType::$metric_type, [self.metric()])]
+                vec![family_message(
+                    desc_of(&self.series),
+                    MetricType::$metric_type,
+                    [self.metric()],
+                )]
             }
 
             fn tachometer_series(&self) -> Option<Native> {
-                self.custom.is_none().then(|| Native::from_series(&self.series, MetricType::$metric_type))
+                self.custom
+                    .is_none()
+                    .then(|| Native::from_series(&self.series, MetricType::$metric_type))
             }
         }
 

@@ -315,7 +315,8 @@ impl SeriesStore {
         if let Some(handle) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
             return Some((handle, false));
         }
-        let name_and_labels = (key.name().to_owned(), self.names.sanitized_labels(M::KIND, key.labels()));
+        let name_and_labels =
+            (key.name().to_owned(), self.names.sanitized_labels(M::KIND, key.labels()));
         if let Some(StoredHandle { handle: Some(handle), is_cached }) =
             by_series.get_mut(&name_and_labels)
         {

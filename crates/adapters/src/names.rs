@@ -12,7 +12,9 @@ pub(crate) mod sanitize;
 
 pub(crate) use conversion::Conversion;
 
-use sanitize::{sanitize_labels, sanitize_metric_name, exporter_name, fingerprint, strip_unit_suffix};
+use sanitize::{
+    exporter_name, fingerprint, sanitize_labels, sanitize_metric_name, strip_unit_suffix,
+};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -228,7 +230,13 @@ impl Names {
     }
 
     /// Stores the description of a metric, to be applied when the metric is first used.
-    pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, conversion: Option<Conversion>) {
+    pub(crate) fn describe(
+        &self,
+        kind: Kind,
+        name: &str,
+        help: &str,
+        conversion: Option<Conversion>,
+    ) {
         let help = truncate(help, MAX_HELP_BYTES).to_owned();
         self.table.lock().described.insert((kind, self.normalized_name(name)), (help, conversion));
     }
@@ -242,7 +250,8 @@ impl Names {
 
     /// Returns the help text of a metric, or the metric's name if it has no help text.
     pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
-        let described = self.table.lock().described.get(&(kind, self.normalized_name(name))).cloned();
+        let described =
+            self.table.lock().described.get(&(kind, self.normalized_name(name))).cloned();
         let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
         help.unwrap_or_else(|| truncate(name, MAX_HELP_BYTES).to_owned())
     }
@@ -359,7 +368,8 @@ impl Table {
         let description = self.described.get(&(described_kind, key.to_owned())).cloned();
         let (help, conversion) = description.unwrap_or_default();
         let sanitized = sanitize_metric_name(raw);
-        let conversion = conversion.unwrap_or_else(|| Conversion::from_name(raw, Conversion::BILLIONTHS));
+        let conversion =
+            conversion.unwrap_or_else(|| Conversion::from_name(raw, Conversion::BILLIONTHS));
         let mut stem = sanitized.as_str();
         let mut suffix = String::new();
         if kind == Kind::Histogram {
@@ -383,7 +393,8 @@ impl Table {
         let help = if help.is_empty() { raw.to_owned() } else { help };
         let help = truncate(&help, MAX_HELP_BYTES).to_owned();
         let buckets = self.bounds.get(key).filter(|_| kind == Kind::Histogram);
-        let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, conversion.unit));
+        let buckets =
+            buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, conversion.unit));
         MetricInfo { exported, help, kind, conversion, buckets }
     }
 }

@@ -358,7 +358,8 @@ impl Instruments {
         };
         let create = || {
             let (names, name) = (self.names.clone(), key.name.clone());
-            let effective_conversion = conversion.unwrap_or_else(|| Conversion::from_name(&name, fallback));
+            let effective_conversion =
+                conversion.unwrap_or_else(|| Conversion::from_name(&name, fallback));
             if let Some(bounds) = &bounds {
                 names.set_bounds(&name, bounds, effective_conversion);
             }
@@ -371,8 +372,13 @@ impl Instruments {
                     Some(effective_conversion),
                 );
             }
-            let instrument: Arc<dyn Any + Send + Sync> =
-                Arc::new(Instrument::<M, F> { names, name, conversion, series: Cache::new(), record });
+            let instrument: Arc<dyn Any + Send + Sync> = Arc::new(Instrument::<M, F> {
+                names,
+                name,
+                conversion,
+                series: Cache::new(),
+                record,
+            });
             Some((instrument, (self.built.len() < CACHED_INSTRUMENTS).then(|| key.clone())))
         };
         let hash = HASHER.hash_one(&key);

@@ -167,7 +167,8 @@ impl Builder {
         let mut counters_by_level = Vec::new();
         if !self.targets {
             for level in LEVELS {
-                counters_by_level.push(registry.metric(EVENTS_METRIC, help).label("level", level).counter()?);
+                counters_by_level
+                    .push(registry.metric(EVENTS_METRIC, help).label("level", level).counter()?);
             }
         }
         Ok(MetricsLayer {
@@ -312,7 +313,11 @@ impl MetricsLayer {
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
             let labels = [("span", timing.key.name)].into_iter().chain(fields);
             let total = self.names.find_or_register(DURATION_METRIC, labels.clone())?;
-            let busy = self.settings.busy.then(|| self.names.find_or_register(BUSY_METRIC, labels)).flatten();
+            let busy = self
+                .settings
+                .busy
+                .then(|| self.names.find_or_register(BUSY_METRIC, labels))
+                .flatten();
             let key = self.names.may_cache(&total, self.spans.len()).then(|| timing.key.clone());
             let durations =
                 Durations { total: total.metric, busy: busy.map(|resolved| resolved.metric) };
@@ -355,7 +360,8 @@ impl MetricsLayer {
         let key = (level, target);
         let create = || {
             let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
-            let resolved = self.names.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
+            let resolved =
+                self.names.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
             let key = self.names.may_cache(&resolved, self.events.len()).then_some(key);
             Some((resolved.metric, key))
         };

@@ -36,7 +36,8 @@ pub(super) fn apply_environment(
     let mut overrides = Vec::new();
     for (name, value) in environment {
         let Ok(name) = name.into_string() else { continue };
-        if !name.starts_with(PREFIX) || name == PREFIX || IGNORED_VARIABLES.contains(&name.as_str()) {
+        if !name.starts_with(PREFIX) || name == PREFIX || IGNORED_VARIABLES.contains(&name.as_str())
+        {
             continue;
         }
         let Ok(value) = value.into_string() else {

@@ -313,7 +313,11 @@ pub(crate) fn check_type<T: Setting + Table>(
     for key in T::SHAPE.keys() {
         let accepted_by = key.accepted_by.unwrap_or(all_kinds);
         if present.contains(&key.name) && !accepted_by.contains(&kind) {
-            return Err(KeyError::in_table(path, key.name, describe_misplaced(kind, &quoted(accepted_by))));
+            return Err(KeyError::in_table(
+                path,
+                key.name,
+                describe_misplaced(kind, &quoted(accepted_by)),
+            ));
         }
     }
     for key in T::SHAPE.keys() {

@@ -127,7 +127,14 @@ impl SourceConfig {
     /// Returns the connection keys. Those without a field here are stored in the URL.
     fn connection(&self) -> ConnectionKeys {
         let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..ConnectionKeys::stored_in(&url) }
+        ConnectionKeys {
+            headers,
+            user,
+            password,
+            bearer_token,
+            ca_file,
+            ..ConnectionKeys::stored_in(&url)
+        }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {

@@ -77,7 +77,8 @@ impl<T: WrappingCount> Cumulative<T> {
 
     /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
     pub(crate) fn coarsen(&mut self) {
-        let (first, last) = ((self.first_index + 1) >> 1, (self.first_index + self.bucket_count as i32) >> 1);
+        let (first, last) =
+            ((self.first_index + 1) >> 1, (self.first_index + self.bucket_count as i32) >> 1);
         for (offset, index) in (1..).zip(first..=last) {
             let end = (2 * index - self.first_index + 1) as usize;
             self.sums[offset] = self.sums[end.min(self.bucket_count)];

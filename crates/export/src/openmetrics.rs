@@ -134,7 +134,9 @@ impl Encoder for OpenMetricsEncoder {
         }
         // A family's type depends on its values, so render the template again if the set of
         // families with invalid values has changed.
-        if !allowed::invalid_families(snapshot, &self.summaries).eq(self.invalid_families.iter().copied()) {
+        if !allowed::invalid_families(snapshot, &self.summaries)
+            .eq(self.invalid_families.iter().copied())
+        {
             self.invalid_families = allowed::invalid_families(snapshot, &self.summaries).collect();
             self.template.invalidate();
         }

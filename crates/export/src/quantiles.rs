@@ -121,7 +121,9 @@ impl Statistic {
         match self {
             Statistic::Fraction(value, divisor) => number::write_decimal(out, value, divisor),
             Statistic::Float(value) if value.is_finite() => number::write_float(out, value),
-            Statistic::Float(value) => out.extend_from_slice(number::non_finite_text(value).as_bytes()),
+            Statistic::Float(value) => {
+                out.extend_from_slice(number::non_finite_text(value).as_bytes())
+            }
         }
     }
 }

@@ -91,7 +91,10 @@ impl Summaries {
 
 /// Returns the indexes of the families with the sums and the counts of `family`, if it is a
 /// summary. `families` is sorted by name.
-pub(crate) fn find_sum_and_count(families: &[FamilyLayout], family: &FamilyLayout) -> [Option<usize>; 2] {
+pub(crate) fn find_sum_and_count(
+    families: &[FamilyLayout],
+    family: &FamilyLayout,
+) -> [Option<usize>; 2] {
     if !is_summary(&family.definition) {
         return [None; 2];
     }

@@ -162,7 +162,8 @@ impl Dashboard {
         let (mut panels, mut last_id, mut y) = (Vec::new(), 0, 0);
         let columns = GRID_WIDTH / PANEL_WIDTH;
         for row in &self.rows {
-            let grafana_panels: Vec<_> = row.panels.iter().flat_map(panel::grafana_panels).collect();
+            let grafana_panels: Vec<_> =
+                row.panels.iter().flat_map(panel::grafana_panels).collect();
             let mut row_panels = Vec::new();
             for (index, panel) in grafana_panels.iter().enumerate() {
                 let left = index % columns * PANEL_WIDTH;

@@ -64,7 +64,8 @@ impl<'b> Components<'_, 'b> {
         let name = name.unwrap_or(OTHER);
         let exists = self.found.contains_key(name) || self.declared_components.contains(name);
         // One place within the limit is reserved for `other`.
-        let has_capacity = self.declared_components.len() + self.undeclared_count + 1 < MAX_HEALTH_COMPONENTS;
+        let has_capacity =
+            self.declared_components.len() + self.undeclared_count + 1 < MAX_HEALTH_COMPONENTS;
         let fits = exists || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
         let name = if fits { name } else { OTHER };
         if !exists && fits && name != OTHER {
@@ -88,7 +89,8 @@ pub(super) fn summarize(
     let mut summary = RuleSummary { elapsed, ..RuleSummary::default() };
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
-    let mut components = Components { declared_components, found: BTreeMap::new(), undeclared_count: 0 };
+    let mut components =
+        Components { declared_components, found: BTreeMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     let has_silences = rules.silences().next().is_some();
     let mut position = 0;
@@ -113,7 +115,8 @@ pub(super) fn summarize(
             if let Some(error) = &status.last_error {
                 counts.failing_rules += 1;
                 let key = (file.to_owned(), group.name().to_owned(), index);
-                let since_ms = failing_since.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
+                let since_ms =
+                    failing_since.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
                 still_failing.insert(key, since_ms);
                 let kind = Kind::Failure(error);
                 let state = HealthState::Warning;

@@ -113,7 +113,8 @@ impl HealthBuilder {
         let metrics = HealthMetrics::register(engine.registry(), &mut self.checks)?;
         let intervals: Vec<_> = self.checks.iter().map(|check| check.interval).collect();
         let is_manual = engine.handle().is_manual();
-        let manual_check_fns = if is_manual { std::mem::take(&mut self.check_fns) } else { Vec::new() };
+        let manual_check_fns =
+            if is_manual { std::mem::take(&mut self.check_fns) } else { Vec::new() };
         let shared = Arc::new(Shared {
             engine: engine.handle(),
             rollup: Mutex::new(RollUp::new(self.components, self.checks, self.rules_every)),

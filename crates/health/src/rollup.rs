@@ -104,7 +104,12 @@ impl RollUp {
         checks: Vec<Check>,
         rules_every: Option<Duration>,
     ) -> RollUp {
-        RollUp { declared_components: Arc::new(declared_components), checks, rules_every, ..RollUp::default() }
+        RollUp {
+            declared_components: Arc::new(declared_components),
+            checks,
+            rules_every,
+            ..RollUp::default()
+        }
     }
 
     pub(super) fn invalidate(&mut self) {

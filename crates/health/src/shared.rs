@@ -128,8 +128,13 @@ impl Shared {
         let declared_components = self.rollup.lock().declared_components.clone();
         let mut failing_since = self.failing_since.lock();
         // Do not hold the `rollup` lock here, because this is slow with thousands of alerts.
-        let summary =
-            super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared_components, &mut failing_since);
+        let summary = super::alerts::summarize(
+            rules,
+            now_ms,
+            vitals.now.elapsed,
+            &declared_components,
+            &mut failing_since,
+        );
         // The previous summary is freed after the lock has been released.
         let previous = self.rollup.lock().set_rule_summary(summary);
         drop(previous);

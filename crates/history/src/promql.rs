@@ -106,13 +106,7 @@ impl Source for History {
                 if scrapes.within(i64::MIN, to_ms).is_empty() {
                     return Ok(None);
                 }
-                return Ok(Some(QuerySeries::new(
-                    series,
-                    labels,
-                    data,
-                    Some(scrapes),
-                    &windows,
-                )));
+                return Ok(Some(QuerySeries::new(series, labels, data, Some(scrapes), &windows)));
             }
             let Some(data) = store.read(series, &rows) else { return Ok(None) };
             charge(data.heap_bytes())?;
@@ -124,7 +118,9 @@ impl Source for History {
             found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
         }
         // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
-        if let Some((part_selector, successor)) = self.classic_selector(&store, matchers, found.is_empty())? {
+        if let Some((part_selector, successor)) =
+            self.classic_selector(&store, matchers, found.is_empty())?
+        {
             let selected =
                 self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
             for (series, labels) in selected {
@@ -178,7 +174,10 @@ impl Source for History {
         if store.for_each_latest(&entries, (from_ms, to_ms), push).is_none() {
             return Ok(None);
         }
-        Ok(self.classic_selector(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
+        Ok(self
+            .classic_selector(&store, matchers, samples.is_empty())?
+            .is_none()
+            .then_some(samples))
     }
 
     /// To list all metric names, this reads each metric's series only until one of them has data.
@@ -429,7 +428,9 @@ impl Series for QuerySeries {
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
         let (time_ms, row_ms) = match &self.scrapes {
-            Some(scrapes) => scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row_ms))?,
+            Some(scrapes) => {
+                scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row_ms))?
+            }
             None => self.presence(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
         };
         if let Some(latest) = self.data.latest_at(row_ms) {

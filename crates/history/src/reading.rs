@@ -49,8 +49,9 @@ impl Store {
     /// milliseconds, which can differ from the stored times; see [`axis`](crate::store::axis).
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
         // Leave out the time for which some series have lost their rows.
-        let after =
-            self.trimmed_before_ms.map_or(after, |trimmed_before_ms| after.max(self.axis.to_reader_time(trimmed_before_ms)));
+        let after = self.trimmed_before_ms.map_or(after, |trimmed_before_ms| {
+            after.max(self.axis.to_reader_time(trimmed_before_ms))
+        });
         let parts = self.parts(self.axis.to_axis_time(after), self.axis.to_axis_time(to));
         self.reader_rows(parts, after)
     }

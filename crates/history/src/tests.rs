@@ -180,9 +180,11 @@ fn staged_scalars_are_read_like_flushed_ones() {
             let Some(index) = series.key.label("at") else { continue };
             let index: usize = index.parse().unwrap();
             let mut found = Vec::new();
-            store.read(series, &rows).expect("the series is stored").for_each_scalar(|time, value| {
-                found.push((time, series.key.number(value.expect("in each row"))));
-            });
+            store.read(series, &rows).expect("the series is stored").for_each_scalar(
+                |time, value| {
+                    found.push((time, series.key.number(value.expect("in each row"))));
+                },
+            );
             found.retain(|(time, _)| *time >= recent[0].0);
             let expected: Vec<_> = recent.iter().map(|(time, row)| (*time, row[index])).collect();
             assert_eq!(found, expected, "series {index} in step {step}");

@@ -342,7 +342,8 @@ impl<'a> WindowSeries<'a> {
         self.check_kind("histogram", is_histogram)?;
         let gained = self.0.gained(self.0.rows.after, i64::MAX);
         let mut histogram = gained.converted(self.definition(), definition);
-        for gained_in_interruption in self.0.gained_in_interruptions(self.0.rows.after, definition) {
+        for gained_in_interruption in self.0.gained_in_interruptions(self.0.rows.after, definition)
+        {
             histogram.merge(&gained_in_interruption)?;
         }
         histogram.set_time_unit(&definition.name);

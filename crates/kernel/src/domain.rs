@@ -137,7 +137,12 @@ impl Domain {
     ///
     /// Returns `false` if the shared storage cannot be opened. If a shard cannot be opened, its
     /// thread uses the shared banks instead. Calls must not be concurrent.
-    pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_case_bytes: usize) -> bool {
+    pub(crate) fn open_slots(
+        &self,
+        shared: &Shared,
+        needed: Extent,
+        worst_case_bytes: usize,
+    ) -> bool {
         // Sizes grow by a quarter, so that a million series do not need a million system calls.
         let grow = |open: usize, needed: usize, step: usize| match needed <= open {
             true => open,

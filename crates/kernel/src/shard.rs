@@ -11,7 +11,8 @@ use crate::staging::Staging;
 use crate::storage::Cells;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell_offset, head_link_offset, mark_offset,
+    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell_offset,
+    head_link_offset, mark_offset,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -124,7 +125,10 @@ impl Shard {
         self.is_prepared.store(true, Ordering::Relaxed);
         let start = self.arena.plan.pool_start();
         for bank in self.arena.banks {
-            bank.prefault(head_link_offset(0)..head_link_offset(histograms.min(self.arena.opened_histograms())));
+            bank.prefault(
+                head_link_offset(0)
+                    ..head_link_offset(histograms.min(self.arena.opened_histograms())),
+            );
             bank.prefault(start..start + bytes.min(self.arena.opened_pool_bytes()));
         }
     }

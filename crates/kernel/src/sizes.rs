@@ -104,7 +104,11 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
     // banks can then keep its pool in the unused space before the journal (see `Plan::gap_bytes`),
     // using up to half of the bytes by which the shard exceeds the minimum.
     let pool_in_gap = plan.gap_bytes().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
-    Plan { pool_bytes: plan.pool_bytes.max(pool_in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
+    Plan {
+        pool_bytes: plan.pool_bytes.max(pool_in_gap),
+        has_journal: bytes > MIN_ARENA_BYTES,
+        ..plan
+    }
 }
 
 /// The plans to try for the shared storage, largest first. The capacity of the chosen plan limits

@@ -154,7 +154,8 @@ impl Slots {
 
     /// Allocates `len` slots that have never been used, and makes their memory writable.
     fn allot_new(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
-        let (plan, mut used, mut worst_case_pool_bytes) = (shared.arena.plan, self.used, self.worst_case_pool_bytes);
+        let (plan, mut used, mut worst_case_pool_bytes) =
+            (shared.arena.plan, self.used, self.worst_case_pool_bytes);
         let slot = match class {
             Class::Scalar => {
                 let limit = plan.capacity.scalars;
@@ -178,7 +179,8 @@ impl Slots {
                 // no aggregator runs.
                 let added_bytes = len.saturating_mul(worst_case_bytes(Shape::new(figures)));
                 worst_case_pool_bytes = worst_case_pool_bytes.saturating_add(added_bytes);
-                if len > plan.capacity.histograms - slot || worst_case_pool_bytes > plan.pool_bytes {
+                if len > plan.capacity.histograms - slot || worst_case_pool_bytes > plan.pool_bytes
+                {
                     return Err(Full::TooMany { what: "histograms in the process", limit: slot });
                 }
                 used.histograms += len;

@@ -66,7 +66,8 @@ impl Alerting {
         // are not evaluated.
         let watches_bundles = default_files.is_none();
         let evaluates_bundles = watches_bundles && configured.is_none();
-        let mut bundle_rules = evaluates_bundles.then(|| BundleRules::new(engine, app_files.clone()));
+        let mut bundle_rules =
+            evaluates_bundles.then(|| BundleRules::new(engine, app_files.clone()));
         let mut builder = configured
             .unwrap_or_else(|| config.rules.builder().files(default_files.unwrap_or_default()))
             // Load the bundles' rules now. If they were added later, their alerts would not be
@@ -79,7 +80,8 @@ impl Alerting {
         let rules = Arc::new(builder.start(engine, &history).map_err(&in_rules)?);
         let file_watch =
             FileWatch::start(config, fingerprint, app_files, &rules, engine).map_err(in_rules)?;
-        let bundle_watch = watches_bundles.then(|| BundleWatch::start(engine, &rules, bundle_rules));
+        let bundle_watch =
+            watches_bundles.then(|| BundleWatch::start(engine, &rules, bundle_rules));
         Ok(Some(Alerting { rules, notifier, history, bundle_watch, _file_watch: file_watch }))
     }
 }

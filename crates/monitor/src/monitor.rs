@@ -187,7 +187,8 @@ impl Monitor {
             let started = Instant::now();
             // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
             // Skip the loading in a forked child, which has only inherited the engine.
-            if let Some(bundle_watch) = self.alerting.as_ref().and_then(|it| it.bundle_watch.as_ref())
+            if let Some(bundle_watch) =
+                self.alerting.as_ref().and_then(|it| it.bundle_watch.as_ref())
                 && !self.engine.handle().is_inherited()
             {
                 bundle_watch.load_new_bundles(timeout / 4);
@@ -215,7 +216,8 @@ impl Monitor {
 impl Drop for Monitor {
     fn drop(&mut self) {
         let is_early = self.started_at.is_some_and(|start| start.elapsed() < EARLY_DROP_WINDOW);
-        let is_unintended = is_early && self.stop_result.get().is_none() && !std::thread::panicking();
+        let is_unintended =
+            is_early && self.stop_result.get().is_none() && !std::thread::panicking();
         self.stop();
         if is_unintended {
             warn_unless_process_exits();

@@ -42,7 +42,8 @@ impl Caller {
                 wait_for_next_call(mailbox, delay);
             }
         };
-        let worker = Worker::spawn(name, operation, Mailbox::default(), run).map_err(spawn_error)?;
+        let worker =
+            Worker::spawn(name, operation, Mailbox::default(), run).map_err(spawn_error)?;
         Ok(Caller { worker })
     }
 
@@ -91,7 +92,9 @@ fn wait_for_next_call(mailbox: &Mailbox<State>, delay: Duration) {
     let mut state = mailbox.lock();
     state.is_calling = false;
     state.due_at = Some(state.due_at.map_or(after_delay, |requested| requested.min(after_delay)));
-    while let Some(due_at) = state.due_at.filter(|due_at| !mailbox.is_stopping() && Instant::now() < *due_at) {
+    while let Some(due_at) =
+        state.due_at.filter(|due_at| !mailbox.is_stopping() && Instant::now() < *due_at)
+    {
         state = mailbox.wait(state, Some(due_at));
     }
 }

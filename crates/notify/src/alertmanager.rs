@@ -110,6 +110,9 @@ pub(super) fn serialize_labels<S: Serializer>(
 }
 
 /// Serializes a Unix time in milliseconds as RFC 3339 text.
-pub(super) fn serialize_time<S: Serializer>(time_ms: &i64, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize_time<S: Serializer>(
+    time_ms: &i64,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&rfc3339_millis(*time_ms))
 }

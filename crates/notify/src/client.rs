@@ -35,7 +35,8 @@ pub(super) fn post(
         details => format!("{origin} responded with {status}: {details}"),
     };
     if matches!(status, 408 | 429 | 500..=599) || response.is_retryable_auth_failure() {
-        let delay = response.header("retry-after").and_then(|value| parse_retry_after(value, unix_now()));
+        let delay =
+            response.header("retry-after").and_then(|value| parse_retry_after(value, unix_now()));
         return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
     }
     let advice = match status {

@@ -65,7 +65,11 @@ impl Log {
     /// Writes the line for `notice`. If an earlier call failed for the same notice, continues where
     /// that call stopped.
     fn write_notice(&mut self, notice: &Arc<Notice>) -> io::Result<()> {
-        if !self.current_notice.as_ref().is_some_and(|current_notice| Arc::ptr_eq(current_notice, notice)) {
+        if !self
+            .current_notice
+            .as_ref()
+            .is_some_and(|current_notice| Arc::ptr_eq(current_notice, notice))
+        {
             // The previous notice may have been dropped after a partial write. Finish its line.
             if self.written_bytes > 0 {
                 self.finish_line()?;

@@ -86,8 +86,9 @@ impl Queue {
                     }
                 }
                 self.reporter.count_dropped(DropReason::Full, 1);
-                self.reporter
-                    .log_data_loss("its queue is full; restore the receiver or raise the queue's size");
+                self.reporter.log_data_loss(
+                    "its queue is full; restore the receiver or raise the queue's size",
+                );
             }
         }
         self.reporter.set_waiting(self.entries.by_position.len());

@@ -7,7 +7,9 @@
 //! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
 //! alerts that it held back are sent to every handler if they are still firing.
 
-use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external_labels};
+use super::notice::{
+    GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external_labels,
+};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -95,7 +97,10 @@ impl Tracker {
             due.notices = pending_notices(evaluation, rules);
         }
         let mut changed = ChangesByGroup::new();
-        let external_labels = with_external_labels(&rules.settings().external_labels, &self.subscriptions.default_external_labels);
+        let external_labels = with_external_labels(
+            &rules.settings().external_labels,
+            &self.subscriptions.default_external_labels,
+        );
         for group_state in groups(rules) {
             let group_rules = group_state.group.rules();
             for (index, (rule, state)) in group_rules.iter().zip(&group_state.rules).enumerate() {
@@ -297,7 +302,8 @@ impl RuleContext<'_> {
             };
             if is_due && !is_silenced() {
                 *queued_ms = Some(self.now_ms);
-                due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, resend_delay_ms)));
+                due.postable_alerts[index]
+                    .push(Arc::new(self.postable_alert(alert, resend_delay_ms)));
             }
         }
     }

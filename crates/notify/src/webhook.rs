@@ -4,7 +4,9 @@ use super::alertmanager::serialize_labels;
 use super::client::post;
 use super::delivery::DeliverySettings;
 use super::endpoint::Deliver;
-use super::notice::{GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels};
+use super::notice::{
+    GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
+};
 use serde::Serialize;
 use std::sync::Arc;
 use tachometer_net::client::Client;

@@ -39,8 +39,9 @@ impl CheckedTarget {
 
     /// Creates the target's client and reads its files. This does not connect.
     pub(super) fn create_transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
-        let describe =
-            |error| with_endpoint_name(self.environment.add_variable_name(error), "push target", &self.name);
+        let describe = |error| {
+            with_endpoint_name(self.environment.add_variable_name(error), "push target", &self.name)
+        };
         Ok(match &self.route {
             Route::Http { url, options } => {
                 let options = Options { lookup, ..options.clone() };

@@ -144,7 +144,11 @@ impl Lane {
     }
 
     /// Stops the regular pushes, and queues the final snapshot.
-    pub(super) fn queue_final_snapshot(&mut self, final_snapshot: DueSnapshot, ended: RemovedSeries) {
+    pub(super) fn queue_final_snapshot(
+        &mut self,
+        final_snapshot: DueSnapshot,
+        ended: RemovedSeries,
+    ) {
         self.next_push_at = None;
         self.final_snapshot = Some(final_snapshot.clone());
         self.prepare_or_defer(final_snapshot, ended);
@@ -213,8 +217,10 @@ impl Lane {
         //
         // Otherwise, any entries of `unsettled_ended` belong to payloads that have been settled
         // since, so they are discarded.
-        let sending_count = usize::from(keeps_only_latest && self.spool.is_sending_entry_from_this_process());
-        let superseded = self.unsettled_ended.split_off(sending_count.min(self.unsettled_ended.len()));
+        let sending_count =
+            usize::from(keeps_only_latest && self.spool.is_sending_entry_from_this_process());
+        let superseded =
+            self.unsettled_ended.split_off(sending_count.min(self.unsettled_ended.len()));
         if keeps_only_latest {
             for ended in superseded.into_iter().rev() {
                 self.requeue_ended(ended);
@@ -249,7 +255,8 @@ impl Lane {
             if self.target.settings.gzip {
                 gzip::compress(&mut payload);
             }
-            let part = Part { generation: self.prepared_generation, index: self.prepared_payload_count };
+            let part =
+                Part { generation: self.prepared_generation, index: self.prepared_payload_count };
             self.prepared_payload_count += 1;
             for (part, reason) in self.spool.push(payload, part) {
                 if reason == DropReason::Full && self.target.settings.keeps_only_latest {

@@ -54,7 +54,8 @@ impl Shared {
     /// Stores `snapshot` as the latest, and collects the series that ended since the previous one.
     /// Does nothing unless `snapshot` is newer.
     pub(super) fn record_snapshot(&self, snapshot: Arc<Snapshot>) {
-        let LatestSnapshot { latest, ended, max_ended, tracker } = &mut *self.latest_snapshot.lock();
+        let LatestSnapshot { latest, ended, max_ended, tracker } =
+            &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {
             *max_ended = latest.len().max(*max_ended);
             // Skip the series that are exported as part of a sum, because `tracker` keeps those.

@@ -167,7 +167,10 @@ impl Target {
             time_limit: DEFAULT_PUSH_TIME_LIMIT,
             min_backoff: DEFAULT_PUSH_RETRY_FIRST,
             max_backoff: DEFAULT_PUSH_RETRY_LONGEST,
-            spool: Capacity { entries: DEFAULT_PUSH_SPOOL_ENTRIES, bytes: DEFAULT_PUSH_SPOOL_BYTES },
+            spool: Capacity {
+                entries: DEFAULT_PUSH_SPOOL_ENTRIES,
+                bytes: DEFAULT_PUSH_SPOOL_BYTES,
+            },
             spool_file: None,
             keeps_only_latest: false,
             labels: Vec::new(),
@@ -288,7 +291,11 @@ impl Target {
     }
 
     /// Makes the target fail validation, because its kind does not have `setting`.
-    pub(super) fn mark_unsupported(mut self, setting: &'static str, reason: &'static str) -> Target {
+    pub(super) fn mark_unsupported(
+        mut self,
+        setting: &'static str,
+        reason: &'static str,
+    ) -> Target {
         self.unsupported_setting = Some((setting, reason));
         self
     }
@@ -440,7 +447,9 @@ fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result
     let url = match url_kind {
         UrlKind::Exact => url,
         UrlKind::Endpoint(endpoint) => endpoint.append_to(url)?,
-        UrlKind::Group(group) => group.append_to(url).map_err(|reason| invalid("grouping", reason))?,
+        UrlKind::Group(group) => {
+            group.append_to(url).map_err(|reason| invalid("grouping", reason))?
+        }
         #[cfg(feature = "grpc")]
         UrlKind::Grpc => {
             grpc::export_uri(&url).map_err(bad_url)?;

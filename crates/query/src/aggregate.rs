@@ -4,7 +4,7 @@
 //! working memory of a group is charged to the request's memory limit, and released again when the
 //! group is finished.
 
-use super::distribution::{LayoutFit, HistogramSum};
+use super::distribution::{HistogramSum, LayoutFit};
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::functions::number::{Mean, Sum, cmp_nan_last, quantile};
@@ -30,11 +30,17 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
     if expr.op == AggregateOp::Quantile {
         evaluation.notes_at(Some(expr.byte_offset)).warn_if_invalid_quantile(&param);
     }
-    let (vector, skipped_histograms) = evaluation.vector_with_needs(&expr.inner, expr.op.histogram_needs())?;
+    let (vector, skipped_histograms) =
+        evaluation.vector_with_needs(&expr.inner, expr.op.histogram_needs())?;
     if skipped_histograms {
         report_ignored_histogram(evaluation, expr);
     }
-    let groups = group_series(&evaluation.request, &vector, |_| true, |name| expr.grouping.is_key_label(name))?;
+    let groups = group_series(
+        &evaluation.request,
+        &vector,
+        |_| true,
+        |name| expr.grouping.is_key_label(name),
+    )?;
     if expr.op == AggregateOp::LimitRatio {
         return limit_ratio(evaluation, expr, vector, &param);
     }

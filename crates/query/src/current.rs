@@ -94,7 +94,9 @@ pub fn inform(text: impl FnOnce() -> String) {
 /// selects both: `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the
 /// classic series only if the query does not select the histogram itself.
 pub fn selects(name: &str) -> bool {
-    read(|scope| scope.metric_names.iter().flat_map(|names| &**names).any(|selected| **selected == *name))
+    read(|scope| {
+        scope.metric_names.iter().flat_map(|names| &**names).any(|selected| **selected == *name)
+    })
 }
 
 /// Returns `true` if the selector being read is the argument of `rate`, `increase` or `irate`. A

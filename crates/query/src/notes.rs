@@ -137,7 +137,12 @@ impl NoteWriter<'_> {
 
     /// Adds a note if `operation` merged histograms with different bucket layouts, as
     /// reported by `fit`. Returns `None` if the layouts were incompatible.
-    pub(crate) fn report_layout_fit(&self, fit: LayoutFit, operation: &str, labels: &Labels) -> Option<()> {
+    pub(crate) fn report_layout_fit(
+        &self,
+        fit: LayoutFit,
+        operation: &str,
+        labels: &Labels,
+    ) -> Option<()> {
         match fit {
             LayoutFit::Compatible => {}
             LayoutFit::Reconciled => self.inform_reconciled(operation),

@@ -66,7 +66,9 @@ impl Evaluation<'_> {
         let selected = self.select(selector, from_ms, last_ms)?;
         self.map_series(&selected, |evaluation, series| {
             let labels = series.labels().clone();
-            if evaluation.histogram_needs == HistogramNeeds::FloatsOnly && series.content() == Content::Histograms {
+            if evaluation.histogram_needs == HistogramNeeds::FloatsOnly
+                && series.content() == Content::Histograms
+            {
                 evaluation.skipped_histograms = true;
                 return Ok(StepSeries::empty(labels));
             }
@@ -79,7 +81,9 @@ impl Evaluation<'_> {
                     1 if margin_after == 0 => {
                         histograms.extend(series.latest_histogram(from_ms, last_ms))
                     }
-                    _ if returns_timestamps || evaluation.histogram_needs == HistogramNeeds::Presence => {
+                    _ if returns_timestamps
+                        || evaluation.histogram_needs == HistogramNeeds::Presence =>
+                    {
                         // Only the times matter, so read each histogram's count as a float.
                         series.counts(from_ms, last_ms, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
@@ -88,8 +92,13 @@ impl Evaluation<'_> {
                 }
             }
             evaluation.count_loaded(bytes_before, &floats, &histograms)?;
-            let mut points =
-                evaluation.last_samples(&lookups, offset_ms, &floats, &histograms, returns_timestamps);
+            let mut points = evaluation.last_samples(
+                &lookups,
+                offset_ms,
+                &floats,
+                &histograms,
+                returns_timestamps,
+            );
             if selector.ends == Ends::Smoothed && !returns_timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
                 points = evaluation.smooth_points(
@@ -138,7 +147,8 @@ impl Evaluation<'_> {
             if value.as_float().is_some_and(is_stale) {
                 continue;
             }
-            let value = if returns_timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
+            let value =
+                if returns_timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
             let points = repeat_at_each_step(&[Point { step: 0, value }], self.steps.count);
             self.push_series(&mut vector, StepSeries { labels, points })?;
         }
@@ -168,7 +178,8 @@ impl Evaluation<'_> {
             let sample = pick_sample(float, histogram, Ordering::Greater);
             let live = sample.filter(|(_, value)| !value.as_float().is_some_and(is_stale));
             points.extend(live.map(|(at, value)| {
-                let value = if returns_timestamps { Sample::Float(at as f64 / 1000.0) } else { value };
+                let value =
+                    if returns_timestamps { Sample::Float(at as f64 / 1000.0) } else { value };
                 Point { step: step as u32, value }
             }));
         }

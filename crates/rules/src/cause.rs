@@ -200,7 +200,10 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 /// in most of the groups in which it accuses a peer, it accuses several peers that no other node
 /// accuses. The second condition excludes a node that merely shares a few groups with two dead
 /// peers.
-fn cut_off_hosts<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
+fn cut_off_hosts<'a>(
+    reports: &[Report<'a>],
+    is_down: impl Fn(Node<'a>) -> bool,
+) -> BTreeSet<Host<'a>> {
     let pairs = accusations(reports, |report| Some(report.origin));
     let accuser_counts = tally(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
@@ -453,7 +456,8 @@ impl<'a> NodeDirectory<'a> {
             }
             if let Some(process) = process_of(report.labels) {
                 directory.process_by_node.entry(node).or_insert(process);
-                let host_process = directory.process_by_host.entry(host_of(node)).or_insert(Some(process));
+                let host_process =
+                    directory.process_by_host.entry(host_of(node)).or_insert(Some(process));
                 *host_process = host_process.filter(|host_process| *host_process == process);
             }
         }
@@ -461,7 +465,10 @@ impl<'a> NodeDirectory<'a> {
     }
 
     fn process_of(&self, node: Node<'a>) -> Option<&'a str> {
-        self.process_by_node.get(&node).copied().or_else(|| *self.process_by_host.get(&host_of(node))?)
+        self.process_by_node
+            .get(&node)
+            .copied()
+            .or_else(|| *self.process_by_host.get(&host_of(node))?)
     }
 
     fn key_of(&self, node: Node<'a>) -> CauseKey<'a> {

@@ -299,8 +299,18 @@ impl Rules {
         let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
         let mut failing_outputs: HashSet<Labels> =
             failing.map(|(_, rule, _)| rule.known_labels()).collect();
-        let Rules { groups, silences, recorded, settings, removed, binding_budget, evaluations, .. } = self;
-        binding_budget.recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.bindings));
+        let Rules {
+            groups,
+            silences,
+            recorded,
+            settings,
+            removed,
+            binding_budget,
+            evaluations,
+            ..
+        } = self;
+        binding_budget
+            .recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.bindings));
         let overlay = Overlay { recorded, base: source };
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();

@@ -5,7 +5,7 @@ use super::binding::BindingBudget;
 use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
 use super::resolution::{PresentSeries, restart_grace_ms};
-use super::template::{TemplateInputs, Template};
+use super::template::{Template, TemplateInputs};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_query::bound::Inputs;

@@ -285,7 +285,10 @@ impl Reader<'_> {
         let expr = text("expr");
         let name = if record.is_empty() { alert.clone() } else { record.clone() };
         self.rule = Some((number, name.clone()));
-        self.count_text(node.position, self.current_names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
+        self.count_text(
+            node.position,
+            self.current_names_bytes() + EXPRESSION_WEIGHT * expr.len(),
+        )?;
         match (record.is_empty(), alert.is_empty()) {
             (true, true) => self.fail(node.position, "one of record and alert must be set"),
             (false, false) => self.fail(node.position, "only one of record and alert may be set"),

@@ -138,7 +138,11 @@ where
             return Ok(all);
         }
         let with_recorded = |labels: &Labels, base_series| -> Arc<dyn Series> {
-            Arc::new(QuerySeries { recorded: recorded.clone(), labels: labels.clone(), base_series })
+            Arc::new(QuerySeries {
+                recorded: recorded.clone(),
+                labels: labels.clone(),
+                base_series,
+            })
         };
         for series in &mut all {
             if selected.remove(series.labels()) {
@@ -182,7 +186,8 @@ where
         // source's sample in place keeps the list sorted.
         latest.retain_mut(|sample| {
             let series = recorded.remove(&sample.labels);
-            let Some((time_ms, value)) = series.and_then(|series| series.last_at_or_before(to_ms)) else {
+            let Some((time_ms, value)) = series.and_then(|series| series.last_at_or_before(to_ms))
+            else {
                 return true;
             };
             sample.time_ms = *time_ms;

@@ -50,7 +50,8 @@ impl Auth {
         let reason = format!("authentication required: send {accepted}");
         let mut reply = Reply::error(Code::Unauthorized, &reason);
         if !self.basic.is_empty() {
-            reply = reply.with_header("WWW-Authenticate", r#"Basic realm="tachometer", charset="UTF-8""#);
+            reply = reply
+                .with_header("WWW-Authenticate", r#"Basic realm="tachometer", charset="UTF-8""#);
         }
         if !self.bearer.is_empty() {
             reply = reply.with_header("WWW-Authenticate", r#"Bearer realm="tachometer""#);

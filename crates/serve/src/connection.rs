@@ -42,7 +42,7 @@ use crate::live::LiveStream;
 use crate::metrics::{Code, Limit};
 use crate::outbox::Outbox;
 use crate::reply::Reply;
-use crate::request::{RequestInfo, Parsed, Route, parse};
+use crate::request::{Parsed, RequestInfo, Route, parse};
 use crate::service::Service;
 use crate::transport::Stream;
 use std::io::ErrorKind;
@@ -176,7 +176,9 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// reference that can be upgraded only while the client is waiting.
     pub(crate) fn await_call(&mut self, call: &Call, deadline: Instant) -> Weak<()> {
         if let State::Pending = self.state {
-            self.state = State::Evaluating { is_first_tick: call.is_tick() && !self.request_info.omits_body };
+            self.state = State::Evaluating {
+                is_first_tick: call.is_tick() && !self.request_info.omits_body,
+            };
         }
         self.has_query = call.lane() == Lane::Queries;
         self.deadline = deadline;

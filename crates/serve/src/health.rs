@@ -70,7 +70,8 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     };
     // The descriptions of the problems contain paths and addresses, so they are included only in
     // the full report, which requires credentials.
-    let problems = (!problems.is_empty()).then(|| degradations_json(problems, probe == Probe::Report));
+    let problems =
+        (!problems.is_empty()).then(|| degradations_json(problems, probe == Probe::Report));
     let report = object! {
         "status": status,
         "state": state,

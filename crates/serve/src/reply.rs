@@ -66,7 +66,9 @@ impl Reply {
 
     /// Creates a response with live data, which must not be cached.
     pub(crate) fn uncached(code: Code, content_type: &str, body: impl Into<Body>) -> Reply {
-        Reply::new(code, body).with_header("Content-Type", content_type).with_header("Cache-Control", "no-store")
+        Reply::new(code, body)
+            .with_header("Content-Type", content_type)
+            .with_header("Cache-Control", "no-store")
     }
 
     pub(crate) fn json(code: Code, body: impl Into<Body>) -> Reply {

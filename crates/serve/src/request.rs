@@ -140,7 +140,8 @@ impl Request<'_> {
         let (path, query) = split_target(self.target, &config.prefix);
         let label = path.map_or(Path::Other, |path| config.path_label(path));
         let route = self.try_route(label, path.unwrap_or_default(), query, config);
-        let request_info = RequestInfo { path_label: label, omits_body: self.method == "HEAD", keep_alive: false };
+        let request_info =
+            RequestInfo { path_label: label, omits_body: self.method == "HEAD", keep_alive: false };
         (request_info, route.unwrap_or_else(Route::Immediate))
     }
 

@@ -224,7 +224,8 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     let mut connection = connect(request, AMPLE_CAPACITY, now);
     assert_eq!(step(&mut connection, now, &service), Progress::Waiting);
     assert!(
-        connection.is_event_stream() && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
+        connection.is_event_stream()
+            && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
     );
     for _ in 0..3 {
         assert_eq!(connection.deadline, now + HTTP_EVENT_HEARTBEAT);

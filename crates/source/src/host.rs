@@ -109,7 +109,8 @@ impl HostSource {
 
     /// Starts measuring CPU usage from now.
     fn reset_cpu_baseline(&mut self) {
-        self.last_cpu_ticks = self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
+        self.last_cpu_ticks =
+            self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
     }
 
     /// Reads a file of at most `limit` bytes under the procfs root.

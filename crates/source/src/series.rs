@@ -56,7 +56,8 @@ const SOURCE_LABEL: &str = "source";
 const UP: SeriesKey<'static> = SeriesKey::new("up", &[]);
 /// The key of the series that holds the time of the last poll. No scraped sample can have the
 /// suffix `\0`, so the key differs from that of a scraped series with the same name.
-const POLL_TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
+const POLL_TIME: SeriesKey<'static> =
+    SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
 
 /// The series of one source.
 #[derive(Debug)]
@@ -202,13 +203,18 @@ impl SourceInfo {
             buckets: Buckets::Auto,
         };
         if let Some(time_ms) = self.time_ms.filter(|_| self.publishes_poll_time) {
-            update.set(POLL_TIME, Kind::Gauge, ExternalValue::ScrapeTime(time_ms as f64 / 1e3), || {
-                let help =
-                    "When the source's last scrape started, in seconds since the Unix epoch.";
-                let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
-                let labels = [&self.added_labels[..], &[source]].concat();
-                (gauge(SCRAPE_TIME, help, Unit::Seconds), labels)
-            });
+            update.set(
+                POLL_TIME,
+                Kind::Gauge,
+                ExternalValue::ScrapeTime(time_ms as f64 / 1e3),
+                || {
+                    let help =
+                        "When the source's last scrape started, in seconds since the Unix epoch.";
+                    let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
+                    let labels = [&self.added_labels[..], &[source]].concat();
+                    (gauge(SCRAPE_TIME, help, Unit::Seconds), labels)
+                },
+            );
         }
         if let Some(up) = up {
             update.set(UP, Kind::Gauge, ExternalValue::Number(f64::from(up)), || {

@@ -348,7 +348,8 @@ impl SourceSet {
 
     /// Polls a source if it is due. Returns the time until the next poll.
     fn poll_if_due(&self, entry: &PolledSource) -> Duration {
-        let until_due = || entry.next_poll_at().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
+        let until_due =
+            || entry.next_poll_at().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
         if until_due().is_zero() {
             if entry.awaits_snapshot()
                 && entry.settings.interval

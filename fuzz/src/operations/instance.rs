@@ -101,7 +101,11 @@ impl Instance {
             }
             Metric::EnumHistogram(_) => {
                 for outcome in OUTCOMES {
-                    self.add_series("eh", &[("outcome", value_of(outcome))], Value::empty_histogram(1));
+                    self.add_series(
+                        "eh",
+                        &[("outcome", value_of(outcome))],
+                        Value::empty_histogram(1),
+                    );
                 }
             }
             Metric::Family(..) => {}
@@ -136,7 +140,9 @@ impl Instance {
             Metric::EnumHistogram(a) => {
                 self.key("eh", &[("outcome", value_of(*pick(&OUTCOMES, a)))])
             }
-            Metric::Family(i, a, b) => return self.resolve_member(usize::from(i) % FAMILIES.len(), a, b),
+            Metric::Family(i, a, b) => {
+                return self.resolve_member(usize::from(i) % FAMILIES.len(), a, b);
+            }
             Metric::Single(i, a, b) => {
                 let (family, values) = resolve_single(i, a, b);
                 let pairs: Vec<_> = FAMILIES[family].keys.iter().copied().zip(values).collect();
@@ -147,7 +153,12 @@ impl Instance {
     }
 
     /// Like [`Instance::resolve`], for `FAMILIES[family]`. `a` and `b` select the label values.
-    fn resolve_member(&mut self, family: usize, a: u8, b: u8) -> (Key, Option<(usize, Vec<&'static str>)>) {
+    fn resolve_member(
+        &mut self,
+        family: usize,
+        a: u8,
+        b: u8,
+    ) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let spec = &FAMILIES[family];
         let peers = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
         let values = peers[..spec.keys.len()].to_vec();

@@ -179,9 +179,9 @@ impl DynamicFamily {
         match index {
             2 => DynamicFamily::UpDown(metric.family(["peer", "kind"]).expect("valid")),
             3 => DynamicFamily::Gauge(metric.family(["peer"]).expect("valid")),
-            4 => {
-                DynamicFamily::Histogram(metric.precision(precision(1)).family(["peer"]).expect("valid"))
-            }
+            4 => DynamicFamily::Histogram(
+                metric.precision(precision(1)).family(["peer"]).expect("valid"),
+            ),
             _ => DynamicFamily::Counter(metric.family(["peer"]).expect("valid")),
         }
     }
@@ -367,7 +367,9 @@ impl Metrics {
             Metric::Gauge(_) | Metric::EnumGauge(_) | Metric::Family(..) => {
                 self.record(metric, amount);
             }
-            Metric::Single(i, a, b) => self.singles[&resolve_single(i, a, b)].record_in(group, amount),
+            Metric::Single(i, a, b) => {
+                self.singles[&resolve_single(i, a, b)].record_in(group, amount)
+            }
             Metric::EnumCounter(a, b) => {
                 let family = self.enum_counter.as_ref().expect("registered");
                 let series = family.at((*pick(&OUTCOMES, a), *pick(&STAGES, b)));

@@ -63,7 +63,9 @@ pub fn run(plan: &Plan) {
     let mut tasks: Vec<_> = steps.iter().flat_map(|step| resolver.resolve(step)).collect();
     tasks.extend(resolver.close_all());
     // Finish with two snapshots of each registry, both taken by worker 0.
-    tasks.extend((0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::TakeSnapshot(instance))));
+    tasks.extend(
+        (0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::TakeSnapshot(instance))),
+    );
     // Send consecutive tasks of one worker as a batch. A task that ends the thread ends the batch.
     let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
     for batch in tasks.chunk_by(is_same_batch) {

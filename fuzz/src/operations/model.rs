@@ -75,7 +75,9 @@ impl Model {
                 self.record_with_handle(handle, amount, Route::Group)
             }
             Task::DropHandle(handle) => self.drop_retained(handle),
-            Task::ExitThread(instance, ref exit_updates) => self.exit(worker, instance, exit_updates),
+            Task::ExitThread(instance, ref exit_updates) => {
+                self.exit(worker, instance, exit_updates)
+            }
             // An update to a replaced registry must not appear in any snapshot.
             Task::RecordInOldRegistry(..) => {}
             Task::TakeSnapshot(instance) => self.check(instance, snapshot),
@@ -187,7 +189,11 @@ impl Model {
             }
         }
         let instance = &mut self.instances[index];
-        instance.add_event_to_all(if complete { Event::CompleteSnapshot } else { Event::IncompleteSnapshot });
+        instance.add_event_to_all(if complete {
+            Event::CompleteSnapshot
+        } else {
+            Event::IncompleteSnapshot
+        });
         instance.check(snapshot);
         instance.expire(snapshot);
         instance.extremes_are_known = complete;

@@ -56,7 +56,8 @@ impl Resolver {
     /// Returns the tasks that close every open group, each with its worker.
     pub fn close_all(&mut self) -> Vec<(usize, Task)> {
         let open = std::mem::take(&mut self.open_groups).into_iter().enumerate();
-        open.flat_map(|(worker, open)| (0..open).map(move |_| (worker, Task::CloseGroup(0)))).collect()
+        open.flat_map(|(worker, open)| (0..open).map(move |_| (worker, Task::CloseGroup(0))))
+            .collect()
     }
 
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
@@ -94,13 +95,24 @@ impl Resolver {
             Operation::RecordInOldRegistry(subject, amount) => {
                 let metric = select_metric(subject);
                 // This operation has no index of its own, so `amount.times` selects the registry.
-                Task::RecordInOldRegistry(wrap_index(amount.times, self.old_registries)?, metric, amount)
+                Task::RecordInOldRegistry(
+                    wrap_index(amount.times, self.old_registries)?,
+                    metric,
+                    amount,
+                )
             }
-            Operation::ExitThread(ExitUpdates { after_engine_destructor, in_group, after_groups }) => {
+            Operation::ExitThread(ExitUpdates {
+                after_engine_destructor,
+                in_group,
+                after_groups,
+            }) => {
                 let in_group = (select_metric(in_group.0), in_group.1);
                 let after_groups = (select_metric(after_groups.0), after_groups.1);
                 self.open_groups[worker] = 0;
-                Task::ExitThread(instance_index, ExitUpdates { after_engine_destructor, in_group, after_groups })
+                Task::ExitThread(
+                    instance_index,
+                    ExitUpdates { after_engine_destructor, in_group, after_groups },
+                )
             }
             Operation::OpenGroup => {
                 self.open_groups[worker] += 1;

@@ -95,8 +95,11 @@ fn perform(
     groups: &mut Vec<Group>,
 ) -> Option<Arc<Snapshot>> {
     if let Task::ExitThread(instance, exit_updates) = task {
-        let slot =
-            if exit_updates.after_engine_destructor { &DROPPED_AFTER_ENGINE } else { &DROPPED_BEFORE_ENGINE };
+        let slot = if exit_updates.after_engine_destructor {
+            &DROPPED_AFTER_ENGINE
+        } else {
+            &DROPPED_BEFORE_ENGINE
+        };
         let on_exit =
             OnExit { world: world.clone(), instance, exit_updates, groups: std::mem::take(groups) };
         slot.with(|slot| *slot.borrow_mut() = Some(on_exit));

@@ -121,7 +121,9 @@ impl World {
             }
             Task::DropHandle(handle) => drop(self.retained.remove(handle)),
             Task::RestartEngine(instance) => return Some(self.restart_engine(instance)),
-            Task::ReplaceRegistry(instance, keep) => return Some(self.replace_registry(instance, keep)),
+            Task::ReplaceRegistry(instance, keep) => {
+                return Some(self.replace_registry(instance, keep));
+            }
             Task::RecordInOldRegistry(index, metric, amount) => {
                 let old = self.old_registries.get(index).filter(|old| old.is_registered(metric));
                 if let Some(old) = old {

@@ -45,7 +45,8 @@ impl Scraper {
             (ScrapeKind::Counters, Some(format)) => rival.scrape_counters_as(format),
             (ScrapeKind::Histograms, Some(format)) => rival.scrape_histograms_as(format),
         }?;
-        let mut scraper = Self { scrape, scrape_kind, format, change, update_rounds: 0, expected_total: 0 };
+        let mut scraper =
+            Self { scrape, scrape_kind, format, change, update_rounds: 0, expected_total: 0 };
         for series in 0..scrape_kind.series() {
             match scrape_kind {
                 // Use values of one to eight digits. Multiplying by a prime scatters them.
@@ -90,8 +91,11 @@ impl Scraper {
     /// Updates the series once more, and panics unless the next scrape has every update so far.
     pub fn check(&mut self) {
         self.update();
-        let (scrape_kind, format, expected_total) = (self.scrape_kind, self.format, self.expected_total);
-        (self.scrape.render)(&mut |bytes| messages::check(scrape_kind, format, bytes, expected_total));
+        let (scrape_kind, format, expected_total) =
+            (self.scrape_kind, self.format, self.expected_total);
+        (self.scrape.render)(&mut |bytes| {
+            messages::check(scrape_kind, format, bytes, expected_total)
+        });
     }
 
     fn update(&mut self) {

@@ -165,7 +165,8 @@ impl<'a, S: System> TrialRunner<'a, S> {
     async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Trial; 4]>> {
         let monitor = (schedule == INSTRUMENTED).then(|| self.start_monitor()).transpose()?;
         let registry = monitor.as_ref().map(Monitor::registry);
-        let (system, load) = start_and_warm_up::<S>(self.args, registry, self.sample_every()).await?;
+        let (system, load) =
+            start_and_warm_up::<S>(self.args, registry, self.sample_every()).await?;
         let trials = self.measure_trials(schedule, &system, &load).await;
         system.set_recording_paused(false);
         load.stop().await;

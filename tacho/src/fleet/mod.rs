@@ -168,7 +168,12 @@ impl Fleet {
             monitor: monitor.clone(),
             uses_built_in_rules,
         };
-        Ok(Self { watch: WatcherHandle::start(shared, context)?, dashboard_location, sources, monitor })
+        Ok(Self {
+            watch: WatcherHandle::start(shared, context)?,
+            dashboard_location,
+            sources,
+            monitor,
+        })
     }
 
     /// Returns the dashboard's location, for display.

@@ -144,7 +144,8 @@ impl Watcher {
         if self.ranked_at.is_none_or(|ranked_at| ranked_at.elapsed() >= RANK_INTERVAL) {
             self.ranked_at = Some(Instant::now());
             // Ignore errors. A failing backend is reported to the clients that query it.
-            let ranks = peers::rank(&*self.shared.query_source, dashboard::now_ms(), &self.settings);
+            let ranks =
+                peers::rank(&*self.shared.query_source, dashboard::now_ms(), &self.settings);
             self.context.recorder.record_peers(&ranks.unwrap_or_default());
         }
     }
@@ -231,7 +232,8 @@ impl Watcher {
         }
         let target_series = snapshot.series().filter(|series| series.label("instance").is_some());
         let names = target_series.map(|series| series.definition.name.as_str()).collect();
-        for bundle in self.undeclared_bundles.extract_if(.., |bundle| has_series_in(bundle, &names)) {
+        for bundle in self.undeclared_bundles.extract_if(.., |bundle| has_series_in(bundle, &names))
+        {
             declare_bundle(&self.shared.registry, &bundle);
         }
     }

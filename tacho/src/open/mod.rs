@@ -255,7 +255,8 @@ fn describe_firing(rules: &Rules) -> String {
     let mut is_rule_unknown = false;
     let mut lines: Vec<String> = firing
         .map(|(_, rule, alert)| {
-            is_rule_unknown |= alert.annotations.get("action") == Some(recorded::UNKNOWN_RULE_ADVICE);
+            is_rule_unknown |=
+                alert.annotations.get("action") == Some(recorded::UNKNOWN_RULE_ADVICE);
             format!("  {}\n", escape(&alert_change("firing", rule, alert).to_string()))
         })
         .collect();

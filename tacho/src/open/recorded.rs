@@ -20,7 +20,8 @@ use super::{ms, rule_file};
 /// health.
 const NAME: &str = "recorded";
 /// The `action` annotation of a stored alert whose rule is not known.
-pub(super) const UNKNOWN_RULE_ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
+pub(super) const UNKNOWN_RULE_ADVICE: &str =
+    "The program's rules were not stored; load them with --rules FILE";
 /// The health component for tachometer itself.
 const METRICS_COMPONENT: &str = "metrics";
 /// The query for each component's health, in which 3 means failing.
@@ -101,7 +102,9 @@ impl RecordedState {
         let placeholder = |name: &str| -> anyhow::Result<_> {
             let expression =
                 format!("ALERTS{{{:?}}}", Matcher::new("alertname", MatchOp::Equal, name)?);
-            Ok(json!({ "alert": name, "expr": expression, "annotations": { "action": UNKNOWN_RULE_ADVICE } }))
+            Ok(
+                json!({ "alert": name, "expr": expression, "annotations": { "action": UNKNOWN_RULE_ADVICE } }),
+            )
         };
         let names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
         let placeholders = names.into_iter().map(placeholder).collect::<anyhow::Result<_>>()?;
@@ -125,7 +128,8 @@ impl RecordedState {
         let has_stored_firing_alert =
             self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
         if self.health.is_empty() && self.firing_count > 0.0 && !has_stored_firing_alert {
-            let message = format!("{} alerts were firing. {UNKNOWN_RULE_ADVICE}", self.firing_count);
+            let message =
+                format!("{} alerts were firing. {UNKNOWN_RULE_ADVICE}", self.firing_count);
             outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         } else if !self.was_monitored && !replays_alerts {
             let message = "The history has no record of alerts; assess it with --rules FILE";

@@ -93,7 +93,13 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
 
     // Scrapes are part of the measurement only if the user asks for a listener.
     let listen = flags.listen.clone().unwrap_or(Listen::Off);
-    let monitor = Monitor::start_configured(&config, &shared, Some(listen), rules, S::DESCRIPTOR.built_in_rules)?;
+    let monitor = Monitor::start_configured(
+        &config,
+        &shared,
+        Some(listen),
+        rules,
+        S::DESCRIPTOR.built_in_rules,
+    )?;
     eprintln!("profiling the cluster with metrics for {duration:?}");
     let instrumented = session.run(Some(monitor.registry()), duration).await;
     monitor.finish(&[]);

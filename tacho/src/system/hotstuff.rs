@@ -71,9 +71,21 @@ impl System for Cluster {
 
     fn sampled_latencies(_sample_every: NonZeroU32) -> Vec<SampledLatency> {
         vec![
-            SampledLatency { latency: "storage read", one_in: store::READ_SAMPLE_EVERY, row: Some(STORE_READ) },
-            SampledLatency { latency: "storage write", one_in: store::WRITE_SAMPLE_EVERY, row: None },
-            SampledLatency { latency: "transaction validation", one_in: app::VALIDATION_SAMPLE_EVERY, row: None },
+            SampledLatency {
+                latency: "storage read",
+                one_in: store::READ_SAMPLE_EVERY,
+                row: Some(STORE_READ),
+            },
+            SampledLatency {
+                latency: "storage write",
+                one_in: store::WRITE_SAMPLE_EVERY,
+                row: None,
+            },
+            SampledLatency {
+                latency: "transaction validation",
+                one_in: app::VALIDATION_SAMPLE_EVERY,
+                row: None,
+            },
         ]
     }
 

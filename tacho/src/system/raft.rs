@@ -82,10 +82,18 @@ impl System for Cluster {
     fn sampled_latencies(sample_every: NonZeroU32) -> Vec<SampledLatency> {
         vec![
             SampledLatency { latency: "commit", one_in: sample_every, row: Some(COMMIT) },
-            SampledLatency { latency: "client write", one_in: sample_every, row: Some(CLIENT_WRITE) },
+            SampledLatency {
+                latency: "client write",
+                one_in: sample_every,
+                row: Some(CLIENT_WRITE),
+            },
             SampledLatency { latency: "log append", one_in: SAMPLE_EVERY, row: Some(LOG_APPEND) },
             SampledLatency { latency: "apply", one_in: SAMPLE_EVERY, row: Some(APPLY) },
-            SampledLatency { latency: "append_entries", one_in: SAMPLE_EVERY, row: Some(APPEND_ENTRIES) },
+            SampledLatency {
+                latency: "append_entries",
+                one_in: SAMPLE_EVERY,
+                row: Some(APPEND_ENTRIES),
+            },
         ]
     }
 
@@ -148,7 +156,8 @@ impl System for Groups {
     }
 
     async fn cluster_state(&self) -> String {
-        let leaders: Vec<_> = self.active_groups().all().iter().map(|group| group.leader()).collect();
+        let leaders: Vec<_> =
+            self.active_groups().all().iter().map(|group| group.leader()).collect();
         let led_by =
             |node| format_integer(leaders.iter().filter(|leader| **leader == node).count() as u64);
         let mut text = format!("groups {}  led by", format_integer(leaders.len() as u64));

@@ -104,10 +104,12 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::styled(" STALE ", severity_style("failing")));
     }
     if let Some((end, ago)) = health.history_end() {
-        let (end, ago) = (humantime::format_rfc3339_seconds(end), figures::format_whole_seconds(ago));
+        let (end, ago) =
+            (humantime::format_rfc3339_seconds(end), figures::format_whole_seconds(ago));
         first.push(Span::from(format!(" as of {end}, {ago} ago")).bold());
     } else if let Some(age) = health.age_seconds {
-        first.push(Span::from(format!(" data {} old", figures::format_value(age, "seconds"))).dim());
+        first
+            .push(Span::from(format!(" data {} old", figures::format_value(age, "seconds"))).dim());
     }
     if let Some(generation) = health.generation {
         first.push(Span::from(format!("  generation {generation}")).dim());

@@ -108,14 +108,18 @@ impl Feed {
         // Rebuild the default panels on every poll. New metrics can appear at any time, because a
         // metric in a `static` is registered when it is first used.
         let declared = self.bundles.as_deref().unwrap_or_default();
-        self.default_bundle = bundles::default_bundle(declared, || self.get_json("/api/v1/metadata").ok());
+        self.default_bundle =
+            bundles::default_bundle(declared, || self.get_json("/api/v1/metadata").ok());
         let alerts = self.alerts();
         let mut view = View {
             url: self.url.clone(),
             poll_error: None,
             since_last_response: Duration::ZERO,
             health,
-            alerts: alerts.as_ref().map(|all| group_by_cause(&all.alerts, self.now)).unwrap_or_default(),
+            alerts: alerts
+                .as_ref()
+                .map(|all| group_by_cause(&all.alerts, self.now))
+                .unwrap_or_default(),
             alerts_error: alerts.err().map(|error| error.to_string()),
             tabs: self.tabs(),
             panels: Vec::new(),
@@ -123,8 +127,10 @@ impl Feed {
         };
         let specs: Vec<PanelSpec> = self.panel_specs(selection.tab).cloned().collect();
         view.panels = specs.iter().map(|panel| self.panel(panel, selection)).collect();
-        view.query_result =
-            selection.expression.as_ref().map(|expression| self.run_user_query(expression, selection));
+        view.query_result = selection
+            .expression
+            .as_ref()
+            .map(|expression| self.run_user_query(expression, selection));
         self.last_view.clone_from(&view);
         Ok(view)
     }
@@ -200,7 +206,8 @@ impl Feed {
             error: None,
         };
         let fine = Grid::new(self.now, selection.range, POINTS);
-        let histogram_count = spec.histogram.as_ref().map_or(0, |name| self.count_series(name, fine));
+        let histogram_count =
+            spec.histogram.as_ref().map_or(0, |name| self.count_series(name, fine));
         let coarse = Grid::new(self.now, selection.range, COARSE_POINTS);
         // The expressions of alerts come first, one for each threshold.
         let alert_count = spec.thresholds.len();
@@ -213,8 +220,8 @@ impl Feed {
             // A quantile over all of the histograms is a single series, so it needs no count query.
             let is_merged = nth >= alert_count && histogram_count > 0 && target.is_quantile();
             let total = if is_merged { 1 } else { self.count_series(&target.expression, grid) };
-            let restricted =
-                (total > MAX_LINES).then(|| self.restrict_to_worst(&target.expression, order, grid));
+            let restricted = (total > MAX_LINES)
+                .then(|| self.restrict_to_worst(&target.expression, order, grid));
             let expression = restricted.flatten().unwrap_or_else(|| target.expression.clone());
             // Lines are normally named by the labels in which they differ. If only the worst series
             // are shown, they may all have the same group or node. The names then always include

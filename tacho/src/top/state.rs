@@ -95,7 +95,9 @@ impl State {
         match key.code {
             KeyCode::Esc if self.expression.is_some() => self.expression = None,
             KeyCode::Char('q') | KeyCode::Esc => return true,
-            KeyCode::Char('/') => self.prompt_text = Some(self.expression.clone().unwrap_or_default()),
+            KeyCode::Char('/') => {
+                self.prompt_text = Some(self.expression.clone().unwrap_or_default())
+            }
             KeyCode::Char(' ') => self.paused = !self.paused,
             KeyCode::Tab | KeyCode::Right | KeyCode::Char('l') => {
                 self.select_tab((self.tab + 1) % tabs)

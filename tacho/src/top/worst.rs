@@ -161,6 +161,9 @@ mod tests {
 
     #[test]
     fn shares_of_a_total_are_not_restricted() {
-        assert_eq!(restrict("a / scalar(sum(a))", Order::Highest, |_| Some(vec![sample("x")])), None);
+        assert_eq!(
+            restrict("a / scalar(sum(a))", Order::Highest, |_| Some(vec![sample("x")])),
+            None
+        );
     }
 }

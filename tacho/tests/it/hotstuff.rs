@@ -91,7 +91,8 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     cluster.switch().set_byzantine(LIGHTEST_REPLICA, true);
     until("the invalid vote is detected", || {
         let is_invalid_vote = |sample: &Sample| {
-            sample.has("validator", &LIGHTEST_REPLICA.to_string()) && sample.has("kind", "invalid_vote")
+            sample.has("validator", &LIGHTEST_REPLICA.to_string())
+                && sample.has("kind", "invalid_vote")
         };
         scrape().sum_where("hotstuff_byzantine_behaviors_total", is_invalid_vote) > 0.0
     })

@@ -110,7 +110,14 @@ impl Application {
         let count = shape.groups as u32;
         let group = |_| (f64::from(count + 1).powf(uniform()) as u32 - 1).min(count - 1);
         let group_choices = (0..GROUP_CHOICES).map(group).collect();
-        Self { shape, values_ns, group_choices, heap: vec![1; HEAP_BYTES], heap_offset: 0, next_step: 0 }
+        Self {
+            shape,
+            values_ns,
+            group_choices,
+            heap: vec![1; HEAP_BYTES],
+            heap_offset: 0,
+            next_step: 0,
+        }
     }
 
     /// Runs `steps` steps, and returns the time spent recording, without the application's work.
@@ -133,7 +140,8 @@ impl Application {
         steps: usize,
         mut on_batch: impl FnMut(u64),
     ) -> f64 {
-        let (start, first_tick, steps_per_batch) = (Instant::now(), ticks(), self.steps_per_batch());
+        let (start, first_tick, steps_per_batch) =
+            (Instant::now(), ticks(), self.steps_per_batch());
         for done in (0..steps).step_by(steps_per_batch) {
             while start.elapsed() < Duration::from_micros(self.shape.interval_us * done as u64) {}
             self.simulate_work();

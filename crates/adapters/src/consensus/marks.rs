@@ -96,7 +96,12 @@ impl AppendHistory {
     /// The marks from before a restart are kept if they cover all of `entries`. Otherwise, the
     /// marks are discarded and `entries` become the preexisting entries. Until the first append,
     /// each preexisting entry is assumed to be `assumed_entry_bytes` long.
-    pub fn start_with_entries(&mut self, entries: Range<u64>, assumed_entry_bytes: u64, now: Stamp) {
+    pub fn start_with_entries(
+        &mut self,
+        entries: Range<u64>,
+        assumed_entry_bytes: u64,
+        now: Stamp,
+    ) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
             self.purge(purged);
@@ -226,7 +231,12 @@ impl AppendHistory {
     /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
     /// each sampled append-to-commit latency in nanoseconds, and the number of entries that the
     /// sample represents.
-    pub fn sample_commit_latencies(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
+    pub fn sample_commit_latencies(
+        &mut self,
+        upto: u64,
+        now: Stamp,
+        mut record: impl FnMut(u64, u64),
+    ) {
         // Skip preexisting entries, whose append times are unknown.
         if !self.preexisting.is_empty() {
             self.last_committed = self.last_committed.max(self.preexisting.end - 1);

@@ -45,7 +45,12 @@ impl Batch {
     /// Writing the log can overlap replication. The overlap normally counts as `LogWrite`. If the
     /// entry was applied before it was durable on this node, the client did not wait for the log,
     /// so the overlap counts as `Replication`.
-    pub fn stage_times(&self, proposed: Stamp, log_ticks: u64, now: Stamp) -> StageTimer<WriteStage> {
+    pub fn stage_times(
+        &self,
+        proposed: Stamp,
+        log_ticks: u64,
+        now: Stamp,
+    ) -> StageTimer<WriteStage> {
         // `applied` may be unset, because a state machine can respond to a client before it has
         // applied the whole batch.
         let applied = self.applied.unwrap_or(now);
@@ -202,7 +207,10 @@ impl Batches {
             let now = Stamp::now();
             self.on_applied(index, now);
             while let Some(batch) = self.pop_applied() {
-                finish(batch.stage_times(batch.proposed, batch.log_ticks, now), batch.indexes.end - 1);
+                finish(
+                    batch.stage_times(batch.proposed, batch.log_ticks, now),
+                    batch.indexes.end - 1,
+                );
             }
         }
     }

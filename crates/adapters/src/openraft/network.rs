@@ -82,7 +82,8 @@ where
         // is not timed. The other RPCs are rare, so they are always timed, with a weight of 1.
         let weight = self.sampler.draw().map_or(0, NonZeroU32::get);
         let contents = &connection.state.contents;
-        connection.count_append_sent(request.entries.iter().map(|entry| contents.bytes(entry)).sum());
+        connection
+            .count_append_sent(request.entries.iter().map(|entry| contents.bytes(entry)).sum());
         let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl(), weight);
         let response = self.link.append_entries(request, option).await;
         finish_call::<C, K, _, _>(call, &response);

@@ -1,7 +1,7 @@
 //! Wraps `Raft`: records requests from peers and clients.
 
 use super::contents::Contents;
-use crate::openraft_common::{ProbeState, ClientWrite, state_if_recording};
+use crate::openraft_common::{ClientWrite, ProbeState, state_if_recording};
 use openraft::error::{ClientWriteError, Fatal, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, ClientWriteResponse, ClientWriteResult,

@@ -72,7 +72,11 @@ where
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<C>>> {
-        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.on_commit_index_read(id.index())))
+        Ok(self
+            .log
+            .read_committed()
+            .await?
+            .inspect(|id| self.hooks.on_commit_index_read(id.index())))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<C>) -> io::Result<()>

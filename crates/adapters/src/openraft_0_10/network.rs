@@ -115,7 +115,9 @@ where
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
-        let Some(recorder) = &self.recorder else { return self.transport.stream_append(input, option) };
+        let Some(recorder) = &self.recorder else {
+            return self.transport.stream_append(input, option);
+        };
         let stream = Arc::new(AppendStream::new(recorder.clone(), option.hard_ttl()));
         // `input` holds `stream` only weakly, because a task of the transport may keep `input`
         // after openraft has dropped the responses. `stream` must be dropped with the responses.
@@ -170,8 +172,10 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let recorder =
-            self.recorder.as_deref().inspect(|recorder| recorder.connection.state.elections.on_pre_vote_sent());
+        let recorder = self
+            .recorder
+            .as_deref()
+            .inspect(|recorder| recorder.connection.state.elections.on_pre_vote_sent());
         record_vote(recorder, option.hard_ttl(), self.transport.pre_vote(request, option)).await
     }
 
@@ -182,7 +186,8 @@ where
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
-        let transfer = self.recorder.as_ref().map(|recorder| recorder.connection.start_snapshot_transfer());
+        let transfer =
+            self.recorder.as_ref().map(|recorder| recorder.connection.start_snapshot_transfer());
         let result = self.transport.full_snapshot(vote, snapshot, cancel, option).await;
         if let Some(transfer) = transfer {
             let contents = transfer.contents();

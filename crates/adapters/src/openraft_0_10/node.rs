@@ -5,7 +5,7 @@ use super::contents::Contents;
 use super::releases::IntoStreamResult as _;
 use super::releases::{Response, StreamResponse, rejection};
 use super::state_machine::ProbedStateMachine;
-use crate::openraft_common::{ProbeState, ClientWrite, state_if_recording};
+use crate::openraft_common::{ClientWrite, ProbeState, state_if_recording};
 use futures_util::{Stream, StreamExt as _};
 use openraft_0_10::base::BoxStream;
 use openraft_0_10::errors::{ClientWriteError, Fatal, RaftError};
@@ -66,7 +66,9 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
             }
         });
         Box::pin(self.raft.stream_append(requests).inspect(move |response| {
-            if let (Some(shared), Ok(response)) = (state_if_recording(&shared_for_responses), response) {
+            if let (Some(shared), Ok(response)) =
+                (state_if_recording(&shared_for_responses), response)
+            {
                 count_rejection::<C, K>(shared, response);
             }
         }))

@@ -2,7 +2,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use super::writes::{WriteStart, ClientWrites};
+use super::writes::{ClientWrites, WriteStart};
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::silence::Silence;
 use std::sync::Arc;

@@ -44,7 +44,11 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
         shared.exclude_existing_entries(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        shared.append_history.lock().start_with_entries(start..end, entry_bytes as u64, Stamp::now());
+        shared.append_history.lock().start_with_entries(
+            start..end,
+            entry_bytes as u64,
+            Stamp::now(),
+        );
     }
 
     /// Returns `true` if the probe is on and `on_state_read` has not been called yet.

@@ -19,7 +19,7 @@ mod writes;
 pub use contents::{Commit, Plain};
 pub use hooks::{AppendTimer, Appending};
 
-pub(crate) use calls::{Call, Connection, Request, ClientWrite};
+pub(crate) use calls::{Call, ClientWrite, Connection, Request};
 pub(crate) use elections::Vote;
 pub(crate) use follow::{Report, Status};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};

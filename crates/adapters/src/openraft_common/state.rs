@@ -207,7 +207,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Returns the trigger of the Raft snapshot that is starting, and resets it to the default.
     pub fn take_trigger(&self) -> SnapshotTrigger {
         // Relaxed: see `set_next_snapshot_trigger`.
-        let trigger = self.next_snapshot_trigger.swap(SnapshotTrigger::Size as u8, Ordering::Relaxed);
+        let trigger =
+            self.next_snapshot_trigger.swap(SnapshotTrigger::Size as u8, Ordering::Relaxed);
         SnapshotTrigger::ALL[usize::from(trigger)]
     }
 

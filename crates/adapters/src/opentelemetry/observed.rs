@@ -152,7 +152,8 @@ impl ObservableInstrument {
     fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
         // Reserve the metric's name only if there is a series to export.
         let is_empty = observations.is_empty();
-        let definition = if is_empty { None } else { self.names.reserve_definition(self.kind, &self.name) };
+        let definition =
+            if is_empty { None } else { self.names.reserve_definition(self.kind, &self.name) };
         let refusals = self.table.lock().update(|update| {
             let Some(definition) = &definition else { return };
             for (labels, (value, _)) in observations {

@@ -141,7 +141,11 @@ impl Observer {
                 retained.last_counted_commit = last;
                 retained.last_leader_term = raft.term;
             }
-            retained.append_history.start_with_entries(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
+            retained.append_history.start_with_entries(
+                first..last + 1,
+                size_of::<Entry>() as u64,
+                Stamp::now(),
+            );
             retained.nodes_started += 1;
             retained.nodes_started
         };
@@ -272,7 +276,11 @@ impl Observer {
 
     /// Called after `raft` accepted a proposal. Tracks the entries that were appended after
     /// `previous_last_index`. A follower only forwards proposals, so it has no such entries.
-    pub(super) fn on_proposal_accepted<T: Storage>(&mut self, raft: &Raft<T>, previous_last_index: u64) {
+    pub(super) fn on_proposal_accepted<T: Storage>(
+        &mut self,
+        raft: &Raft<T>,
+        previous_last_index: u64,
+    ) {
         let last_index = raft.raft_log.last_index();
         if last_index > previous_last_index {
             self.proposals.add(previous_last_index + 1..last_index + 1, raft.term, self.tick);

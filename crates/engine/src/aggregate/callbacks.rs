@@ -220,9 +220,8 @@ impl Callbacks {
     /// in total or for the same metric.
     fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
-        let has_same_metric = |other: &&Callback| {
-            other.name().is_some_and(|_| other.name() == callback.name())
-        };
+        let has_same_metric =
+            |other: &&Callback| other.name().is_some_and(|_| other.name() == callback.name());
         self.blocked.len() >= MAX_BLOCKED_CALLBACKS
             || blocked().any(|other| other.address() == callback.address())
             || blocked().filter(has_same_metric).count() >= MAX_BLOCKED_PER_METRIC

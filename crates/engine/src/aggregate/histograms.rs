@@ -7,7 +7,7 @@
 //! The columns start as a copy of the last complete snapshot. Most histograms have not changed
 //! since then, so their rows are reused without reading their buckets.
 
-use super::sources::{ValueIndex, Source, Sources};
+use super::sources::{Source, Sources, ValueIndex};
 use super::{explicit, paired};
 use crate::{HistogramSnapshot, Precision, Unit};
 use std::collections::HashMap;

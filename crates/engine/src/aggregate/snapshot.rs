@@ -108,7 +108,8 @@ impl SnapshotBuilder {
         let layout =
             layout_of(&registry, reusable_layout, &self.constant_labels, previous_layout, since);
         self.sources.set_layout(&layout);
-        let (mut columns, callbacks) = self.read_totals(&mut cutter, &cut, moment, last_complete, columns);
+        let (mut columns, callbacks) =
+            self.read_totals(&mut cutter, &cut, moment, last_complete, columns);
         let (rejected, rejection_errors) = self.describe_rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
@@ -147,7 +148,8 @@ impl SnapshotBuilder {
     /// Brings the histograms of the spare snapshot up to date, unless a reader still holds that
     /// snapshot. This frees the old bucket counts that it kept in memory.
     pub(super) fn release_old_counts(&mut self) {
-        if let (Some(spare), Some(last_complete)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.last_complete)
+        if let (Some(spare), Some(last_complete)) =
+            (self.spare.as_mut().and_then(Arc::get_mut), &self.last_complete)
         {
             spare.columns_mut().catch_up(last_complete.columns());
             self.is_spare_current = true;

@@ -161,7 +161,8 @@ impl Ledger {
 impl Claim {
     /// Claims up to `max` bytes for `part`. The budget may allow less.
     pub fn new(part: MemoryPart, max: usize) -> Claim {
-        let claim = ClaimState { part, max, limit: AtomicUsize::new(max), used: AtomicUsize::new(0) };
+        let claim =
+            ClaimState { part, max, limit: AtomicUsize::new(max), used: AtomicUsize::new(0) };
         let claim = Arc::new(claim);
         let mut ledger = ledger();
         ledger.claims.push(claim.clone());

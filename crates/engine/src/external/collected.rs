@@ -122,7 +122,13 @@ impl CollectedFamily {
                         // Without a common definition, publish `_bucket`, `_sum` and `_count`
                         // series. They use only the name and help text of this definition.
                         let describe = || (self.definition("", Kind::Gauge), labels.clone());
-                        update.set_split_histogram(key, buckets.iter().copied(), sum, count, &describe);
+                        update.set_split_histogram(
+                            key,
+                            buckets.iter().copied(),
+                            sum,
+                            count,
+                            &describe,
+                        );
                         continue;
                     };
                     let counts = buckets.iter().map(|bucket| bucket.1).collect();

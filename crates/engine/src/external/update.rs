@@ -163,7 +163,13 @@ impl<'a> Update<'a> {
         {
             let counts = explicit.cumulative().iter().copied();
             let buckets = explicit.bounds().iter().copied().zip(counts);
-            return self.set_split_histogram(key, buckets, explicit.sum(), explicit.count(), &describe);
+            return self.set_split_histogram(
+                key,
+                buckets,
+                explicit.sum(),
+                explicit.count(),
+                &describe,
+            );
         }
         let is_counted_from_zero = self.table.origin == Origin::Collected;
         if let ExternalValue::Histogram(histogram) = value
@@ -338,7 +344,9 @@ impl<'a> Update<'a> {
         }
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let results = registry.replace_external(discarded, added, || table.page.set(values));
-        for (PendingSeries { key, histogram_name, resumed }, result) in pending.into_iter().zip(results) {
+        for (PendingSeries { key, histogram_name, resumed }, result) in
+            pending.into_iter().zip(results)
+        {
             match result {
                 Ok(handle) => {
                     table.series.entry(key).and_modify(|entry| entry.handle = Some(handle));

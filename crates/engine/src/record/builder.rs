@@ -348,7 +348,11 @@ impl MetricBuilder<'_> {
 
     /// Registers a family that must have `width` dynamic labels, and returns the table of its
     /// series. This function is not generic, so it is compiled only once.
-    pub(crate) fn register_members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
+    pub(crate) fn register_members(
+        mut self,
+        kind: Kind,
+        width: usize,
+    ) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {
                 setting: "keys",

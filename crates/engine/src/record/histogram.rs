@@ -90,7 +90,10 @@ impl Histogram {
     pub(crate) fn as_ref(&self) -> HistogramRef<'_> {
         match self.place.route() {
             route if route.is_ready() => HistogramRef::new(route, 0),
-            _ => HistogramRef::new(self.place.resolve(Kind::Histogram, &self.buckets, single_series), 0),
+            _ => HistogramRef::new(
+                self.place.resolve(Kind::Histogram, &self.buckets, single_series),
+                0,
+            ),
         }
     }
 

@@ -53,7 +53,8 @@ impl<S: LabelEnum> StateSet<S> {
     /// Returns an error if the name is not valid as both a metric name and a label name, or is
     /// already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.place.register(Kind::StateSet, &Buckets::Auto, || state_labels::<S>(&self.place.name()))
+        self.place
+            .register(Kind::StateSet, &Buckets::Auto, || state_labels::<S>(&self.place.name()))
     }
 
     /// Unregisters the series of all states, as described for

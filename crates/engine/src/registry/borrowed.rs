@@ -93,7 +93,8 @@ impl Registry {
         if let Some(family) = tables.families.get_mut(name).filter(|family| can_widen(family)) {
             let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
             family.definition = Arc::new(widened);
-            for borrowed in family.all_series().filter_map(|series| series.registration.borrowed()) {
+            for borrowed in family.all_series().filter_map(|series| series.registration.borrowed())
+            {
                 borrowed.state().is_widened = true;
             }
             // Make the next snapshot rebuild its list of series, and check its counters for resets.

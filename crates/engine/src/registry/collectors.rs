@@ -1,6 +1,6 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
-use super::hook::{StartCallback, CollectorHook};
+use super::hook::{CollectorHook, StartCallback};
 use super::{Inner, Registry};
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -76,7 +76,8 @@ impl Registry {
     ) -> Collector {
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        let id = tables.collectors.push(CollectorHook { call, name, owner, scope: self.scope.clone() });
+        let id =
+            tables.collectors.push(CollectorHook { call, name, owner, scope: self.scope.clone() });
         self.contents(&mut tables.scopes).collectors.push(id);
         self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
@@ -126,7 +127,9 @@ impl Inner {
     /// Runs the callbacks that [`when_running`] has deferred. Called when an engine starts on the
     /// registry.
     pub(crate) fn run_start_callbacks(&self) {
-        for StartCallback(start) in self.with_tables(|tables| std::mem::take(&mut tables.start_callbacks)) {
+        for StartCallback(start) in
+            self.with_tables(|tables| std::mem::take(&mut tables.start_callbacks))
+        {
             start();
         }
     }

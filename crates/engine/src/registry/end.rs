@@ -17,7 +17,7 @@ use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
 use super::held::Flag;
 use super::scan::CHUNK;
-use super::{HeldSlot, CollectorHook, Inner, Registration, Registry, Tables, checked_labels};
+use super::{CollectorHook, HeldSlot, Inner, Registration, Registry, Tables, checked_labels};
 use crate::Kind;
 use crate::logging::{Level, log_message};
 use std::sync::{Arc, Weak};

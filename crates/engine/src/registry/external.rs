@@ -101,7 +101,8 @@ impl Registry {
         set_values: impl FnOnce(),
     ) -> Vec<Result<ExternalHandle, Refusal>> {
         let check = |NewSeries { definition, labels, external }| {
-            let all = super::inherited_labels(&self.scope, &labels).chain(&labels).cloned().collect();
+            let all =
+                super::inherited_labels(&self.scope, &labels).chain(&labels).cloned().collect();
             match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
                 Ok(labels) => Ok((definition, labels, external)),
                 Err(error) => Err(Refusal { name: definition.name, cause: Cause::Invalid, error }),

@@ -238,7 +238,12 @@ impl Members {
     /// Returns the slot in which `access` can update the series of `values`, and cancels a pending
     /// expiry of that series. Returns the slot of the overflow series if `values` cannot join, and
     /// `None` if the series must be created first.
-    pub(crate) fn slot_for_update(&self, access: &Access, hash: u64, values: &[Packed<'_>]) -> Option<u32> {
+    pub(crate) fn slot_for_update(
+        &self,
+        access: &Access,
+        hash: u64,
+        values: &[Packed<'_>],
+    ) -> Option<u32> {
         // Load this before the lookup, so that the lookup finds the member that made the family
         // full.
         let is_full = self.is_full.load(Ordering::Acquire);

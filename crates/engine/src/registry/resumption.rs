@@ -34,7 +34,11 @@ fn unregistered_key(registration: &Registration, borrowed: &BorrowedSlots) -> Un
 }
 
 /// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.
-pub(super) fn is_below_baseline(counter: &BorrowedSlots, bits: u64, predecessor: &Predecessor) -> bool {
+pub(super) fn is_below_baseline(
+    counter: &BorrowedSlots,
+    bits: u64,
+    predecessor: &Predecessor,
+) -> bool {
     match predecessor.baseline {
         Some(Baseline::Integer(count)) => bits < count,
         Some(Baseline::Count(count)) if counter.series().is_float_counter() => {

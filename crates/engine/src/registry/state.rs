@@ -4,7 +4,7 @@ use super::contents::Scopes;
 use super::edits::{Edit, EditLog};
 use super::family::Family;
 use super::held::{HeldSlot, Registration};
-use super::hook::{StartCallback, CollectorHook};
+use super::hook::{CollectorHook, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
 use super::list::List;
@@ -212,7 +212,10 @@ impl Tables {
     }
 
     /// Returns the family of `definition`, creating it if its name is free.
-    pub(crate) fn get_or_create_family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
+    pub(crate) fn get_or_create_family(
+        &mut self,
+        definition: &Definition,
+    ) -> Result<&mut Family, Error> {
         self.check_conflicts(definition)?;
         Ok(self.family_unchecked(definition))
     }
@@ -236,7 +239,8 @@ impl Tables {
     /// Frees the name of a family without series, so that short-lived names do not accumulate. The
     /// name is kept if a dynamic family may still add series.
     pub(super) fn remove_family_if_unused(&mut self, name: &str) {
-        let is_unused = |family: &Family| family.series.is_empty() && family.dynamic_families.is_empty();
+        let is_unused =
+            |family: &Family| family.series.is_empty() && family.dynamic_families.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
             return;
         }
@@ -258,8 +262,10 @@ impl Tables {
         labels: &[Labels],
     ) -> Result<Option<HeldSlot>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
-        let found: Vec<_> =
-            labels.iter().filter_map(|own| family.live_series(SeriesLabels::new(scope, own))).collect();
+        let found: Vec<_> = labels
+            .iter()
+            .filter_map(|own| family.live_series(SeriesLabels::new(scope, own)))
+            .collect();
         if found.is_empty() {
             return Ok(None);
         }
@@ -291,7 +297,8 @@ impl Tables {
     /// Adds the series of `registration` to their family. No live series may have the same labels.
     pub(super) fn insert(&mut self, registration: &Arc<Registration>) {
         let definition = &registration.definition;
-        let family = self.families.get_mut(&definition.name).expect("made by `get_or_create_family`");
+        let family =
+            self.families.get_mut(&definition.name).expect("made by `get_or_create_family`");
         let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
         let paired_definition = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
         for (index, labels) in registration.labels().enumerate() {

@@ -124,7 +124,8 @@ impl Series {
         let slot_count = common.value_type.slot_count();
         let mut slots = locks::setup();
         let fits = slot_count <= usize::from(u16::MAX);
-        let range = fits.then(|| slots.allot_sums(slot_count, value_type.has_float_cell())).flatten();
+        let range =
+            fits.then(|| slots.allot_sums(slot_count, value_type.has_float_cell())).flatten();
         // A gauge is one word that all threads share, so it never needs to be sparse.
         let dense = range.filter(|range| range.slot < DENSE_SLOTS || value_type.is_gauge());
         if let Some(range) = range {
@@ -188,7 +189,8 @@ impl Series {
 
     /// Returns the series' slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
-        let len = if self.locked_values.is_some() { 0 } else { self.common.value_type.slot_count() };
+        let len =
+            if self.locked_values.is_some() { 0 } else { self.common.value_type.slot_count() };
         self.slot as usize..self.slot as usize + len
     }
 

@@ -74,11 +74,12 @@ impl Inclusion {
         });
         let publisher = Publisher::new(registry);
         let collector_state = state.clone();
-        let refused_series_collector = add_named_collector(registry, &state.definition.name, move || {
-            if !collector_state.refused.is_empty() {
-                publisher.publish(&[collector_state.read_refused()]);
-            }
-        });
+        let refused_series_collector =
+            add_named_collector(registry, &state.definition.name, move || {
+                if !collector_state.refused.is_empty() {
+                    publisher.publish(&[collector_state.read_refused()]);
+                }
+            });
         metric.common().is_included.store(true, Ordering::Relaxed);
         let mut inclusions = metric.common().lock_inclusions();
         for series in metric.series() {

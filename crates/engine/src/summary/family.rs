@@ -338,7 +338,9 @@ impl Drop for Summaries {
                 let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
                 let window = window.clone();
                 let bucket_bits = series.recorded.sketch.bucket_bits;
-                collected.table.keep_quantile_values(key, FinalQuantile { window, bucket_bits, quantile });
+                collected
+                    .table
+                    .keep_quantile_values(key, FinalQuantile { window, bucket_bits, quantile });
             }
         }
         collected.table.end();

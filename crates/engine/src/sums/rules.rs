@@ -48,8 +48,10 @@ impl Rules {
     /// Returns `None` if no series would be combined.
     pub(super) fn new(sum_over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
         let worst = worst.map(|worst| {
-            let remainder_labels = [(worst.label.as_str(), OTHER_GROUPS), (REMAINDER_LABEL, "true")];
-            let remainder_labels = remainder_labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            let remainder_labels =
+                [(worst.label.as_str(), OTHER_GROUPS), (REMAINDER_LABEL, "true")];
+            let remainder_labels =
+                remainder_labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
             (worst, remainder_labels)
         });
         (!sum_over.0.is_empty() || worst.is_some())
@@ -109,7 +111,9 @@ impl<'a> Rule<'a> {
     /// Whether the rule changes any series of `family`.
     pub(super) fn affects(&self, family: &FamilyLayout) -> bool {
         has_any_label(family, &self.summed)
-            || self.remainder_labels.is_some_and(|[(label, _), _]| has_any_label(family, &[label.as_str()]))
+            || self
+                .remainder_labels
+                .is_some_and(|[(label, _), _]| has_any_label(family, &[label.as_str()]))
     }
 
     /// Whether a series with `labels` is part of a sum, which keeps its final value after it ends.
@@ -125,7 +129,9 @@ impl<'a> Rule<'a> {
     /// Returns the labels of the sum that a series is part of.
     pub(super) fn sum_labels(&self, labels: &'a Labels) -> Vec<&'a Pair> {
         let mut remaining = self.own_labels(labels);
-        if let Some(remainder_labels) = self.remainder_labels.filter(|_| self.group(labels).is_some()) {
+        if let Some(remainder_labels) =
+            self.remainder_labels.filter(|_| self.group(labels).is_some())
+        {
             remaining.retain(|(name, _)| remainder_labels.iter().all(|label| label.0 != *name));
             remaining.extend(remainder_labels);
             remaining.sort_unstable();

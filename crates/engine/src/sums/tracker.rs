@@ -164,7 +164,8 @@ impl SumTracker {
                 continue;
             }
             let live = state.latest.columns().layout.family(&definition.name);
-            let mut removed = series_not_in(&old.series, live.into_iter().flat_map(|live| &live.series));
+            let mut removed =
+                series_not_in(&old.series, live.into_iter().flat_map(|live| &live.series));
             removed.retain(|series| rule.keeps_final_value(&series.labels));
             if removed.is_empty() {
                 continue;
@@ -204,8 +205,9 @@ impl SumTracker {
     /// Drops the sums without a live series once there are too many sums. This bounds memory use if
     /// the labels that remain in a sum keep getting new values.
     fn limit_ended(&self, state: &mut SumState) {
-        let count =
-            |all: &BTreeMap<_, EndedMetric>| all.values().map(|ended| ended.sums.len()).sum::<usize>();
+        let count = |all: &BTreeMap<_, EndedMetric>| {
+            all.values().map(|ended| ended.sums.len()).sum::<usize>()
+        };
         let count_before = count(&state.ended);
         if count_before <= state.limit {
             return;

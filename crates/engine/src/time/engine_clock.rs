@@ -47,7 +47,11 @@ fn read_system() -> Reading {
 pub fn unix_now() -> Duration {
     // Under madsim, each simulation has its own clocks. Bypass the process-wide `SteadyClock`,
     // which would compare readings from different simulations.
-    Duration::from_nanos(if cfg!(madsim) { read_system().wall } else { process_clock().time(read_system) })
+    Duration::from_nanos(if cfg!(madsim) {
+        read_system().wall
+    } else {
+        process_clock().time(read_system)
+    })
 }
 
 /// The system's wall clock and monotonic clock.

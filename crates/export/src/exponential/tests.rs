@@ -77,7 +77,10 @@ fn only_the_first_octave_skips_indexes_and_offsets_match_indexes() {
             let shape = shape_of(precision);
             let large = &table.indexes[shape.linear_max() as usize..];
             assert!(large.windows(2).all(|pair| (0..=1).contains(&(pair[1] - pair[0]))));
-            assert!((CHUNK_LEN % 16, shape.buckets(1) % 16) == (0, 0), "the loop is unrolled by 16");
+            assert!(
+                (CHUNK_LEN % 16, shape.buckets(1) % 16) == (0, 0),
+                "the loop is unrolled by 16"
+            );
             let octaves = table.indexes[shape.buckets(0)..].chunks(shape.buckets(1));
             for (octave, offsets) in
                 octaves.zip(table.offsets[shape.buckets(0)..].chunks(shape.buckets(1)))

@@ -80,7 +80,11 @@ pub(super) struct Headers {
 impl Headers {
     /// Chooses the headers for `layout`. `invalid_families` lists, in ascending order, the families
     /// whose values are invalid for their type.
-    pub(super) fn choose(layout: &Layout, summaries: &Summaries, invalid_families: &[usize]) -> Headers {
+    pub(super) fn choose(
+        layout: &Layout,
+        summaries: &Summaries,
+        invalid_families: &[usize],
+    ) -> Headers {
         let definition = |at: usize| &*layout.families[at].definition;
         let mut taken = HashSet::new();
         for Definition { name, kind, .. } in (0..layout.families.len()).map(definition) {
@@ -118,7 +122,8 @@ impl Headers {
                 },
                 Role::Independent => Header::preferred(definition(at)),
             };
-            families[at] = Some(choose(candidate, name, invalid_families.binary_search(&at).is_err()));
+            families[at] =
+                Some(choose(candidate, name, invalid_families.binary_search(&at).is_err()));
         }
         Headers { families, rejected }
     }

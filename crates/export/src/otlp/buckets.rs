@@ -95,7 +95,8 @@ pub(super) fn delta_extremes(
     current: &HistogramSnapshot,
     interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
-    let bounds = |(octave, index): Cell| bucket_bounds(shape_of(current.precision()), octave, index);
+    let bounds =
+        |(octave, index): Cell| bucket_bounds(shape_of(current.precision()), octave, index);
     let (first, last) = ends?;
     let (first_low, first_high) = bounds(first);
     let (last_low, last_high) = bounds(last);
@@ -145,7 +146,10 @@ impl Table {
         let table = |shift: usize| {
             tables[shift].get_or_init(|| Box::new(Table::new(precision, unit, shift as i32)))
         };
-        (0..SCALE_COUNT).map(table).find(|table| fits(table)).unwrap_or_else(|| table(SCALE_COUNT - 1))
+        (0..SCALE_COUNT)
+            .map(table)
+            .find(|table| fits(table))
+            .unwrap_or_else(|| table(SCALE_COUNT - 1))
     }
 
     fn new(precision: Precision, unit: Unit, shift: i32) -> Table {

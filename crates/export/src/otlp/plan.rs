@@ -176,12 +176,18 @@ impl RequestPlan {
             for series in split_into_metrics(&family.definition, &all, settings) {
                 let from = points.len();
                 let mut point_ranges = Vec::with_capacity(series.len());
-                let rendered_range =
-                    format.render_metric(&family.definition, temporality, series, &mut point_ranges);
-                points.extend(series.iter().zip(point_ranges).map(|(series, rendered_range)| Point {
-                    rendered_range,
-                    value_index: series.value_index,
-                    created: nanoseconds(series.created()),
+                let rendered_range = format.render_metric(
+                    &family.definition,
+                    temporality,
+                    series,
+                    &mut point_ranges,
+                );
+                points.extend(series.iter().zip(point_ranges).map(|(series, rendered_range)| {
+                    Point {
+                        rendered_range,
+                        value_index: series.value_index,
+                        created: nanoseconds(series.created()),
+                    }
                 }));
                 metrics.push(Metric { kind, unit, rendered_range, points: from..points.len() });
             }

@@ -209,7 +209,8 @@ impl<F: Format> Walk<'_, F> {
             } else {
                 let (start, number) = self.start_and_value(metric, point);
                 let start = start.map(|start| start.min(time));
-                let point = NumberPoint { rendered_range: &point.rendered_range, start, time, number };
+                let point =
+                    NumberPoint { rendered_range: &point.rendered_range, start, time, number };
                 self.format.write_number(out, (at, index == 0), point);
             }
         }

@@ -132,8 +132,8 @@ impl SeriesFormat {
     /// Returns the bounds of a metric if it is sent as a classic histogram. A float histogram is
     /// always sent in that way.
     pub(super) fn classic_bounds(self, definition: &Definition) -> Option<&'static [f64]> {
-        let is_classic =
-            is_histogram(definition.kind) && (self.classic_histograms || definition.kind != Kind::Histogram);
+        let is_classic = is_histogram(definition.kind)
+            && (self.classic_histograms || definition.kind != Kind::Histogram);
         is_classic.then(|| definition.buckets.bounds(definition.unit))
     }
 }
@@ -151,12 +151,16 @@ pub(super) struct Part {
 impl Part {
     /// Returns the parts of a metric, in the order in which they are sent.
     pub(super) fn all(definition: &Definition, format: SeriesFormat) -> Vec<Part> {
-        let part =
-            |suffix, le, is_native| Part { name: format!("{}{suffix}", definition.name), le, is_native };
+        let part = |suffix, le, is_native| Part {
+            name: format!("{}{suffix}", definition.name),
+            le,
+            is_native,
+        };
         let Some(bounds) = format.classic_bounds(definition) else {
             return vec![part("", None, is_histogram(definition.kind))];
         };
-        let le_values = bounds.iter().map(|&bound| canonical_bound(bound)).chain(["+Inf".to_owned()]);
+        let le_values =
+            bounds.iter().map(|&bound| canonical_bound(bound)).chain(["+Inf".to_owned()]);
         let buckets = le_values.map(|le| part("_bucket", Some(le), false));
         buckets.chain([part("_sum", None, false), part("_count", None, false)]).collect()
     }
@@ -342,14 +346,20 @@ impl PlanBuilder {
                 continue;
             }
             for (at, part) in (first..).zip(&parts) {
-                let replaced = self.ended[usize::from(part.is_native)].remove(self.plan.v1_labels(at));
+                let replaced =
+                    self.ended[usize::from(part.is_native)].remove(self.plan.v1_labels(at));
                 if let ItemKind::Native { is_reset } = &mut kind {
                     *is_reset = replaced.is_some();
                 }
             }
             let created = if has_start_time { series.created().as_millis() as u64 } else { 0 };
-            let item =
-                Item { first_series: first, kind, value_index: series.value_index, family: Some(index), created };
+            let item = Item {
+                first_series: first,
+                kind,
+                value_index: series.value_index,
+                family: Some(index),
+                created,
+            };
             self.plan.items.push(item);
         }
     }
@@ -370,7 +380,13 @@ impl PlanBuilder {
         let series = self.plan.label_ends.len();
         self.push_series(ended.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())));
         let kind = ItemKind::Stale { is_native: ended.is_native };
-        self.plan.items.push(Item { first_series: series, kind, value_index: 0, family: None, created: 0 });
+        self.plan.items.push(Item {
+            first_series: series,
+            kind,
+            value_index: 0,
+            family: None,
+            created: 0,
+        });
         self.plan.markers.push(ended.clone());
     }
 }

@@ -181,7 +181,11 @@ impl Request {
     fn write(&mut self, context: &Context<'_>, item: &Item) {
         match item.kind {
             ItemKind::Scalar(kind, unit) => {
-                let value = exported_value(context.snapshot.columns().scalars[item.value_index], kind, unit);
+                let value = exported_value(
+                    context.snapshot.columns().scalars[item.value_index],
+                    kind,
+                    unit,
+                );
                 self.write_sample_series(context, item, item.first_series, value);
             }
             ItemKind::Classic { bounds } => self.write_classic(context, item, bounds),
@@ -302,9 +306,16 @@ impl Request {
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
         };
         let size_hint = self.histogram.len();
-        self.write_series(context, item, item.first_series, size_hint, exemplars, |out, histogram| {
-            out.bytes(field, histogram);
-        });
+        self.write_series(
+            context,
+            item,
+            item.first_series,
+            size_hint,
+            exemplars,
+            |out, histogram| {
+                out.bytes(field, histogram);
+            },
+        );
     }
 
     /// Writes a `TimeSeries`. `write` adds its sample or histogram, which takes about `size_hint`

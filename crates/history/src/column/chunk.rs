@@ -5,7 +5,7 @@
 //! *gain* per row: the increase of its buckets and sum since the previous row. See the
 //! [crate documentation](crate) for the other terms.
 
-use crate::column::{ALLOCATION_OVERHEAD, Base, Origin, Run, Runs, ARC_OVERHEAD, allocated};
+use crate::column::{ALLOCATION_OVERHEAD, ARC_OVERHEAD, Base, Origin, Run, Runs, allocated};
 use crate::packing::dense::{self, Dense};
 use crate::packing::pieces::{self, Pieces};
 use crate::packing::{numbers, plain};
@@ -139,7 +139,9 @@ impl Chunk {
         };
         // `is_whole_block` also implies that the series continues from the last row of the previous
         // block.
-        let can_extend = is_unchanged && self.last_block + 1 == next.first_block && next.runs.is_whole_block(rows);
+        let can_extend = is_unchanged
+            && self.last_block + 1 == next.first_block
+            && next.runs.is_whole_block(rows);
         self.last_block += u32::from(can_extend);
         can_extend
     }

@@ -21,7 +21,7 @@
 //!
 //! Series numbers are delta-encoded.
 
-use super::codec::{put_varint, put_float, put_gain, put_labels, put_signed, put_text};
+use super::codec::{put_float, put_gain, put_labels, put_signed, put_text, put_varint};
 use crate::column::Origin;
 use crate::explicit;
 use crate::store::series::Key;

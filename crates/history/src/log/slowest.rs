@@ -10,7 +10,7 @@
 //! An operation's start is stored as the nanoseconds before the time of the row. Each of its stages
 //! is stored as a duration in nanoseconds.
 
-use super::codec::{Input, put_varint, put_labels, put_signed, put_text};
+use super::codec::{Input, put_labels, put_signed, put_text, put_varint};
 use super::decode::Names;
 use crate::limits::MAX_ROW_OPERATIONS;
 use std::time::Duration;

@@ -229,8 +229,11 @@ mod tests {
             for index in 0..HISTORY_BLOCK_ROWS as u64 {
                 // A multiplicative hash gives pseudo-random noise of about 11 bits.
                 let noise = index * index * 2_654_435_761 % 2_003;
-                let value =
-                    if is_float { (noise as f64 / 100.0).to_bits() } else { index * 15_000 + noise };
+                let value = if is_float {
+                    (noise as f64 / 100.0).to_bits()
+                } else {
+                    index * 15_000 + noise
+                };
                 pieces.extend(&[value], is_float);
                 // Two bytes per value, plus an allowance for the headers and the allocation.
                 assert!(pieces.heap_bytes() <= 2 * pieces.len() + 96);

@@ -106,8 +106,9 @@ pub(super) fn with_bounds(
     successor: Option<&Arc<Definition>>,
 ) -> Arc<Definition> {
     let definition = &series.key.definition;
-    let lacks_bounds =
-        definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto && !series.is_live;
+    let lacks_bounds = definition.kind == Kind::Histogram
+        && definition.buckets == Buckets::Auto
+        && !series.is_live;
     match successor.filter(|_| lacks_bounds) {
         Some(successor) => {
             Arc::new(Definition { buckets: successor.buckets, ..(**definition).clone() })

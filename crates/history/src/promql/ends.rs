@@ -150,7 +150,13 @@ impl<'a> WindowReader<'a> {
         parts: Vec<(&'a Part, Range<usize>)>,
         zeros: Option<&'a Rows>,
     ) -> WindowReader<'a> {
-        WindowReader { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
+        WindowReader {
+            store,
+            extent: Extent::of(store, &parts),
+            parts,
+            zeros,
+            stretches: Vec::new(),
+        }
     }
 
     /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
@@ -159,8 +165,10 @@ impl<'a> WindowReader<'a> {
         let store = self.store;
         // A store at its memory limit drops the older rows of some series. Only a window that
         // starts at or after `trimmed_before_ms` is known to have all rows of every series.
-        let trimmed_before_ms = store.trimmed_before_ms.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
-        let untrimmed_extent = self.extent.clone().filter(|extent| trimmed_before_ms <= extent.first_ms);
+        let trimmed_before_ms =
+            store.trimmed_before_ms.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
+        let untrimmed_extent =
+            self.extent.clone().filter(|extent| trimmed_before_ms <= extent.first_ms);
         // Returns the extent if a series has had its current value since before the window. The
         // series of recording rules (which are not `in_layout`) never qualify, because their
         // current value is not in a row yet.
@@ -218,7 +226,8 @@ impl<'a> WindowReader<'a> {
         let exported = |cell: Cell<_>| series.key.exported(cell.value());
         let zero_before = |stretch: &Stretch<View<'a>>| {
             let zero = zeros?.zero_before(stretch)?;
-            (series.has_zero_samples() && series.key.needs_zero(stretch.first.value())).then_some(zero)
+            (series.has_zero_samples() && series.key.needs_zero(stretch.first.value()))
+                .then_some(zero)
         };
         // The time and value of a stretch's first sample, which may be a synthetic zero.
         let first_sample = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {

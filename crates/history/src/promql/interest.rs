@@ -106,7 +106,11 @@ impl Interests {
             // get the longest lookback of all.
             return self.longest_lookback_ms(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
         }
-        self.all.iter().map(|(interest, _)| interest.lookback_ms(definition, labels)).max().unwrap_or(0)
+        self.all
+            .iter()
+            .map(|(interest, _)| interest.lookback_ms(definition, labels))
+            .max()
+            .unwrap_or(0)
     }
 
     /// Returns the longest lookback that is at most `max_ms`, or 0 if none is that short. Returns

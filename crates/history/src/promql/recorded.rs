@@ -145,7 +145,9 @@ impl Store {
             Some(id) => Some(id),
             // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so
             // that rules with unbounded labels cannot displace the application's series.
-            None if self.recorded.bytes > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) => {
+            None if self.recorded.bytes
+                > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) =>
+            {
                 self.counts.refused += 1;
                 None
             }

@@ -124,7 +124,8 @@ impl Scrapes {
                 return;
             }
             // The number of whole `REPEAT_MS` intervals between the scrape and a row.
-            let repeats = |row_ms: i64| scrape.map(|scrape| row_ms.saturating_sub(scrape) / REPEAT_MS);
+            let repeats =
+                |row_ms: i64| scrape.map(|scrape| row_ms.saturating_sub(scrape) / REPEAT_MS);
             // A row adds a sample if it has a new scrape, has no scrape time, starts the series, or
             // is due for a repeat. Any other row only holds the previous sample's value again.
             if new_scrape.is_some()

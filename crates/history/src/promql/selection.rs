@@ -141,8 +141,10 @@ impl SelectedSeries {
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (position, entry) in self.entries.iter().enumerate() {
             if position % PREFETCH_BATCH == 0 {
-                let batch =
-                    self.entries[position..].iter().zip(&self.windows[position..]).take(PREFETCH_BATCH);
+                let batch = self.entries[position..]
+                    .iter()
+                    .zip(&self.windows[position..])
+                    .take(PREFETCH_BATCH);
                 let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
                 store.prefetch_columns(extent.first_block, series);
             }

@@ -131,7 +131,8 @@ impl SeriesCache {
         let has_rules = !store.admission.interests.is_empty();
         let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
         let (share, total_shares) = (shares[section as usize], shares.iter().sum::<usize>());
-        let sizes = [Section::Rules, Section::Others, Section::Windows].map(|section| self.bytes(section));
+        let sizes =
+            [Section::Rules, Section::Others, Section::Windows].map(|section| self.bytes(section));
         let used: usize = sizes.iter().sum();
         // The window cache is counted twice, so that it has space to grow after the store's lock is
         // released.
@@ -150,7 +151,11 @@ impl SeriesCache {
         if section == Section::Windows {
             return self.windows.bytes();
         }
-        self.names.values().filter(|cached| cached.section == section).map(|cached| cached.bytes).sum()
+        self.names
+            .values()
+            .filter(|cached| cached.section == section)
+            .map(|cached| cached.bytes)
+            .sum()
     }
 
     /// Pairs each series of `all` with its labels, and sorts the pairs by labels.
@@ -348,8 +353,12 @@ mod tests {
         // `Section::Rules` gets 20/64 of the store's 64 MiB.
         let (mut cache, share) = (SeriesCache::default(), 20 << 20);
         for bytes in (100_000..2 * share).step_by(100_000) {
-            let cached =
-                CachedMetric { entries: Vec::new(), is_uniform: true, bytes, section: Section::Rules };
+            let cached = CachedMetric {
+                entries: Vec::new(),
+                is_uniform: true,
+                bytes,
+                section: Section::Rules,
+            };
             cache.names.insert("level".into(), cached);
             assert_eq!(bytes <= cache.limit(&store, 0, Section::Rules), bytes <= share, "{bytes}");
         }

@@ -161,7 +161,9 @@ impl SlidingWindow {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        size_of::<SlidingWindow>() + self.buckets.counts.capacity() * size_of::<u32>() + ALLOCATION_OVERHEAD
+        size_of::<SlidingWindow>()
+            + self.buckets.counts.capacity() * size_of::<u32>()
+            + ALLOCATION_OVERHEAD
     }
 }
 
@@ -176,7 +178,9 @@ fn for_each_row_gain(
 ) -> Option<()> {
     let tier = &store.tiers[0];
     while !rows.is_empty() {
-        let block_rows = tier.first_block_rows(rows.clone()).filter(|block_rows| block_rows.rows.start == rows.start)?;
+        let block_rows = tier
+            .first_block_rows(rows.clone())
+            .filter(|block_rows| block_rows.rows.start == rows.start)?;
         if std::mem::replace(block, block_rows.block) != block_rows.block {
             *cursor = Cursor::default();
         }

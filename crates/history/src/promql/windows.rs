@@ -235,7 +235,8 @@ mod tests {
         // In each second, one series is read for the last time.
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
-            let window = CachedWindow { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
+            let window =
+                CachedWindow { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
             cache.insert((serial as u64, 60_000), window, usize::MAX);
             assert!(cache.windows.len() <= 2 * recent, "{} windows", cache.windows.len());
         }

@@ -21,7 +21,11 @@ impl SeriesData {
     /// Returns a histogram's increase during each interruption that ends later than `after`,
     /// converted to the definition `target`. An interruption is a time during which the history did
     /// not observe the series.
-    pub(crate) fn gained_in_interruptions(&self, after: i64, target: &Definition) -> Vec<HistogramSnapshot> {
+    pub(crate) fn gained_in_interruptions(
+        &self,
+        after: i64,
+        target: &Definition,
+    ) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
         let cumulative_at = |cell: Cell<&Chunk>| {
             let (part, chunk, run, row) = self.locate(cell.time)?;

@@ -99,7 +99,8 @@ impl Store {
     /// missing data and incidents.
     #[cfg_attr(not(feature = "promql"), allow(unused_variables, clippy::let_and_return))]
     pub(crate) fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let lookback_ms = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
+        let lookback_ms =
+            u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
         let lookback_ms = lookback_ms.max(self.admission.interests.lookback_ms(definition, labels));
         lookback_ms
@@ -126,7 +127,9 @@ impl Store {
 
     /// The most that a series with this key can add to [`Store::fixed_bytes`].
     pub(crate) fn max_series_bytes(&self, key: &Key) -> usize {
-        self.constant_series_bytes() + self.tiers.len() * Columns::BYTES + unshared_bytes(&key.labels)
+        self.constant_series_bytes()
+            + self.tiers.len() * Columns::BYTES
+            + unshared_bytes(&key.labels)
     }
 
     /// The memory of all series without their rows, in bytes.
@@ -161,7 +164,10 @@ impl Store {
     /// The limit of [`Store::fixed_bytes`] for admitting a series.
     pub(crate) fn series_limit(&self, is_read_by_rules: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
-        self.admission.reduced_series_limit.filter(|_| !is_read_by_rules).map_or(limit, |reduced| reduced.min(limit))
+        self.admission
+            .reduced_series_limit
+            .filter(|_| !is_read_by_rules)
+            .map_or(limit, |reduced| reduced.min(limit))
     }
 
     /// Returns the extra bytes that are allowed when a series of this metric is admitted. Only
@@ -222,7 +228,8 @@ impl Store {
     /// Returns its ID, or [`REFUSED`] if it does not fit.
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = self.max_series_bytes(&key);
-        let limit = self.series_limit(is_alert(&key.definition)) + self.alert_reserve_bytes(&key.definition);
+        let limit = self.series_limit(is_alert(&key.definition))
+            + self.alert_reserve_bytes(&key.definition);
         if self.fixed_bytes() + self.definition_bytes + cost > limit {
             self.counts.refused += 1;
             return REFUSED;

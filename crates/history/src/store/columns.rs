@@ -9,7 +9,7 @@ use crate::explicit;
 use crate::limits::{HISTORY_COMPACTION_ROWS, HISTORY_STAGED_ROWS};
 use crate::store::constant::Presence;
 use crate::store::staged::State;
-use crate::store::tier::{RowPosition, BlockRows, Tier};
+use crate::store::tier::{BlockRows, RowPosition, Tier};
 use crate::store::track::Class;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
@@ -53,7 +53,11 @@ impl Columns {
             while let Some(block_rows) = tier.first_block_rows(start..run.end) {
                 start = block_rows.rows.end;
                 columns.close_before(block_rows.block, tier);
-                columns.head.push_constant(block_rows.block, run.to_block_run(&block_rows), class.scalar(value));
+                columns.head.push_constant(
+                    block_rows.block,
+                    run.to_block_run(&block_rows),
+                    class.scalar(value),
+                );
             }
         }
         columns
@@ -122,7 +126,9 @@ impl Columns {
         let (start, is_float) = ((block_rows.block, block_rows.index), class.is_float());
         match (class, state) {
             (Class::Histogram, _) => {
-                head.repeat_histogram(start, block_rows.len(), || Base::of(self.last_histogram.clone()));
+                head.repeat_histogram(start, block_rows.len(), || {
+                    Base::of(self.last_histogram.clone())
+                });
             }
             (_, State::Slot(slot)) => {
                 let buffer = &mut [0; HISTORY_STAGED_ROWS];

@@ -26,7 +26,8 @@ pub(super) struct TierRun {
 impl TierRun {
     /// Converts `block_rows`, which must be within this run, to a [`Run`] of its block.
     pub(super) fn to_block_run(self, block_rows: &BlockRows) -> Run {
-        let origin = if block_rows.rows.start == self.start { self.origin } else { Origin::Continues };
+        let origin =
+            if block_rows.rows.start == self.start { self.origin } else { Origin::Continues };
         Run { start: block_rows.index, len: block_rows.len(), origin }
     }
 }

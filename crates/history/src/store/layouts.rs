@@ -179,7 +179,12 @@ impl Store {
     ///
     /// Series are matched by their [`Identity`]. The previous layout is still alive at this point,
     /// so a new series cannot have reused the identity of one of its series.
-    pub(super) fn adopt_layout(&mut self, layout: &Arc<Layout>, relayout: Relayout<'_>, origin: Origin) {
+    pub(super) fn adopt_layout(
+        &mut self,
+        layout: &Arc<Layout>,
+        relayout: Relayout<'_>,
+        origin: Origin,
+    ) {
         let Relayout { ids, added, mut removed } = relayout;
         for &id in &removed {
             if let Some(series) = &mut self.series[id as usize] {
@@ -326,7 +331,8 @@ impl Store {
             };
             let limit = self.series_limit(is_read_by_rules);
             let candidates: Vec<_> = added.iter().filter(is_candidate).take(limit / cost).collect();
-            let eviction = if is_read_by_rules { Eviction::NotReadByRules } else { Eviction::Ended };
+            let eviction =
+                if is_read_by_rules { Eviction::NotReadByRules } else { Eviction::Ended };
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }

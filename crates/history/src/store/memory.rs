@@ -14,7 +14,9 @@
 //! 4. Evict series.
 
 use crate::column::chunk::{Chunk, DensePacking};
-use crate::limits::{HISTORY_EXPIRY_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
+use crate::limits::{
+    HISTORY_EXPIRY_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK,
+};
 use crate::log::Log;
 use crate::store::admission::Eviction;
 use crate::store::series::Series;
@@ -98,7 +100,9 @@ impl Store {
         if self.try_fit_losslessly() {
             return false;
         }
-        while self.eviction_target().is_some_and(|target| self.evict_toward(target, Eviction::All)) {}
+        while self.eviction_target().is_some_and(|target| self.evict_toward(target, Eviction::All))
+        {
+        }
         self.drop_rows(now);
         true
     }
@@ -137,7 +141,9 @@ impl Store {
     /// Performs steps 1 to 3 in the [module documentation](self).
     fn drop_rows(&mut self, now: i64) {
         // The earliest time that rules read, or `None` if there are no rules.
-        let read_from = self.longest_rule_lookback_ms().map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
+        let read_from = self
+            .longest_rule_lookback_ms()
+            .map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
             let is_droppable = |&index: &usize| {
@@ -155,7 +161,8 @@ impl Store {
                 self.clear_tier(tier);
                 self.remove_expired_series();
             } else if has_rules
-                && (self.drop_chunks_not_read_by_rules(now) || self.evict_toward(self.next_eviction_target(), Eviction::NotReadByRules))
+                && (self.drop_chunks_not_read_by_rules(now)
+                    || self.evict_toward(self.next_eviction_target(), Eviction::NotReadByRules))
             {
                 continue;
             } else if self.tiers[0].oldest_block_end().is_some() {
@@ -243,7 +250,9 @@ impl Store {
                 columns.close_before(tier.open_block(), tier);
                 dropped += columns.drop_before(first);
                 if !columns.chunks.is_empty() {
-                    columns.edit_chunk(0, |chunk| chunk.drop_blocks_before(first, tier.block_len(first)));
+                    columns.edit_chunk(0, |chunk| {
+                        chunk.drop_blocks_before(first, tier.block_len(first))
+                    });
                 }
             });
             self.tiers[tier].drop_unneeded_columns(id, self.classes[id as usize]);

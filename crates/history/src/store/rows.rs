@@ -53,7 +53,8 @@ impl Store {
         // Logging a row and closing a block both need the row to be complete, so histograms cannot
         // be held in those cases.
         let closes_block = self.tiers[tier].is_full(self.max_bytes);
-        let holds_histograms = snapshots_per_row >= MIN_SNAPSHOTS_TO_HOLD && self.log.is_none() && !closes_block;
+        let holds_histograms =
+            snapshots_per_row >= MIN_SNAPSHOTS_TO_HOLD && self.log.is_none() && !closes_block;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);

@@ -175,7 +175,11 @@ impl Tier {
             None => return None,
         };
         let rows = rows.start.max(all.start)..rows.end.min(all.end);
-        (!rows.is_empty()).then(|| BlockRows { block, index: (rows.start - all.start) as u16, rows })
+        (!rows.is_empty()).then(|| BlockRows {
+            block,
+            index: (rows.start - all.start) as u16,
+            rows,
+        })
     }
 
     /// Finds the oldest retained block that overlaps `rows`, and returns the overlap.

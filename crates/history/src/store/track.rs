@@ -218,7 +218,8 @@ impl Tracks {
     pub(super) fn clear(&mut self) -> u64 {
         let mut chunks = 0;
         for id in 0..self.all.len() as u32 {
-            let NextOrigin { origin, is_due_to_clearing } = *self.all[id as usize].next_origin_mut();
+            let NextOrigin { origin, is_due_to_clearing } =
+                *self.all[id as usize].next_origin_mut();
             let is_due_to_clearing = is_due_to_clearing || origin.is_none();
             let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), is_due_to_clearing };
             chunks += self.replace(id, Track::without_rows(next)).chunks();
@@ -383,7 +384,9 @@ impl Tier {
         if let Some(open) = columns.open(block) {
             head = open.clone();
         }
-        if let Some(block_rows) = self.rows_in_block(block, columns.end..staged_end(self, class, state)) {
+        if let Some(block_rows) =
+            self.rows_in_block(block, columns.end..staged_end(self, class, state))
+        {
             let is_read_only = true;
             columns.extend(&mut head, self, &block_rows, (class, state), is_read_only);
         }

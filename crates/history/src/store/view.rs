@@ -73,14 +73,16 @@ impl Series {
         if let Some(chunk) = columns.closed(block) {
             return Some(View::Closed(chunk));
         }
-        let block_rows = tier.rows_in_block(block, columns.end..staged_end(tier, self.class, state));
+        let block_rows =
+            tier.rows_in_block(block, columns.end..staged_end(tier, self.class, state));
         let values = match (state, &block_rows) {
             (State::Slot(slot), Some(block_rows)) => {
                 Values::Staged { staged, slot, first_row: block_rows.rows.start }
             }
             _ => Values::Same(columns.value),
         };
-        let (start, rows) = block_rows.map_or((0, 0), |block_rows| (block_rows.index, block_rows.len()));
+        let (start, rows) =
+            block_rows.map_or((0, 0), |block_rows| (block_rows.index, block_rows.len()));
         let head = columns.open(block);
         (head.is_some() || rows > 0)
             .then_some(View::Open(head, PendingRows { values, start, rows }))

@@ -16,7 +16,8 @@ use super::pool::{MAX, MIN, Pool, load_link, publish, resolve_link};
 use crate::histogram::{Extremes, Shape};
 use crate::storage::Cells;
 use crate::storage::layout::{
-    DIRECTORY, EMPTY_HEAD, ENTRY_BYTES, HEAD_BYTES, NARROW_BYTES, POOL_UNIT, POSITIONS, head_link_offset,
+    DIRECTORY, EMPTY_HEAD, ENTRY_BYTES, HEAD_BYTES, NARROW_BYTES, POOL_UNIT, POSITIONS,
+    head_link_offset,
 };
 use crate::sync::Ordering;
 

@@ -18,7 +18,8 @@
 use super::Pool;
 use crate::storage::Cells;
 use crate::storage::layout::{
-    EMPTY_HEAD, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING, JOURNAL_TAIL, POOL_UNIT,
+    EMPTY_HEAD, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING, JOURNAL_TAIL,
+    POOL_UNIT,
 };
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};

@@ -10,7 +10,7 @@
 use crate::storage::Cells;
 use crate::storage::arena::Arena;
 use crate::storage::layout::{
-    EMPTY_HEAD, NEWEST_HEAD, HEAD_BYTES, POOL_EXHAUSTED, POOL_UNIT, POOL_USED, head_link_offset,
+    EMPTY_HEAD, HEAD_BYTES, NEWEST_HEAD, POOL_EXHAUSTED, POOL_UNIT, POOL_USED, head_link_offset,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU64, Ordering};

@@ -46,7 +46,8 @@ pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
     if is_weak(Site::SharedFloat) {
         bank.store(cell_offset(slot), floats::add(bank.load(cell_offset(slot)), value));
     } else {
-        let _ = bank.word(cell_offset(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ =
+            bank.word(cell_offset(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
     set_mark(bank, slot);
 }

@@ -19,7 +19,7 @@ use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
 use crate::shared::Shared;
 use crate::slots::{Class, Range};
-use crate::storage::layout::{DEFERRED, GROUPED, JOURNAL_BYTES, LINE, GROUP_FLAGS, TORN};
+use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, JOURNAL_BYTES, LINE, TORN};
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
@@ -170,7 +170,8 @@ impl Cutter {
             let has_time = began.elapsed() < timeout;
             // The shared bank of the new epoch may still hold updates of an earlier epoch. Draining
             // that bank takes another round.
-            let has_earlier_updates = self.undrained_shared_banks[parity(round.epoch + 1)].is_some();
+            let has_earlier_updates =
+                self.undrained_shared_banks[parity(round.epoch + 1)].is_some();
             let is_last = round.stuck.len() > 0
                 || match (round.torn.is_empty(), round.deferred) {
                     _ if has_earlier_updates && !is_weak(Site::SharedPending) => false,
@@ -231,8 +232,7 @@ impl Cutter {
         let shared = domain().shared().filter(|_| stuck.len() == 0);
         let thread_banks = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
         let (mut torn, mut deferred) = (Vec::new(), 0);
-        for (bank, thread) in thread_banks.chain(shared.map(|shared| (shared.bank(epoch), 0)))
-        {
+        for (bank, thread) in thread_banks.chain(shared.map(|shared| (shared.bank(epoch), 0))) {
             let flags = bank.take(GROUP_FLAGS);
             torn.extend((flags & TORN != 0).then_some(thread));
             deferred += usize::from(flags & DEFERRED != 0);
@@ -324,7 +324,9 @@ impl Cutter {
             // thread that was prepared with `Slots::prepare_thread` keeps its memory resident.
             if journal::capacity(pool.bank) != capacity && !bank.shard.is_prepared() {
                 let start = pool.arena.plan.pool_start();
-                pool.bank.release_memory(start + pool.used_bytes()..start + old_used.max(pool.used_bytes()));
+                pool.bank.release_memory(
+                    start + pool.used_bytes()..start + old_used.max(pool.used_bytes()),
+                );
             }
         }
         bank.shard.free_bank(bank.index);

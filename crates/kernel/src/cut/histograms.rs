@@ -96,7 +96,8 @@ impl Histograms {
         journal::read(bank, |slot, value, n| {
             // A value that is very large, or that was recorded `n > 1` times, does not fit in an
             // element of a bin, so it is recorded directly.
-            let Some(scaled) = value.checked_mul(HISTOGRAMS_PER_BIN as u64).filter(|_| n == 1) else {
+            let Some(scaled) = value.checked_mul(HISTOGRAMS_PER_BIN as u64).filter(|_| n == 1)
+            else {
                 return self.buckets_mut(slot, Extremes::new(value, value)).record_n(value, n);
             };
             if slot / HISTOGRAMS_PER_BIN >= self.bins.len() {

@@ -43,7 +43,8 @@ pub enum Banks {
 /// The values of different slots do not form a consistent cut. The result is zero if the memory of
 /// any of the slots is not accessible yet.
 pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
-    let Some(shared) = domain().shared().filter(|shared| slots.end <= shared.arena.opened_scalars())
+    let Some(shared) =
+        domain().shared().filter(|shared| slots.end <= shared.arena.opened_scalars())
     else {
         return 0;
     };
@@ -104,8 +105,10 @@ fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
 fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
     let thread_banks =
         (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
-    let thread_banks =
-        thread_banks.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.opened_scalars()));
+    let thread_banks = thread_banks
+        .into_iter()
+        .flatten()
+        .map(|bank| (bank.cells(), bank.shard.arena.opened_scalars()));
     // Each bank is paired with the number of its accessible slots. The shared banks need no limit.
     thread_banks.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(
         move |(bank, open)| {

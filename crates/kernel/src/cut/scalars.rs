@@ -175,7 +175,8 @@ impl Scalars {
 
     /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
     pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
-        let Some(shared) = domain().shared().filter(|shared| slot < shared.arena.opened_scalars()) else {
+        let Some(shared) = domain().shared().filter(|shared| slot < shared.arena.opened_scalars())
+        else {
             return;
         };
         self.grow_to_line(slot / LINE * LINE);

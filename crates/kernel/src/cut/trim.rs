@@ -8,7 +8,7 @@ use crate::bank::{Pool, journal};
 use crate::epoch::parity;
 use crate::shard::TRIMMING;
 use crate::shared::Shared;
-use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, HEADER_BYTES};
+use crate::storage::layout::{HEADER_BYTES, JOURNAL, JOURNAL_BYTES};
 use std::collections::BTreeMap;
 
 /// A bank is idle after this many cuts without use. A busy thread uses each of its banks in every

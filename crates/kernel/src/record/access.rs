@@ -10,7 +10,7 @@ use crate::bank::{Pool, buckets, exemplars, journal, scalars};
 use crate::domain::domain;
 use crate::shared::{SectionKind, Shared, Statistic};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, GROUP_FLAGS, SCALAR_GATE, STAGED, STATE, TORN,
+    Extent, GAUGE_GATE, GROUP_FLAGS, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, TORN,
     UPDATING,
 };
 use crate::sync::{Ordering, barrier};
@@ -187,7 +187,9 @@ impl Target {
                 Some(active) => scalars::add_float(active.bank, slot as usize, value),
                 None => shared.add_float(self.epoch, slot as usize, value),
             },
-            Update::Gauge { slot, change } => self.change_gauge(shared, slot, change, ends_staged_group),
+            Update::Gauge { slot, change } => {
+                self.change_gauge(shared, slot, change, ends_staged_group)
+            }
             Update::Record { n: 0, .. } => {}
             Update::Record { slot, value, n } => self.record(shared, slot, value, n),
             Update::Traced { slot, traced } => {
@@ -214,14 +216,24 @@ impl Target {
 
     /// Changes a gauge and marks it as changed. Reports the group as torn if `ends_staged_group`
     /// is set and the change might miss the snapshot of this epoch.
-    fn change_gauge(self, shared: &Shared, slot: u32, change: GaugeChange, ends_staged_group: bool) {
+    fn change_gauge(
+        self,
+        shared: &Shared,
+        slot: u32,
+        change: GaugeChange,
+        ends_staged_group: bool,
+    ) {
         if slot as usize >= shared.arena.opened_scalars() {
             return;
         }
-        let bank =
-            self.bank_for_scalar(slot).map_or(shared.bank(self.epoch), |active| active.bank);
+        let bank = self.bank_for_scalar(slot).map_or(shared.bank(self.epoch), |active| active.bank);
         scalars::set_mark(bank, slot as usize);
-        if !shared.change_gauge((&domain().epoch, self.epoch), slot as usize, change, ends_staged_group) {
+        if !shared.change_gauge(
+            (&domain().epoch, self.epoch),
+            slot as usize,
+            change,
+            ends_staged_group,
+        ) {
             self.report(TORN);
         }
     }

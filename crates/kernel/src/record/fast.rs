@@ -16,7 +16,7 @@ use crate::limits::BATCH_VALUES;
 use crate::shared::change_gauge;
 use crate::storage::Cells;
 use crate::storage::layout::{
-    NEWEST_HEAD, GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, UPDATING,
+    GAUGE_GATE, HISTOGRAM_GATE, NEWEST_HEAD, SCALAR_GATE, STATE, UPDATING,
 };
 use crate::sync::barrier;
 use crate::update::{GaugeChange, Update};

@@ -48,8 +48,9 @@ pub(super) fn install_handlers() {
 /// Saves what the child keeps: the inherited gauges, and the state of this thread's bank.
 extern "C" fn before_fork() {
     if let Some(shared) = domain().shared() {
-        let gauges =
-            INHERITED.members_below(shared.arena.opened_scalars()).map(|slot| (slot, shared.gauge(slot)));
+        let gauges = INHERITED
+            .members_below(shared.arena.opened_scalars())
+            .map(|slot| (slot, shared.gauge(slot)));
         replace_gauges(gauges.collect());
     }
     STATE_AT_FORK
@@ -73,7 +74,8 @@ extern "C" fn after_fork_in_child() {
     let epoch = domain.epoch.load().number();
     let gauges = replace_gauges(Vec::new());
     if let Some(shared) = domain.shared() {
-        for &(slot, bits) in gauges.iter().filter(|(slot, _)| *slot < shared.arena.opened_scalars()) {
+        for &(slot, bits) in gauges.iter().filter(|(slot, _)| *slot < shared.arena.opened_scalars())
+        {
             shared.gauges.store(8 * slot, bits);
             scalars::set_mark(shared.bank(epoch), slot);
         }

@@ -7,7 +7,8 @@
 
 use super::Cells;
 use super::layout::{
-    ALIGNMENT, Extent, JOURNAL, JOURNAL_BYTES, LINE, HEADER_BYTES, POOL_UNIT, cell_offset, head_link_offset, mark_offset,
+    ALIGNMENT, Extent, HEADER_BYTES, JOURNAL, JOURNAL_BYTES, LINE, POOL_UNIT, cell_offset,
+    head_link_offset, mark_offset,
 };
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
@@ -218,8 +219,8 @@ impl Arena {
         self.banks[0].reset(self.plan.bytes() - self.plan.bank_offset(0));
         // Reopen a fully open arena in one piece. Opening thousands of arenas in parts would use up
         // the memory mappings of the process.
-        let was_fully_open =
-            Extent { scalars, histograms } == self.plan.capacity && pool_bytes == self.plan.pool_bytes;
+        let was_fully_open = Extent { scalars, histograms } == self.plan.capacity
+            && pool_bytes == self.plan.pool_bytes;
         if was_fully_open && self.open_all() {
             return;
         }

@@ -53,7 +53,9 @@ impl Cells {
     }
 
     pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
-        Some(Cells(keep_for_execution((0..bytes / 8).map(|_| AtomicU64::new(0)).collect::<Vec<_>>())))
+        Some(Cells(keep_for_execution(
+            (0..bytes / 8).map(|_| AtomicU64::new(0)).collect::<Vec<_>>(),
+        )))
     }
 
     pub(crate) fn place<T: 'static>(self, value: T) -> &'static mut T {

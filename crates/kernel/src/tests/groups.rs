@@ -8,7 +8,7 @@ use super::*;
 use crate::Usage;
 use crate::shared::SectionKind;
 use crate::staging::MAX_IDLE_CUTS;
-use crate::storage::layout::{DEFERRED, GROUPED, GROUP_FLAGS, STAGED, STATE, TORN};
+use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, STAGED, STATE, TORN};
 
 /// More updates than a thread can stage before a cut has lent it a large staging log.
 const MANY: u64 = 4_000;

@@ -5,7 +5,9 @@ use crate::histogram::Shape;
 use crate::limits::{ARENA_BYTES, SHARED_ARENA_BYTES};
 use crate::shared::Shared;
 use crate::storage::arena::{Arena, Plan};
-use crate::storage::layout::{Extent, JOURNAL, POOL_USED, cell_offset, head_link_offset, mark_offset};
+use crate::storage::layout::{
+    Extent, JOURNAL, POOL_USED, cell_offset, head_link_offset, mark_offset,
+};
 use crate::sync::Ordering;
 use crate::{Statistic, Usage, statistic};
 
@@ -21,7 +23,10 @@ fn the_parts_of_an_arena_do_not_overlap() {
         let arena = &*Arena::create(plan, |arena| arena).unwrap();
         assert!(arena.open_slots(Extent { scalars: 9, histograms: 3 }) && arena.open_pool(64));
         // Scalars are opened in multiples of eight.
-        assert_eq!((arena.opened_scalars(), arena.opened_histograms(), arena.opened_pool_bytes()), (16, 3, 64));
+        assert_eq!(
+            (arena.opened_scalars(), arena.opened_histograms(), arena.opened_pool_bytes()),
+            (16, 3, 64)
+        );
         assert!(
             arena.open_slots(Extent::LARGE) && arena.open_pool(usize::MAX) && arena.open_pool(0)
         );
@@ -280,7 +285,8 @@ fn a_registration_makes_only_its_own_cells_resident() {
                 // two reserved ones), so the last of those words is at offset 127,992.
                 let used = [cell_offset(first), cell_offset(last), JOURNAL, JOURNAL + 127_992];
                 assert!(used.into_iter().chain(marks).all(|offset| is_resident(bank, offset)));
-                let unused = [cell_offset(first - 10_000), cell_offset(last + 10_000), JOURNAL + 200_000];
+                let unused =
+                    [cell_offset(first - 10_000), cell_offset(last + 10_000), JOURNAL + 200_000];
                 // Some sandboxes report every page as resident.
                 if !is_resident(bank, own_shard().arena.plan.pool_start() + (128 << 10)) {
                     assert!(!unused.into_iter().any(|offset| is_resident(bank, offset)));

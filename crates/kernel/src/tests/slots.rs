@@ -107,7 +107,10 @@ fn slots_open_in_steps_in_every_shard() {
             allot(class, len);
             assert_eq!(domain().opened_extent(), Extent { scalars, histograms });
             for arena in domain().shards.iter().map(|shard| &shard.arena) {
-                assert_eq!((arena.opened_scalars(), arena.opened_histograms()), (scalars, histograms));
+                assert_eq!(
+                    (arena.opened_scalars(), arena.opened_histograms()),
+                    (scalars, histograms)
+                );
             }
         }
         // 128 bytes are resident for each of the 398 allocated and 2 reserved histogram slots.

@@ -178,13 +178,20 @@ impl Gains {
             }
         }
         let earlier_address = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
-        self.entries.push(GainEntry { earlier_address, end: self.words.len(), sum: sum.unwrap_or_default() });
+        self.entries.push(GainEntry {
+            earlier_address,
+            end: self.words.len(),
+            sum: sum.unwrap_or_default(),
+        });
     }
 
     /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
     /// if that gain was not computed.
     pub fn copy_into(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
-        let entry = self.entries.get(at).filter(|entry| entry.earlier_address == Arc::as_ptr(before).addr());
+        let entry = self
+            .entries
+            .get(at)
+            .filter(|entry| entry.earlier_address == Arc::as_ptr(before).addr());
         let Some(entry) = entry else { return false };
         let begin = if at == 0 { 0 } else { self.entries[at - 1].end };
         gain.buckets.clear();

@@ -305,7 +305,9 @@ impl Outgoing {
                 remove_zero_series(family, &source.scalars);
             }
             families.retain(|family| !family.series.is_empty());
-            for removed in removed_series.accumulating.values().chain(removed_series.gauges.values()) {
+            for removed in
+                removed_series.accumulating.values().chain(removed_series.gauges.values())
+            {
                 has_deferred |= removed.insert_into(&mut families, &mut columns, is_final);
             }
             for family in &mut families {

@@ -68,7 +68,9 @@ impl Failure {
     pub(super) fn from_ureq(error: &ureq::Error) -> Failure {
         const DURING: &str = "before the response was complete";
         let message = match error {
-            ureq::Error::Timeout(_) => return Failure::from_io(&ErrorKind::TimedOut.into(), DURING),
+            ureq::Error::Timeout(_) => {
+                return Failure::from_io(&ErrorKind::TimedOut.into(), DURING);
+            }
             ureq::Error::Io(error) => return Failure::from_io(error, DURING),
             ureq::Error::Protocol(error) => {
                 format!("the response is not HTTP: {}", sanitize_message(&error.to_string()))

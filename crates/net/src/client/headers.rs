@@ -41,7 +41,8 @@ impl Headers {
             let convert = move |text: &str| header_value(&header_name, &scheme, text);
             values.push((name, secret.reloading("header", convert)?));
         }
-        let has_secrets_from_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
+        let has_secrets_from_files =
+            headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
         Ok(Headers { values, redactor, has_secrets_from_files })
     }
 
@@ -67,7 +68,11 @@ impl Headers {
 }
 
 /// Builds the value of the header `name` from `secret`. The error is a message for the user.
-fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<ValueWithSecrets, String> {
+fn header_value(
+    name: &HeaderName,
+    scheme: &Scheme,
+    secret: &str,
+) -> Result<ValueWithSecrets, String> {
     let mut secrets = vec![Secret::new(secret)];
     let text = match scheme {
         Scheme::Plain => secret.to_owned(),

@@ -43,7 +43,8 @@ struct State {
 
 impl Resolver {
     pub(super) fn new(authority: Authority, lookup: Option<Arc<Lookup>>) -> Resolver {
-        let state = State { result: Ok(Vec::new()), expires_at: None, is_resolving: false, first_index: 0 };
+        let state =
+            State { result: Ok(Vec::new()), expires_at: None, is_resolving: false, first_index: 0 };
         Resolver { authority, lookup, state: Mailbox::new(state) }
     }
 

@@ -197,7 +197,10 @@ impl Transport for Connection {
     fn is_open(&mut self) -> bool {
         self.is_reusable
             && !self.has_write_failed
-            && self.route.dialer().is_none_or(|dialer| dialer.failure_count() == self.failures_at_open)
+            && self
+                .route
+                .dialer()
+                .is_none_or(|dialer| dialer.failure_count() == self.failures_at_open)
             && self.stream.socket().is_idle()
     }
 

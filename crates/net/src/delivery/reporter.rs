@@ -83,8 +83,16 @@ impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
     ) -> Self {
         let Wording { recovered, items_are, .. } = wording;
         let failure_condition = engine.condition(part, format!("{endpoint} {recovered}"));
-        let loss_condition = engine.condition(part, format!("{endpoint}: {items_are} no longer dropped"));
-        Reporter { status: Status::default(), metrics, endpoint, wording, failure_condition, loss_condition }
+        let loss_condition =
+            engine.condition(part, format!("{endpoint}: {items_are} no longer dropped"));
+        Reporter {
+            status: Status::default(),
+            metrics,
+            endpoint,
+            wording,
+            failure_condition,
+            loss_condition,
+        }
     }
 
     /// Reports the outcome of sending `item_count` items. If the items are dropped, the

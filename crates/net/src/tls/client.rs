@@ -118,7 +118,10 @@ fn system_roots() -> Result<RootCertStore, Error> {
 }
 
 /// Returns a store that trusts `ca_certificates`, which were read from `path`.
-fn ca_file_roots(ca_certificates: &[CertificateDer<'static>], path: &Path) -> Result<RootCertStore, Error> {
+fn ca_file_roots(
+    ca_certificates: &[CertificateDer<'static>],
+    path: &Path,
+) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
     for certificate in ca_certificates {
         roots.add(certificate.clone()).map_err(|error| Error::InvalidSetting {
@@ -158,7 +161,10 @@ impl ServerCertVerifier for Verifier {
         match self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now) {
             // When webpki returns this error, it has checked the validity period but not yet the
             // server's name, so check the name here.
-            Err(error) if is_ca_used_as_end_entity(&error) && self.ca_certificates.contains(certificate) => {
+            Err(error)
+                if is_ca_used_as_end_entity(&error)
+                    && self.ca_certificates.contains(certificate) =>
+            {
                 verify_server_name(&certificate.try_into()?, name)?;
                 Ok(ServerCertVerified::assertion())
             }

@@ -25,7 +25,11 @@ pub fn message(bytes: &[u8]) -> Option<&[u8]> {
 
 /// Decodes up to `max_chars` characters of a `grpc-message` header. Secrets are redacted, and
 /// control characters are escaped.
-pub(crate) fn decode_status_message(encoded: &[u8], redactor: &Redactor, max_chars: usize) -> String {
+pub(crate) fn decode_status_message(
+    encoded: &[u8],
+    redactor: &Redactor,
+    max_chars: usize,
+) -> String {
     let text = percent_encoding::percent_decode(encoded).decode_utf8_lossy();
     // Redact first, because a truncated or escaped secret would no longer be recognized.
     let text: String = redactor.redact(&text).chars().take(max_chars).collect();

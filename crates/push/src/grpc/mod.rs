@@ -80,7 +80,8 @@ impl Client {
     ) -> Result<Client, Error> {
         Ok(Client {
             dialer: Dialer::new(url, settings, Protocol::Http2, lookup)?,
-            uri: export_uri(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })?,
+            uri: export_uri(url)
+                .map_err(|reason| Error::InvalidSetting { setting: "url", reason })?,
             headers: Headers::new(&settings.headers, Redactor::default())?,
         })
     }
@@ -106,7 +107,8 @@ impl Client {
         let stream = async_stream(socket).map_err(|error| io_failure(&error))?;
         let mut request = request_head(&self.uri, payload, remaining);
         let redactor = self.headers.apply(request.headers_mut());
-        let context = CallContext { redactor, credentials_can_change: self.headers.has_secrets_from_files() };
+        let context =
+            CallContext { redactor, credentials_can_change: self.headers.has_secrets_from_files() };
         #[cfg(feature = "tls")]
         if let Some(tls) = self.dialer.tls() {
             let (config, server) = tls.config_and_server_name();

@@ -16,7 +16,11 @@ const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEE
 
 /// Returns the result of a call whose response has `headers` and `message`, or `None` if the
 /// headers have no `grpc-status`. `headers` may also be the response's trailers.
-pub(super) fn call_result(headers: &HeaderMap, message: &[u8], context: &CallContext) -> Option<SendResult> {
+pub(super) fn call_result(
+    headers: &HeaderMap,
+    message: &[u8],
+    context: &CallContext,
+) -> Option<SendResult> {
     let status = headers.get("grpc-status")?.as_bytes();
     let code = std::str::from_utf8(status).ok().and_then(|text| text.parse::<usize>().ok());
     let Some(code) = code else {
@@ -38,7 +42,11 @@ fn failure(code: usize, headers: &HeaderMap, context: &CallContext) -> Outcome {
         None => format!("the server responded with the unknown gRPC status {code}"),
     };
     if let Some(text) = headers.get("grpc-message").filter(|text| !text.is_empty()) {
-        let text = details::decode_status_message(text.as_bytes(), &context.redactor, MAX_STATUS_MESSAGE_CHARS);
+        let text = details::decode_status_message(
+            text.as_bytes(),
+            &context.redactor,
+            MAX_STATUS_MESSAGE_CHARS,
+        );
         message = format!("{message}: {text}");
     }
     let delay = headers.get("grpc-status-details-bin");
@@ -74,12 +82,14 @@ mod tests {
 
     #[test]
     fn a_secret_is_redacted_before_the_message_is_escaped() {
-        let mut context = CallContext { redactor: Default::default(), credentials_can_change: false };
+        let mut context =
+            CallContext { redactor: Default::default(), credentials_can_change: false };
         context.redactor.add(r#"hun"ter\2"#);
         let mut headers = HeaderMap::new();
         headers.insert("grpc-status", HeaderValue::from_static("14"));
         headers.insert("grpc-message", HeaderValue::from_static("bad%0Ahun%22ter%5C2"));
-        let Some(Err(Outcome::Failed { message, .. })) = call_result(&headers, &[], &context) else {
+        let Some(Err(Outcome::Failed { message, .. })) = call_result(&headers, &[], &context)
+        else {
             panic!("UNAVAILABLE must be retried");
         };
         assert_eq!(message, r"the server answered UNAVAILABLE: bad\n[redacted]");

@@ -76,17 +76,24 @@ impl Lane {
                 self.record_rejected(rejected, sanitize(&response.redactor.redact(&message)));
                 outcome
             }
-            Ok(Some(Verdict::Instead(payload))) if can_replace => self.replace_payload(payload, response),
+            Ok(Some(Verdict::Instead(payload))) if can_replace => {
+                self.replace_payload(payload, response)
+            }
             Ok(Some(Verdict::Instead(_))) if answer.is_success() => {
                 // The payload cannot be replaced again, so trust the success status.
                 self.report_fallback(response);
                 self.apply_outcome(Outcome::Delivered)
             }
-            Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => self.apply_outcome(refusal_outcome(response)),
+            Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => {
+                self.apply_outcome(refusal_outcome(response))
+            }
             Err(_) => {
                 // The protocol panicked, so derive the outcome from the status alone.
-                let by_status =
-                    if answer.is_success() { Outcome::Delivered } else { refusal_outcome(response) };
+                let by_status = if answer.is_success() {
+                    Outcome::Delivered
+                } else {
+                    refusal_outcome(response)
+                };
                 let outcome = self.apply_outcome(by_status);
                 self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
                 outcome

@@ -68,7 +68,8 @@ impl Target {
     /// case-insensitive, and an invalid value is ignored with a warning. An unusable endpoint or
     /// TLS file is an error that names its variable.
     pub fn otlp_from_env() -> Target {
-        match enum_variable(&exporter_variable("PROTOCOL"), &["grpc", "http/json", "http/protobuf"]) {
+        match enum_variable(&exporter_variable("PROTOCOL"), &["grpc", "http/json", "http/protobuf"])
+        {
             #[cfg(feature = "grpc")]
             Some("grpc") => Target::otlp_grpc(""),
             #[cfg(not(feature = "grpc"))]

@@ -44,7 +44,12 @@ impl Bounds {
 
     /// Returns the converted request, or `None` if it is invalid. `has_full_resolution` means that
     /// no buckets were merged to encode the request.
-    pub(super) fn convert(&self, request: &[u8], is_json: bool, has_full_resolution: bool) -> Option<Vec<u8>> {
+    pub(super) fn convert(
+        &self,
+        request: &[u8],
+        is_json: bool,
+        has_full_resolution: bool,
+    ) -> Option<Vec<u8>> {
         let converter = Converter { bounds: self, has_full_resolution };
         if is_json {
             let mut request = serde_json::from_slice(request).ok()?;
@@ -52,7 +57,8 @@ impl Bounds {
             return serde_json::to_vec(&request).ok();
         }
         // The metrics are at `resource_metrics` (field 1), `scope_metrics` (2), `metrics` (2).
-        let in_scope = |scope: &[u8]| map_field(scope, 2, |metric| converter.convert_metric(metric));
+        let in_scope =
+            |scope: &[u8]| map_field(scope, 2, |metric| converter.convert_metric(metric));
         map_field(request, 1, |resource| map_field(resource, 2, in_scope))
     }
 }
@@ -87,8 +93,11 @@ impl Converter<'_> {
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
         let lower_edge = |index: i64| (index as f64 * (-point.scale as f64).exp2()).exp2();
         for (index, count) in (point.offset..).zip(&point.counts).filter(|(_, count)| **count > 0) {
-            let value =
-                if self.has_full_resolution { lower_edge(index).next_up() } else { lower_edge(index + 1) };
+            let value = if self.has_full_resolution {
+                lower_edge(index).next_up()
+            } else {
+                lower_edge(index + 1)
+            };
             counts[bounds.partition_point(|bound| *bound < value)] += count;
         }
         counts

@@ -85,7 +85,9 @@ impl Bindings {
             let _entered = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
-            if let Some(vector) = (BoundEvaluation { general, inputs }).try_bound(&mut self.0, &query.root)? {
+            if let Some(vector) =
+                (BoundEvaluation { general, inputs }).try_bound(&mut self.0, &query.root)?
+            {
                 return Ok(Answer::Vector(vector.to_samples(time_ms)));
             }
         }
@@ -161,7 +163,8 @@ impl NodeState {
             + self.selection.as_ref().map_or(0, |selection| selection.bytes())
             + self.signatures.bytes()
             + self.results.bytes()
-            + self.fallback_shape.get(0).map_or(0, Labels::bytes) * self.fallback_shape.index_limit()
+            + self.fallback_shape.get(0).map_or(0, Labels::bytes)
+                * self.fallback_shape.index_limit()
     }
 }
 
@@ -228,7 +231,9 @@ impl BoundEvaluation<'_> {
             Node::Aggregate(expr) => self.aggregate(state, expr),
             Node::Call(name, function, args) => match (name.as_str(), function.body, &args[..]) {
                 (_, Body::Math(function), _) => self.math_function(state, function, args),
-                (_, Body::Range(function), [matrix]) => self.range_function(state, function, matrix),
+                (_, Body::Range(function), [matrix]) => {
+                    self.range_function(state, function, matrix)
+                }
                 ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.bare() {

@@ -4,14 +4,14 @@
 //! The arithmetic is shared with the general evaluator, which keeps no such state. A method returns
 //! `Ok(None)` if the general evaluator must evaluate the node instead.
 
-use super::{Outcome, BoundEvaluation, Shape, NodeState, Vector};
+use super::{BoundEvaluation, NodeState, Outcome, Shape, Vector};
 use crate::aggregate::Accumulator;
 use crate::binary::apply_to_floats;
 use crate::functions::label::absent_labels;
 use crate::functions::math::MathFunction;
 use crate::functions::number::Sum;
 use crate::labels::is_metadata;
-use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, HistogramNeeds, Node, Op, Type};
+use crate::plan::{Aggregate, AggregateOp, Binary, HistogramNeeds, ManySide, Node, Op, Type};
 use crate::value::Sample;
 
 impl BoundEvaluation<'_> {
@@ -139,7 +139,13 @@ impl BoundEvaluation<'_> {
     }
 
     /// Applies `and`, `or` or `unless`. `state.signatures` must be up to date for both vectors.
-    fn set_operation(&self, state: &mut NodeState, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
+    fn set_operation(
+        &self,
+        state: &mut NodeState,
+        op: Op,
+        mut lhs: Vector,
+        rhs: Vector,
+    ) -> Outcome {
         let NodeState { signatures, results, .. } = state;
         // Two series match if they have the same signature, which is the ID of their matching
         // labels. `side` is 0 for `lhs` and 1 for `rhs`.

@@ -3,7 +3,7 @@
 //! Each selector keeps its matching series in a [`Selection`] between evaluations. A method returns
 //! `Ok(None)` if the general evaluator, which keeps no such state, must evaluate the node instead.
 
-use super::{Found, Gained, Outcome, BoundEvaluation, Selection, NodeState, Vector};
+use super::{BoundEvaluation, Found, Gained, NodeState, Outcome, Selection, Vector};
 use crate::current::Scope;
 use crate::functions::Body;
 use crate::functions::range::RangeFunction;
@@ -72,7 +72,10 @@ impl BoundEvaluation<'_> {
         let found = selection.latest(span.oldest_ms(), span.to_ms, &mut |index, time_ms, value| {
             read_count += 1;
             if !is_stale(value) {
-                samples.push((index, if returns_timestamps { time_ms as f64 / 1000.0 } else { value }));
+                samples.push((
+                    index,
+                    if returns_timestamps { time_ms as f64 / 1000.0 } else { value },
+                ));
             }
         });
         self.build_result(state, found, (samples, read_count), !returns_timestamps)
@@ -87,7 +90,8 @@ impl BoundEvaluation<'_> {
     ) -> Outcome {
         let Some(eval_ends) = function.eval_ends else { return Ok(None) };
         let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
-        let _entered = Scope { counts_from_zero: function.counts_from_zero, ..Scope::current() }.enter();
+        let _entered =
+            Scope { counts_from_zero: function.counts_from_zero, ..Scope::current() }.enter();
         let (mut samples, mut read_count, mut has_reset_data) = (Vec::new(), 0, true);
         let found = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
             read_count += ends.samples as usize;
@@ -101,7 +105,12 @@ impl BoundEvaluation<'_> {
     }
 
     /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms.
-    pub(super) fn histogram_quantile(&mut self, state: &mut NodeState, q: &Node, inner: &Node) -> Outcome {
+    pub(super) fn histogram_quantile(
+        &mut self,
+        state: &mut NodeState,
+        q: &Node,
+        inner: &Node,
+    ) -> Outcome {
         let (&Node::Number(q @ 0.0..=1.0), Node::Call(_, function, args)) =
             (q.bare(), inner.bare())
         else {
@@ -110,13 +119,15 @@ impl BoundEvaluation<'_> {
         let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
         let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
         let Some(scale) = function.counter_scale(span) else { return Ok(None) };
-        let _entered = Scope { counts_from_zero: function.counts_from_zero, ..Scope::current() }.enter();
+        let _entered =
+            Scope { counts_from_zero: function.counts_from_zero, ..Scope::current() }.enter();
         let (time_ms, notes) = (self.general.start_ms, self.general.notes_at(None));
         let quantile = |gained: Gained<'_>| match gained {
             Gained::Counts(counts) => {
                 let times = (counts.first_ms, counts.last_ms);
                 let (initial, total) = (counts.initial as f64, counts.total as f64);
-                let factor = histogram_extrapolation_factor(span, times, counts.samples, initial, total);
+                let factor =
+                    histogram_extrapolation_factor(span, times, counts.samples, initial, total);
                 Some(counts.quantile(q, factor * scale))
             }
             Gained::Series(series) => {

@@ -9,7 +9,7 @@
 //! even if the first and last histograms in the range expose their explicit view. A sum that
 //! includes a histogram without fine buckets is exactly the sum of the explicit buckets.
 
-use super::{Bucket, Distribution, LayoutFit, Layout};
+use super::{Bucket, Distribution, Layout, LayoutFit};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -83,9 +83,15 @@ impl Distribution {
     }
 
     /// [`Distribution::merge`] for distributions with [shared bounds](Distribution::shared_bounds).
-    pub(super) fn merge_views(&mut self, other: &Self, sign: f64, bounds: &Arc<[f64]>) -> LayoutFit {
+    pub(super) fn merge_views(
+        &mut self,
+        other: &Self,
+        sign: f64,
+        bounds: &Arc<[f64]>,
+    ) -> LayoutFit {
         let mut visible = std::mem::take(self);
-        let (hidden, is_gauge) = (visible.hidden_view.take().map(|hidden| *hidden), visible.is_gauge);
+        let (hidden, is_gauge) =
+            (visible.hidden_view.take().map(|hidden| *hidden), visible.is_gauge);
         let (mut explicit, mut detail) = match visible.layout {
             Layout::Free => {
                 (hidden.unwrap_or_else(|| visible.at_bounds(bounds).into_owned()), visible)
@@ -104,7 +110,8 @@ impl Distribution {
     /// Clamps `rank` to the range that the explicit buckets allow. `rank` is the number of
     /// observations below `value`, as estimated from the fine buckets.
     pub(super) fn clamp_to_explicit_rank(&self, value: f64, rank: f64) -> f64 {
-        let Some(explicit) = self.hidden_view.as_deref().filter(|_| self.layout == Layout::Free) else {
+        let Some(explicit) = self.hidden_view.as_deref().filter(|_| self.layout == Layout::Free)
+        else {
             return rank;
         };
         let buckets = explicit.buckets.iter();

@@ -10,8 +10,8 @@ mod sum;
 mod trim;
 
 pub use detail::explicit_distribution;
-pub(crate) use layout::LayoutFit;
 pub use layout::Layout;
+pub(crate) use layout::LayoutFit;
 pub(crate) use sum::HistogramSum;
 
 use std::fmt;
@@ -127,7 +127,8 @@ impl Distribution {
     ) -> Self {
         let schema = schema.clamp(-4, 8);
         let ends = |index: i32| {
-            [i64::from(index) - 1, i64::from(index)].map(|index| layout::exponential_bound(schema, index))
+            [i64::from(index) - 1, i64::from(index)]
+                .map(|index| layout::exponential_bound(schema, index))
         };
         let positive = positive.into_iter().map(|(index, count)| {
             let [lower, upper] = ends(index);

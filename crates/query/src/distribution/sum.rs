@@ -56,7 +56,11 @@ impl HistogramSum {
             buckets: Vec::new(),
             layout: first.layout.clone(),
             is_gauge: false,
-            mean_scaling: is_mean.then_some(Scaling { histograms: 0.0, factor: 1.0, magnitude: 0.0 }),
+            mean_scaling: is_mean.then_some(Scaling {
+                histograms: 0.0,
+                factor: 1.0,
+                magnitude: 0.0,
+            }),
             two_view_total: None,
         };
         total.add(first);
@@ -150,7 +154,8 @@ impl HistogramSum {
     /// Returns the sum or the mean, without empty buckets.
     pub(crate) fn finish(self) -> Distribution {
         let Some(mut total) = self.two_view_total else {
-            let divisor = self.mean_scaling.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
+            let divisor =
+                self.mean_scaling.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
             return self.divided(divisor);
         };
         if let Some(mean) = &self.mean_scaling {

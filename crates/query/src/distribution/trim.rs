@@ -32,11 +32,19 @@ impl Distribution {
 
     /// Returns the fraction of a bucket's observations that remain after trimming, and an estimate
     /// of their mean value.
-    fn share_and_mean_kept(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
+    fn share_and_mean_kept(
+        &self,
+        bucket: &Bucket,
+        threshold: f64,
+        keeps_below: bool,
+    ) -> (f64, f64) {
         let is_geometric = self.is_exponential(bucket);
         let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
-        let (lower, upper) =
-            if is_zero_bucket { self.zero_bucket_bounds(bucket) } else { (bucket.lower, bucket.upper) };
+        let (lower, upper) = if is_zero_bucket {
+            self.zero_bucket_bounds(bucket)
+        } else {
+            (bucket.lower, bucket.upper)
+        };
         // The zero bucket is the bucket of an exponential layout that contains zero. If its width
         // is 0, Prometheus removes it in `</ 0`, but keeps it in `>/ 0`.
         let is_zero_bucket_removed = is_zero_bucket && keeps_below && threshold <= lower;

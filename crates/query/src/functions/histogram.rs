@@ -63,7 +63,8 @@ impl<'a> Histograms<'a> {
         // Group by all labels except `le`. That includes the name, so different metrics stay
         // separate.
         let has_bound = |labels: &Labels| upper_bound(labels).is_some();
-        let groups = group_series(&evaluation.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
+        let groups =
+            group_series(&evaluation.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
         let mut classic = Vec::new();
         for (labels, members) in groups {
             let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.list_per_step()?;
@@ -135,7 +136,9 @@ impl<'a> Histograms<'a> {
         q: &[f64],
         q_node: &Node,
     ) -> Result<Vec<StepSeries>> {
-        evaluation.notes_at(q_node.byte_offset().or(self.notes.byte_offset)).warn_if_invalid_quantile(q);
+        evaluation
+            .notes_at(q_node.byte_offset().or(self.notes.byte_offset))
+            .warn_if_invalid_quantile(q);
         for (labels, step, histogram) in self.native_with_nan() {
             let result = if histogram.quantile(q[step]).is_nan() { "NaN" } else { "skewed higher" };
             let message = "input to histogram_quantile has NaN observations, result is";

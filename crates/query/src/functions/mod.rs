@@ -227,7 +227,9 @@ pub(crate) fn call(
             return Ok(Value::Scalar(a.into_iter().zip(b).map(|(a, b)| function(a, b)).collect()));
         }
         Body::Vector(vector_function) => vector_function(evaluation, args)?,
-        Body::Range(range_function) => range::call(evaluation, range_function, args, function.byte_offset)?,
+        Body::Range(range_function) => {
+            range::call(evaluation, range_function, args, function.byte_offset)?
+        }
         Body::Math(function) => {
             let (vector, _) = evaluation.vector_with_needs(&args[0], HistogramNeeds::FloatsOnly)?;
             let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));
@@ -312,7 +314,9 @@ fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
 fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     if let Node::Selector(selector) = args[0].bare() {
         let returns_timestamps = true;
-        return map_to_floats(evaluation.instant(selector, returns_timestamps)?, |_, time| time.as_float());
+        return map_to_floats(evaluation.instant(selector, returns_timestamps)?, |_, time| {
+            time.as_float()
+        });
     }
     let (vector, steps) = (evaluation.vector(&args[0])?, evaluation.steps);
     map_to_floats(vector, |step, _| Some(steps.time(step) as f64 / 1000.0))

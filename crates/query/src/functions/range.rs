@@ -10,7 +10,7 @@ use crate::distribution::Distribution;
 use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
 use crate::labels::Labels;
-use crate::notes::{NoteWriter, MIXED_SAMPLES};
+use crate::notes::{MIXED_SAMPLES, NoteWriter};
 use crate::plan::{Ends as Boundary, Node};
 use crate::select::{Windows, sort_by_labels};
 use crate::source::{Content, Series, is_stale};
@@ -80,11 +80,15 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         boundary_evaluation: None,
         check_parameters: |_| Ok(()),
     };
-    let all =
-        |eval_window| RangeFunction { histogram_input: HistogramInput::Each, ..floats(eval_window) };
+    let all = |eval_window| RangeFunction {
+        histogram_input: HistogramInput::Each,
+        ..floats(eval_window)
+    };
     let unmixed = |eval_window| RangeFunction { rejects_mixed: true, ..all(eval_window) };
-    let transitions =
-        |eval_window| RangeFunction { boundary_evaluation: Some(BoundaryEvaluation::Transitions), ..all(eval_window) };
+    let transitions = |eval_window| RangeFunction {
+        boundary_evaluation: Some(BoundaryEvaluation::Transitions),
+        ..all(eval_window)
+    };
     let with_boundaries = |is_counter, is_rate, function| {
         let boundary_evaluation = Some(BoundaryEvaluation::Change { is_counter, is_rate });
         RangeFunction { boundary_evaluation, rejects_mixed: true, ..function }
@@ -105,16 +109,18 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         "delta" => with_boundaries(false, false, ends(rate::delta, rate::DELTA)),
         "deriv" => floats(rate::deriv),
         "first_over_time" => value(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1)),
-        "holt_winters" | "double_exponential_smoothing" => {
-            RangeFunction { check_parameters: over_time::check_factors, ..floats(over_time::holt_winters) }
-        }
+        "holt_winters" | "double_exponential_smoothing" => RangeFunction {
+            check_parameters: over_time::check_factors,
+            ..floats(over_time::holt_winters)
+        },
         // The flag of `between_last_two` is `is_rate`.
         "idelta" => all(|window| rate::between_last_two(window, false)),
         "increase" => with_boundaries(true, false, counter(rate::increase, rate::INCREASE)),
         "integral" => floats(over_time::integral),
-        "irate" => {
-            RangeFunction { counts_from_zero: true, ..all(|window| rate::between_last_two(window, true)) }
-        }
+        "irate" => RangeFunction {
+            counts_from_zero: true,
+            ..all(|window| rate::between_last_two(window, true))
+        },
         "last_over_time" => value(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
         "mad_over_time" => floats(over_time::median_deviation),
         "max_over_time" => floats(|window| over_time::extreme(window, |value, max| value > max)),
@@ -152,10 +158,13 @@ pub(super) fn check_boundary_modifier(name: &str, ends: Boundary) -> Result<()> 
     let boundary_evaluation = named(name).and_then(|function| function.boundary_evaluation);
     let (is_supported, supported_functions) = match ends {
         Boundary::Samples => return Ok(()),
-        Boundary::Anchored => (boundary_evaluation.is_some(), "changes, delta, increase, rate, resets"),
-        Boundary::Smoothed => {
-            (matches!(boundary_evaluation, Some(BoundaryEvaluation::Change { .. })), "delta, increase, rate")
+        Boundary::Anchored => {
+            (boundary_evaluation.is_some(), "changes, delta, increase, rate, resets")
         }
+        Boundary::Smoothed => (
+            matches!(boundary_evaluation, Some(BoundaryEvaluation::Change { .. })),
+            "delta, increase, rate",
+        ),
     };
     if is_supported {
         return Ok(());
@@ -171,7 +180,10 @@ impl RangeFunction {
     /// Returns the factor by which `rate` or `increase` multiplies a counter's increase, or `None`
     /// for other functions.
     pub(crate) fn counter_scale(&self, span: Span) -> Option<f64> {
-        let BoundaryEvaluation::Change { is_counter: true, is_rate } = self.boundary_evaluation? else { return None };
+        let BoundaryEvaluation::Change { is_counter: true, is_rate } = self.boundary_evaluation?
+        else {
+            return None;
+        };
         Some(if is_rate { 1.0 / span.seconds() } else { 1.0 })
     }
 

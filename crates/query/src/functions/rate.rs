@@ -70,7 +70,8 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
         _ => return None,
     };
     let times = (first_ms, last_ms);
-    let factor = histogram_extrapolation_factor(window.span, times, samples, initial_count, total.count());
+    let factor =
+        histogram_extrapolation_factor(window.span, times, samples, initial_count, total.count());
     total.scale(factor * scale);
     Some(gauge_sample(total))
 }
@@ -126,7 +127,11 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
     }
     // A counter must not be extrapolated below zero.
     let periods_since_zero = (is_counter && change > 0.0 && first >= 0.0).then_some(first / change);
-    Some(change * extrapolation_factor(span, first_ms, last_ms, ends.samples, periods_since_zero) * scale)
+    Some(
+        change
+            * extrapolation_factor(span, first_ms, last_ms, ends.samples, periods_since_zero)
+            * scale,
+    )
 }
 
 /// Returns the factor that extrapolates from the sampled period to the whole window.

@@ -5,7 +5,7 @@
 //! evaluated. The first parse gives both a placeholder value of one second, and each evaluation
 //! parses the query again with the real values.
 
-use super::token::{TokenKind, Token};
+use super::token::{Token, TokenKind};
 use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
 use crate::error::QueryError;
 use crate::plan::Op;

@@ -17,7 +17,7 @@ use super::spelling::suggestion;
 use std::fmt::Display;
 use tachometer_support::limits::MAX_QUERY_DEPTH;
 pub(crate) use token::line_and_column;
-use token::{TokenKind, Token, error_at, tokens};
+use token::{Token, TokenKind, error_at, tokens};
 
 /// The longest duration, in milliseconds. It is about 1,000 years, so adding several durations
 /// cannot overflow.
@@ -201,7 +201,14 @@ impl<'a> Parser<'a> {
             let matching = self.matching()?;
             let (rhs, rhs_height) = self.expression(rhs_precedence, depth + 1)?;
             height = check_depth(height.max(rhs_height) + 1)?;
-            let binary = Binary { op, lhs, rhs, return_bool, matching, byte_offset: start.byte_offset as u32 };
+            let binary = Binary {
+                op,
+                lhs,
+                rhs,
+                return_bool,
+                matching,
+                byte_offset: start.byte_offset as u32,
+            };
             self.check_binary(start, &binary)?;
             lhs = Node::Binary(Box::new(binary));
         }
@@ -409,7 +416,10 @@ impl<'a> Parser<'a> {
         }
         let grouping = grouping.unwrap_or(Grouping::Only(Vec::new()));
         let byte_offset = start.byte_offset as u32;
-        Ok((Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, byte_offset })), height))
+        Ok((
+            Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, byte_offset })),
+            height,
+        ))
     }
 
     fn grouping(&mut self) -> Result<Option<Grouping>, QueryError> {

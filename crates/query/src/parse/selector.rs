@@ -1,6 +1,6 @@
 //! Parses selectors: their matchers, ranges and modifiers.
 
-use super::token::{TokenKind, Token};
+use super::token::{Token, TokenKind};
 use super::{MAX_DURATION_MS, Parser};
 use crate::error::QueryError;
 use crate::labels::METRIC_NAME;
@@ -33,7 +33,13 @@ impl<'a> Parser<'a> {
         alternatives.push(self.validate_matchers(start, matchers, is_named)?);
         let matchers = alternatives.remove(0);
         let byte_offset = start.byte_offset as u32;
-        Ok(Selector { matchers, or_matchers: alternatives, is_named, byte_offset, ..Selector::default() })
+        Ok(Selector {
+            matchers,
+            or_matchers: alternatives,
+            is_named,
+            byte_offset,
+            ..Selector::default()
+        })
     }
 
     /// Rejects matchers that select every series or that set the metric name twice. `is_named` is
@@ -102,7 +108,11 @@ impl<'a> Parser<'a> {
 
     /// Parses the argument of an `offset` or `@` modifier, and stores it in `node`. `start` is the
     /// modifier's token.
-    pub(super) fn shift_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<(), QueryError> {
+    pub(super) fn shift_modifier(
+        &mut self,
+        start: Token<'_>,
+        node: &mut Node,
+    ) -> Result<(), QueryError> {
         let problem = |what| Err(self.error_at(start, format!("`{}` {what}", start.text)));
         let shift = match node {
             Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.shift,

@@ -65,7 +65,13 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             }
             _ => match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
                 Some(symbol) => (TokenKind::Symbol, symbol.len()),
-                None => return Err(error_at(text, byte_offset, format!("unexpected character {first:?}"))),
+                None => {
+                    return Err(error_at(
+                        text,
+                        byte_offset,
+                        format!("unexpected character {first:?}"),
+                    ));
+                }
             },
         };
         let token = Token { kind, text: &rest[..length], byte_offset };
@@ -76,7 +82,9 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
         }
         let is_operation = match kind {
             TokenKind::Symbol => !in_braces && !matches!(token.text, ")" | "}" | "]" | "," | ":"),
-            TokenKind::Word => ["and", "or", "unless", "atan2", "offset"].iter().any(|op| token.is(op)),
+            TokenKind::Word => {
+                ["and", "or", "unless", "atan2", "offset"].iter().any(|op| token.is(op))
+            }
             _ => false,
         };
         operations += usize::from(is_operation);
@@ -110,7 +118,8 @@ fn number_length(rest: &str) -> usize {
 impl Token<'_> {
     /// Returns `true` if this is the given symbol or keyword. Keywords ignore case.
     pub(super) fn is(&self, text: &str) -> bool {
-        matches!(self.kind, TokenKind::Word | TokenKind::Symbol) && self.text.eq_ignore_ascii_case(text)
+        matches!(self.kind, TokenKind::Word | TokenKind::Symbol)
+            && self.text.eq_ignore_ascii_case(text)
     }
 
     /// Parses a number, or a duration as seconds.

@@ -24,7 +24,8 @@ impl EvaluationClock {
     pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
         // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
         let is_late = |last: &i64| (0..millis(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
-        self.time_ahead_of_snapshot_ms = self.time_ahead_of_snapshot_ms.filter(is_late).map(|last| last + 1);
+        self.time_ahead_of_snapshot_ms =
+            self.time_ahead_of_snapshot_ms.filter(is_late).map(|last| last + 1);
         self.time_ahead_of_snapshot_ms.unwrap_or(time_ms)
     }
 }

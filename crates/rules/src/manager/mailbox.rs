@@ -140,7 +140,10 @@ mod tests {
         assert_eq!(mailbox.receive(), Message::Snapshot(2, 20));
         assert!(!mailbox.post(3, 30), "the previous snapshot was received");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
-        assert_eq!([mailbox.receive(), mailbox.receive()], [Message::Snapshot(3, 30), Message::Stop]);
+        assert_eq!(
+            [mailbox.receive(), mailbox.receive()],
+            [Message::Snapshot(3, 30), Message::Stop]
+        );
         let mailbox = Mailbox::new(Duration::from_millis(1));
         let started = Instant::now();
         assert_eq!([mailbox.receive(), mailbox.receive()], [Message::Overdue; 2]);

@@ -110,7 +110,10 @@ fn offset_clause(offset: Duration) -> Result<String, SettingError> {
 }
 
 /// Formats a window, which must be at least a millisecond.
-pub(super) fn format_window(setting: &'static str, window: Duration) -> Result<String, SettingError> {
+pub(super) fn format_window(
+    setting: &'static str,
+    window: Duration,
+) -> Result<String, SettingError> {
     if window.is_zero() {
         return Err((setting, "a length of 0s contains no samples: use 1ms or more".to_owned()));
     }

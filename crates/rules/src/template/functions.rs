@@ -39,7 +39,11 @@ pub(crate) fn find(name: &str) -> Result<Function, String> {
 }
 
 /// Calls a function. The caller has checked the number of arguments.
-pub(crate) fn call(name: &str, args: &[Value], inputs: &TemplateInputs<'_>) -> Result<Value, String> {
+pub(crate) fn call(
+    name: &str,
+    args: &[Value],
+    inputs: &TemplateInputs<'_>,
+) -> Result<Value, String> {
     let text = |index: usize| -> Result<&str, String> {
         match &args[index] {
             Value::Text(text) => Ok(text),
@@ -99,7 +103,9 @@ pub(crate) fn call(name: &str, args: &[Value], inputs: &TemplateInputs<'_>) -> R
         }
         "now" => Ok(Value::Float(inputs.now_ms as f64 / 1e3)),
         "toTime" => to_float(&args[0]).and_then(time::from_seconds).map(Value::Time),
-        "toDuration" => to_float(&args[0]).map(|seconds| Value::Duration((seconds * 1e9) as i64, true)),
+        "toDuration" => {
+            to_float(&args[0]).map(|seconds| Value::Duration((seconds * 1e9) as i64, true))
+        }
         "urlQueryEscape" => Ok(Value::Text(escape_url_query(text(0)?))),
         "title" => Ok(Value::Text(title(text(0)?))),
         "toUpper" => Ok(Value::Text(text(0)?.to_uppercase())),
@@ -181,9 +187,10 @@ fn print(args: &[Value]) -> String {
 fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
     let is_equality = matches!(name, "eq" | "ne");
     let order = |a: &Value, b: &Value| match (a, b) {
-        (Value::Int(a) | Value::MonthOrWeekday(a, _), Value::Int(b) | Value::MonthOrWeekday(b, _)) => {
-            Ok(a.partial_cmp(b))
-        }
+        (
+            Value::Int(a) | Value::MonthOrWeekday(a, _),
+            Value::Int(b) | Value::MonthOrWeekday(b, _),
+        ) => Ok(a.partial_cmp(b)),
         (Value::Time(a), Value::Time(b)) if is_equality => Ok(a.partial_cmp(b)),
         (Value::Duration(a, false), Value::Duration(b, false)) => Ok(a.partial_cmp(b)),
         (Value::Float(a), Value::Float(b)) => Ok(a.partial_cmp(b)),

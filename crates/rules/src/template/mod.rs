@@ -65,6 +65,7 @@ impl Template {
 
     /// Expands the template. As in Prometheus, if that fails, the result is the error message.
     pub(crate) fn expand(&self, inputs: &TemplateInputs<'_>) -> String {
-        run::run(self, inputs).unwrap_or_else(|error| format!("<error expanding template: {error}>"))
+        run::run(self, inputs)
+            .unwrap_or_else(|error| format!("<error expanding template: {error}>"))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::tree::{Arg, ArgKind, Command, Item, Pipe};
 use super::value::Value;
-use super::{TemplateInputs, Template, functions, time};
+use super::{Template, TemplateInputs, functions, time};
 use std::mem;
 use tachometer_query::literal::quoted;
 use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};

@@ -71,13 +71,17 @@ impl Value {
         match self {
             Value::Nil => false,
             Value::Bool(value) => *value,
-            Value::Int(value) | Value::MonthOrWeekday(value, _) | Value::Duration(value, false) => *value != 0,
+            Value::Int(value) | Value::MonthOrWeekday(value, _) | Value::Duration(value, false) => {
+                *value != 0
+            }
             Value::Float(value) => *value != 0.0,
             Value::Text(value) => !value.is_empty(),
             Value::Map(labels) => !labels.is_empty(),
             Value::Args(args) => !args.is_empty(),
             Value::List(items) => !items.is_empty(),
-            Value::Histogram(_) | Value::Sample(..) | Value::Time(_) | Value::Duration(_, true) => true,
+            Value::Histogram(_) | Value::Sample(..) | Value::Time(_) | Value::Duration(_, true) => {
+                true
+            }
             Value::Root => true,
         }
     }

@@ -5,7 +5,7 @@
 
 use super::parameters::{client_settings, limit, parse_range, query, time};
 use super::write::{
-    JsonResult, number, decimal_number, points, quoted, response_too_large, timestamped, to_json,
+    JsonResult, decimal_number, number, points, quoted, response_too_large, timestamped, to_json,
 };
 use super::{Api, ApiError, Form, warn_if_truncated};
 use crate::json::{Json, Value, raw};

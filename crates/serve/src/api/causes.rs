@@ -10,7 +10,7 @@
 //! alerts from that list, but the other fields always describe all alerts of the cause.
 
 use super::write::to_json;
-use super::{ActiveAlerts, ApiError, AlertFilter};
+use super::{ActiveAlerts, AlertFilter, ApiError};
 use crate::json::{Value, list, object};
 use serde_json::Value as Parsed;
 use tachometer_query::Labels;
@@ -52,7 +52,9 @@ pub(super) fn summarize<V: Value>(
         let rules = group_by_rule(&cause, entries);
         let start = listed.len();
         for rule in &rules {
-            listed.extend(rule.alerts.iter().copied().filter(is_wanted).take(alert_filter.max_per_rule));
+            listed.extend(
+                rule.alerts.iter().copied().filter(is_wanted).take(alert_filter.max_per_rule),
+            );
         }
         let positions = start..listed.len();
         let groups = cause.group_count(&labels);

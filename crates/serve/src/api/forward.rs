@@ -27,7 +27,10 @@ fn validate(call: &Call, form: &Form) -> Result<Option<Forwarding>, ApiError> {
         }
         QueryRange => {
             parse_range(form)?;
-            (Shape::QueryResult, &["query", "start", "end", "step", "limit", "stats", "lookback_delta"])
+            (
+                Shape::QueryResult,
+                &["query", "start", "end", "step", "limit", "stats", "lookback_delta"],
+            )
         }
         Series | Labels | LabelValues => {
             // The name goes into a URL path, so accept only a plain label name. A client must
@@ -101,7 +104,8 @@ pub(super) fn answer(
         parameters.push(("timeout", &timeout));
     }
     let is_post = call.endpoint.accepts_post();
-    match backend.fetch_text(&call.path, &parameters, is_post, time_limit, |text| shape.check(text)) {
+    match backend.fetch_text(&call.path, &parameters, is_post, time_limit, |text| shape.check(text))
+    {
         Ok(body) => Ok(Some(Reply::json(Code::Ok, body))),
         Err(failure) => match (failure.error, failure.body) {
             (BackendError::Answered { status, .. }, Some(body)) => {

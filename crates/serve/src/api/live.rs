@@ -29,7 +29,7 @@
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
 use super::write::{JsonResult, timestamp, to_json};
-use super::{ActiveAlerts, Api, ApiError, Data, Form, AlertFilter, answer};
+use super::{ActiveAlerts, AlertFilter, Api, ApiError, Data, Form, answer};
 use crate::json::{self, list, object, raw};
 use crate::request::Probe;
 use std::collections::HashMap;
@@ -196,7 +196,11 @@ impl Api {
     /// if the request to the backend fails. The causes are `null` in that case too, and whenever
     /// the `history` or `rules` feature is disabled.
     #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
-    fn remote_alerts(&self, time_ms: i64, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn remote_alerts(
+        &self,
+        time_ms: i64,
+        alert_filter: AlertFilter<'_>,
+    ) -> Result<ActiveAlerts, ApiError> {
         let alerts = match &self.remote {
             Some(remote) => {
                 let fetch = || remote.alerts().ok_or("null");

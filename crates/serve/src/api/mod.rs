@@ -349,7 +349,13 @@ fn response_end(notes: &Notes) -> String {
 
 impl Api {
     /// Returns the `data` of an endpoint other than the instant and range queries.
-    fn endpoint_data(&self, call: &Call, request: &Request, context: &Context, form: &Form) -> Data {
+    fn endpoint_data(
+        &self,
+        call: &Call,
+        request: &Request,
+        context: &Context,
+        form: &Form,
+    ) -> Data {
         match (call.endpoint, &self.rules) {
             (Endpoint::Series, _) => self.series(request, form),
             (Endpoint::Labels | Endpoint::LabelValues, _) => {

@@ -4,7 +4,7 @@
 use super::causes::{AlertEntry, summarize};
 use super::parameters::{matches_any, selectors, time_range};
 use super::write::{decimal_number, quoted, to_json};
-use super::{ActiveAlerts, ApiError, Data, Form, AlertFilter, RulesProvider};
+use super::{ActiveAlerts, AlertFilter, ApiError, Data, Form, RulesProvider};
 use crate::events::{Events, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query::excerpt;

@@ -65,7 +65,9 @@ pub(super) async fn handle_request(
     let (request_info, route) = route(&responder, &request.into_parts().0);
     // If no stream is opened, the `Err` holds the route of an ordinary response, such as an error.
     let opened = match route {
-        Route::Events(last_id) => responder.0.open_events(last_id.as_deref()).map_err(Route::Immediate),
+        Route::Events(last_id) => {
+            responder.0.open_events(last_id.as_deref()).map_err(Route::Immediate)
+        }
         other => Err(other),
     };
     let stream = match opened {

@@ -70,8 +70,11 @@ impl Pool {
         // Forwarding queries to a remote server (a backend) needs more threads, because each thread
         // spends most of its time waiting. The status lane gets a second thread, because a request
         // for the backend's alerts can block too.
-        let (query_threads, status_threads) =
-            if dispatcher.has_backend { (HTTP_BACKEND_THREADS, 2) } else { (HTTP_QUERY_THREADS, 1) };
+        let (query_threads, status_threads) = if dispatcher.has_backend {
+            (HTTP_BACKEND_THREADS, 2)
+        } else {
+            (HTTP_QUERY_THREADS, 1)
+        };
         Ok(Pool {
             queries: start_lane("tachometer-query", query_threads)?,
             status: start_lane("tachometer-known", status_threads)?,

@@ -128,7 +128,10 @@ fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [boo
 
 /// Waits for the child to exit. Returns `None` if the deadline passes first, and an error if the
 /// child was reaped elsewhere.
-fn wait_for_exit(child: &mut Child, deadline: Option<Instant>) -> std::io::Result<Option<ExitStatus>> {
+fn wait_for_exit(
+    child: &mut Child,
+    deadline: Option<Instant>,
+) -> std::io::Result<Option<ExitStatus>> {
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));

@@ -93,8 +93,9 @@ impl Families {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             let mut indexes = stems.filter_map(|stem| self.by_name.get(stem).copied());
             // In the Prometheus text format, only histograms and summaries add suffixes.
-            indexes
-                .find(|&index| self.is_open_metrics || self.builders[index].family.kind.is_composite())
+            indexes.find(|&index| {
+                self.is_open_metrics || self.builders[index].family.kind.is_composite()
+            })
         });
         let index = index.unwrap_or_else(|| self.add(name));
         self.builders[index].malformed.get_or_insert(error);

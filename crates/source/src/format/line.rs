@@ -51,7 +51,8 @@ pub(super) fn split_metric_name(comment: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut cursor = Cursor { rest: comment };
     cursor.skip_blanks();
     let quoted = cursor.eat('"');
-    let name = if quoted { cursor.quoted_string().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
+    let name =
+        if quoted { cursor.quoted_string().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
     cursor.skip_blanks();
     (!name.is_empty()).then_some((name, cursor.rest))
 }

@@ -103,7 +103,11 @@ fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
 }
 
 /// Applies a `TYPE`, `HELP` or `UNIT` comment to its family, and ignores any other comment.
-fn apply_comment(families: &mut Families, comment: &str, is_open_metrics: bool) -> Result<(), String> {
+fn apply_comment(
+    families: &mut Families,
+    comment: &str,
+    is_open_metrics: bool,
+) -> Result<(), String> {
     match split_keyword(comment) {
         Some(("TYPE", body)) => {
             let (name, kind) = parse_type(body)?;

@@ -30,7 +30,8 @@ pub(super) fn read(
             Ok(Some(SampleValue::Classic(histogram)))
         }
         SampleKind::Summary => {
-            let (count, sum) = (numeric_member(value, "count")?, scaled(numeric_member(value, "sum")?));
+            let (count, sum) =
+                (numeric_member(value, "count")?, scaled(numeric_member(value, "sum")?));
             let pairs = read_pairs(value, "quantiles", "quantile", "value")?;
             let mut quantiles: Vec<_> =
                 pairs.into_iter().map(|(quantile, value)| (quantile, value * scale)).collect();

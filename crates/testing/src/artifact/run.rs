@@ -193,7 +193,8 @@ impl Artifact {
 
     /// Adds an event at the current time.
     pub fn event(&self, name: impl Into<String>, text: impl Into<String>) {
-        self.shared.update(|contents, elapsed| contents.add_event(elapsed, name.into(), text.into()));
+        self.shared
+            .update(|contents, elapsed| contents.add_event(elapsed, name.into(), text.into()));
     }
 
     /// Adds a memory reading at the current time.

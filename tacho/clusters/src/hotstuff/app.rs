@@ -16,7 +16,7 @@ use hotstuff_rs::block_tree::accessors::app::AppBlockTreeView;
 use hotstuff_rs::types::update_sets::AppStateUpdates;
 use tachometer::Sampler;
 
-use super::config::{MAX_BLOCK_TRANSACTIONS, IDLE_BLOCK_EVERY, ReplicaId};
+use super::config::{IDLE_BLOCK_EVERY, MAX_BLOCK_TRANSACTIONS, ReplicaId};
 use super::ledger::Ledger;
 use super::network::Switch;
 use super::probe::{Probe, Validity};

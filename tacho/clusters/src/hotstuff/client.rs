@@ -47,7 +47,11 @@ pub struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(slots: Arc<[Slot]>, switch: Arc<Switch>, confirmations: Arc<Confirmations>) -> Self {
+    pub(crate) fn new(
+        slots: Arc<[Slot]>,
+        switch: Arc<Switch>,
+        confirmations: Arc<Confirmations>,
+    ) -> Self {
         Self { slots, switch, confirmations, last_nonce: 0 }
     }
 

@@ -72,9 +72,11 @@ impl Cluster {
         let probes: Result<Vec<Probe>, _> = (1..=REPLICAS).map(probe).collect();
         let probes = probes.context("the replicas' metrics cannot be registered")?;
         let switch = Arc::new(Switch::new(Members::new(), &probes));
-        let (confirmations, agreement) = (Arc::<Confirmations>::default(), Arc::<Agreement>::default());
-        let slot =
-            |(id, probe)| Slot::new(id, switch.clone(), confirmations.clone(), agreement.clone(), probe);
+        let (confirmations, agreement) =
+            (Arc::<Confirmations>::default(), Arc::<Agreement>::default());
+        let slot = |(id, probe)| {
+            Slot::new(id, switch.clone(), confirmations.clone(), agreement.clone(), probe)
+        };
         let slots: Arc<[Slot]> = (1..).zip(probes).map(slot).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
         let gauge_task =

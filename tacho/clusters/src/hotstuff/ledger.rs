@@ -11,7 +11,7 @@ use hotstuff_rs::types::data_types::CryptoHash;
 use parking_lot::Mutex;
 
 use super::config::{BLOCKS_KEPT, ReplicaId};
-use super::mempool::{Mempool, Confirmations};
+use super::mempool::{Confirmations, Mempool};
 use super::probe::{CacheResult, Commit, Probe, SafetyViolation};
 use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};

@@ -3,7 +3,7 @@
 
 use super::client::Client;
 use super::cluster::Cluster;
-use crate::load::{Target, ClientTask, Worker};
+use crate::load::{ClientTask, Target, Worker};
 
 /// A client reads its account after its first transaction, and then once per this many
 /// transactions.

@@ -166,9 +166,7 @@ mod tests {
     #[test]
     fn a_full_pool_rejects_transactions() {
         let pool = Mempool::default();
-        assert!(
-            (0..MEMPOOL_CAPACITY as u64).all(|account| pool.offer(transaction(account, 1)))
-        );
+        assert!((0..MEMPOOL_CAPACITY as u64).all(|account| pool.offer(transaction(account, 1))));
         assert!(!pool.offer(transaction(0, 2)));
         assert_eq!(pool.len(), MEMPOOL_CAPACITY);
     }

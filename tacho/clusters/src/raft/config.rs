@@ -37,8 +37,9 @@ pub const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 // The entries that remain after a snapshot must not trigger the next one. A command takes less than
 // 64 bytes.
-const _: () =
-    assert!(ENTRIES_KEPT_BEHIND_SNAPSHOT * (MAX_COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES);
+const _: () = assert!(
+    ENTRIES_KEPT_BEHIND_SNAPSHOT * (MAX_COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES
+);
 
 /// Where the log is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]

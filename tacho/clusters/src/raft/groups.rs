@@ -163,7 +163,8 @@ impl Groups {
         }
         timeline.add(Event::GroupCreated { group: created.config().group_name() });
 
-        let oldest = self.active_groups.0.write().remove(1).context("there is no group to remove")?;
+        let oldest =
+            self.active_groups.0.write().remove(1).context("there is no group to remove")?;
         // Release the lock before waiting for the clients, whose writes may need a node to restart.
         drop(state);
         let group = oldest.config().group_name();
@@ -175,7 +176,10 @@ impl Groups {
     /// Returns an error if a replica that should be running has stopped.
     pub async fn check(&self) -> anyhow::Result<()> {
         for group in self.active_groups.all() {
-            group.check().await.with_context(|| format!("group {}", group.config().group_name()))?;
+            group
+                .check()
+                .await
+                .with_context(|| format!("group {}", group.config().group_name()))?;
         }
         Ok(())
     }

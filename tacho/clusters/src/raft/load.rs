@@ -2,10 +2,10 @@
 
 use super::client::Client;
 use super::cluster::Cluster;
-use super::groups::{Groups, ActiveGroups};
+use super::groups::{ActiveGroups, Groups};
 use super::types::Value;
+use crate::load::{ClientTask, Target, Worker};
 pub use crate::load::{Load, Totals};
-use crate::load::{Target, ClientTask, Worker};
 
 /// The number of distinct keys, which bounds the size of the state and its snapshots.
 const KEYS: u64 = 16_384;

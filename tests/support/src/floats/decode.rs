@@ -26,7 +26,10 @@ fn parse_point(text: &str) -> Point {
 }
 
 /// Builds the [`SampleId`] of a sample of `metric` from its `labels`.
-fn id_from_labels<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> SampleId {
+fn id_from_labels<'a>(
+    metric: &str,
+    labels: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> SampleId {
     let (mut key, mut bound) = ("", None);
     for (label, value) in labels {
         match (label, value.trim_matches('"')) {
@@ -67,13 +70,15 @@ fn statistic_points((metric, key, bound): SampleId, statistic: &str, point: Poin
 fn histogram(series: &SampleId, buckets: &[(f64, u64)], count: u64, sum: f64) -> Points {
     let buckets = buckets.iter().map(|(bound, count)| (format!("le_{bound}"), *count as f64));
     let all = buckets.chain([("count".to_owned(), count as f64), ("sum".to_owned(), sum)]);
-    all.flat_map(|(part, value)| statistic_points(series.clone(), &part, Point::Value(value))).collect()
+    all.flat_map(|(part, value)| statistic_points(series.clone(), &part, Point::Value(value)))
+        .collect()
 }
 
 /// The samples of a summary. `quantiles` has each quantile with its value.
 fn summary((metric, key, _): &SampleId, quantiles: &[(f64, f64)], count: u64, sum: f64) -> Points {
     let totals = [("count", count as f64), ("sum", sum)];
-    let totals = totals.map(|(part, value)| (sample_id(&format!("{metric}_{part}"), key, None), value));
+    let totals =
+        totals.map(|(part, value)| (sample_id(&format!("{metric}_{part}"), key, None), value));
     let quantiles = quantiles.iter().map(|(q, value)| (sample_id(metric, key, Some(*q)), *value));
     quantiles.chain(totals).map(|(name, value)| (name, Point::Value(value))).collect()
 }
@@ -219,7 +224,9 @@ pub(super) fn graphite(page: &[u8]) -> Points {
         let (metric, part) = metric.split_once('.').unwrap_or((metric, "value"));
         let (metric, key, bound) = id_from_labels(metric, pairs(tags, ';', '='));
         match part {
-            "bucket" | "count" => vec![((format!("{metric}_{part}"), key, bound), parse_point(number))],
+            "bucket" | "count" => {
+                vec![((format!("{metric}_{part}"), key, bound), parse_point(number))]
+            }
             _ => statistic_points((metric, key, bound), part, parse_point(number)),
         }
     };

@@ -241,12 +241,9 @@ impl Receiver {
                         points.extend(all.map(|point| (metric, Point::Number(point, None))));
                     }
                     Data::Sum(sum) => {
-                        let aggregation =
-                            Some((sum.aggregation_temporality, sum.is_monotonic));
+                        let aggregation = Some((sum.aggregation_temporality, sum.is_monotonic));
                         let all = sum.data_points.iter();
-                        points.extend(
-                            all.map(|point| (metric, Point::Number(point, aggregation))),
-                        );
+                        points.extend(all.map(|point| (metric, Point::Number(point, aggregation))));
                     }
                     Data::ExponentialHistogram(histogram) => {
                         let aggregation = histogram.aggregation_temporality;

@@ -45,7 +45,9 @@ impl Authority {
             ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
         let output_args =
             ["-nodes", "-days", "2", "-keyout", path_text(&key), "-out", path_text(&certificate)];
-        openssl(&[&new_key_args[..], &output_args, &["-config", path_text(&file(".cnf"))]].concat());
+        openssl(
+            &[&new_key_args[..], &output_args, &["-config", path_text(&file(".cnf"))]].concat(),
+        );
         Authority { folder: folder.to_owned(), name: name.to_owned(), certificate }
     }
 
@@ -57,14 +59,21 @@ impl Authority {
         let (certificate, key, request) = (file(".crt"), file(".key"), file(".csr"));
         let new_key_args =
             ["req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
-        let output_args = ["-subj", "/CN=test", "-keyout", path_text(&key), "-out", path_text(&request)];
+        let output_args =
+            ["-subj", "/CN=test", "-keyout", path_text(&key), "-out", path_text(&request)];
         openssl(&[&new_key_args[..], &output_args].concat());
         let extensions = format!("subjectAltName = {subject}\nbasicConstraints = CA:FALSE\n");
         std::fs::write(file(".ext"), extensions).unwrap();
         let (config, extensions) = (ca_file(".cnf"), file(".ext"));
         let (ca_certificate, ca_key) = (ca_file(".crt"), ca_file(".key"));
-        let signer_args =
-            ["-config", path_text(&config), "-cert", path_text(&ca_certificate), "-keyfile", path_text(&ca_key)];
+        let signer_args = [
+            "-config",
+            path_text(&config),
+            "-cert",
+            path_text(&ca_certificate),
+            "-keyfile",
+            path_text(&ca_key),
+        ];
         let file_args = ["-in", path_text(&request), "-out", path_text(&certificate), "-notext"];
         let validity_args =
             ["-startdate", valid[0], "-enddate", valid[1], "-extfile", path_text(&extensions)];

@@ -50,16 +50,21 @@ fn timed_entries_represent_all_commits() {
     // stops 2 entries short of the end of the log.
     for batch in 0..100 {
         history.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
-        history.sample_commit_latencies(5 + batch * 7, at((batch + 1) * RESOLUTION_NS / 100), |_, weight| {
-            count += weight;
-            timed += 1;
-        });
+        history.sample_commit_latencies(
+            5 + batch * 7,
+            at((batch + 1) * RESOLUTION_NS / 100),
+            |_, weight| {
+                count += weight;
+                timed += 1;
+            },
+        );
     }
     assert!(timed < 100, "{timed}");
     assert_eq!(count + history.untimed_commits, 5 + 99 * 7);
     // Skipping commits, as a follower does, records no latency and resets `untimed_commits`.
     history.skip_commits(700);
-    history.sample_commit_latencies(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
+    history
+        .sample_commit_latencies(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
     assert_eq!(history.untimed_commits, 0);
 }
 
@@ -119,8 +124,14 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
 fn a_restart_keeps_the_marks_only_if_they_cover_the_log() {
     let mut history = history_with_entries(10);
     history.start_with_entries(3..9, 1, at(20 * RESOLUTION_NS));
-    assert_eq!((history.entries_and_bytes(), history.appended_at(3)), ((6, 60), Some(at(3 * RESOLUTION_NS))));
+    assert_eq!(
+        (history.entries_and_bytes(), history.appended_at(3)),
+        ((6, 60), Some(at(3 * RESOLUTION_NS)))
+    );
     // If the log differs from the marks, its entries get the mean size of the earlier appends.
     history.start_with_entries(1..21, 1, at(30 * RESOLUTION_NS));
-    assert_eq!((history.entries_and_bytes(), history.appended_at(3)), ((20, 200), Some(at(30 * RESOLUTION_NS))));
+    assert_eq!(
+        (history.entries_and_bytes(), history.appended_at(3)),
+        ((20, 200), Some(at(30 * RESOLUTION_NS)))
+    );
 }

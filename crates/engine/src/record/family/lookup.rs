@@ -49,7 +49,12 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
     /// Like [`Self::apply`], but does not create the series again if it was removed after it was
     /// `reserved`.
     #[inline(always)]
-    fn apply_to(self, members: &Members, reserved: SeriesReservation, update: impl Fn(u32) -> Update) {
+    fn apply_to(
+        self,
+        members: &Members,
+        reserved: SeriesReservation,
+        update: impl Fn(u32) -> Update,
+    ) {
         let LabelSet { hash, values } = self.labels;
         if let Some(entry) = Entry::try_enter()
             && let Some(member) = members.get(&entry, hash, &values)

@@ -95,7 +95,11 @@ impl Members {
 
     /// Whether the update that made the reservation may create the series with `hash`. Returns
     /// `false` if the application may have removed that series since the reservation.
-    pub(crate) fn may_create(&self, SeriesReservation(removals): SeriesReservation, hash: u64) -> bool {
+    pub(crate) fn may_create(
+        &self,
+        SeriesReservation(removals): SeriesReservation,
+        hash: u64,
+    ) -> bool {
         removals.is_none_or(|since| !self.removals.may_include(hash, since))
     }
 }

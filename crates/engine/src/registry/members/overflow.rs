@@ -50,7 +50,8 @@ impl Members {
         if self.definition.kind == Kind::UpDownCounter {
             // Prepare for `balance`: track which label values overflow, and list the family.
             self.overflowed_hashes.get_or_init(|| Box::new(BloomFilter::new()));
-            let entry = family.dynamic_families.get(self.constant_labels()).expect("it has not ended");
+            let entry =
+                family.dynamic_families.get(self.constant_labels()).expect("it has not ended");
             tables.overflowed.push(std::sync::Arc::downgrade(&entry.members));
         }
         // The overflow series replaces any series that was registered with these labels.

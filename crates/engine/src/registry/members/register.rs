@@ -107,7 +107,9 @@ impl Members {
             return Err(Error::Conflict { existing, refused });
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
-        options.limit.get_or_insert_with(|| tables.settings.finalize_family_limit(&definition.name));
+        options
+            .limit
+            .get_or_insert_with(|| tables.settings.finalize_family_limit(&definition.name));
         let overflow_labels = tables.interner.intern_pairs(&[("overflow", "true")]);
         let registered = tables.family_unchecked(definition).definition.clone();
         let Tables { families, scopes, interner, .. } = &mut *tables;

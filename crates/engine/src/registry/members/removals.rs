@@ -52,9 +52,9 @@ impl Removals {
         let removals_since = || self.count.load(Ordering::Acquire).wrapping_sub(since);
         let matches = |offset: u32| {
             let index = (since.wrapping_add(offset) % RING_LEN) as usize;
-            self.hashes
-                .get()
-                .is_none_or(|ring| [hash, ALL_MEMBERS].contains(&ring[index].load(Ordering::Acquire)))
+            self.hashes.get().is_none_or(|ring| {
+                [hash, ALL_MEMBERS].contains(&ring[index].load(Ordering::Acquire))
+            })
         };
         // Read the count again after the scan, because the ring may have wrapped in the meantime.
         (0..removals_since().min(RING_LEN)).any(matches) || removals_since() >= RING_LEN

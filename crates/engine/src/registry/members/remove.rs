@@ -51,8 +51,9 @@ impl Members {
         let Some(registry) = self.home_scope.registry() else { return };
         registry.unregister_with(|tables, removed| {
             self.end(tables, removed);
-            let remove_ended =
-                |contents: &mut ScopeContents| contents.families.retain(|family| !family.has_ended());
+            let remove_ended = |contents: &mut ScopeContents| {
+                contents.families.retain(|family| !family.has_ended())
+            };
             removed.scopes.extend(tables.scopes.remove_from(&self.home_scope.labels, remove_ended));
         });
     }

@@ -126,7 +126,9 @@ impl Model {
         for (weight, estimate) in self.weights.iter_mut().zip(estimates) {
             *weight = ((u128::from(estimate) * scale) >> 40).clamp(1, 1 << 24) as u32;
         }
-        for (sum, weights) in self.stretch_weights.iter_mut().zip(self.weights.chunks(STRETCH_BUCKETS)) {
+        for (sum, weights) in
+            self.stretch_weights.iter_mut().zip(self.weights.chunks(STRETCH_BUCKETS))
+        {
             *sum = weights.iter().sum();
         }
         self.total_weight = self.stretch_weights.iter().map(|&weight| u64::from(weight)).sum();
@@ -152,8 +154,11 @@ impl Model {
         // The values that are not placed yet, and the weight of the stretches that remain.
         let (mut values_left, mut weight_left) = (total, self.total_weight);
         let last_stretch = self.stretches.0.len().saturating_sub(1);
-        let cells =
-            self.cells.counts.chunks_exact_mut(STRETCH_BUCKETS).zip(self.weights.chunks_exact(STRETCH_BUCKETS));
+        let cells = self
+            .cells
+            .counts
+            .chunks_exact_mut(STRETCH_BUCKETS)
+            .zip(self.weights.chunks_exact(STRETCH_BUCKETS));
         for (stretch, (cells, weights)) in cells.enumerate() {
             if values_left == 0 {
                 break;

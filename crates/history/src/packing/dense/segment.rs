@@ -148,7 +148,9 @@ impl<'a> Segment<'a> {
             let mut left_in_stretch = stretch_total;
             let mut is_empty_so_far = has_flag;
             let cells = self.cells.counts[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS].iter_mut();
-            for (cell, &left) in cells.zip(&self.bucket_left[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS]) {
+            for (cell, &left) in
+                cells.zip(&self.bucket_left[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS])
+            {
                 if left == 0 {
                     continue;
                 }

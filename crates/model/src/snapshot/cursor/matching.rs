@@ -118,7 +118,9 @@ impl Matching {
                         && (&metric.name, &next.labels) == key
                 });
                 match same {
-                    Some((metric, same)) => self.set_earlier_index(metric, same, Some(series.value_index)),
+                    Some((metric, same)) => {
+                        self.set_earlier_index(metric, same, Some(series.value_index))
+                    }
                     None => unmatched_earlier.push((Position { family, at }, definition, series)),
                 }
             }
@@ -149,7 +151,12 @@ impl Matching {
     }
 
     /// Records the `earlier` index of the value of `series`, or `None` if the series is new.
-    fn set_earlier_index(&mut self, definition: &Definition, series: &SeriesLayout, earlier: Option<usize>) {
+    fn set_earlier_index(
+        &mut self,
+        definition: &Definition,
+        series: &SeriesLayout,
+        earlier: Option<usize>,
+    ) {
         let column = if is_histogram(definition.kind) {
             &mut self.histograms.earlier
         } else {

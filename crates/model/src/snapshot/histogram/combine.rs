@@ -57,8 +57,10 @@ impl HistogramSnapshot {
     /// Adds the cumulative counts of the two histograms at each bound where both counts are known.
     /// Returns `None` if all values are in HDR buckets.
     fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
-        let candidates =
-            self.explicit_if_detail_incomplete().or(other.explicit_if_detail_incomplete())?.bounds();
+        let candidates = self
+            .explicit_if_detail_incomplete()
+            .or(other.explicit_if_detail_incomplete())?
+            .bounds();
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
         for &bound in candidates {
             if let (Some(left), Some(right)) = (self.count_up_to(bound), other.count_up_to(bound)) {

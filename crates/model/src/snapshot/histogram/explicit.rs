@@ -146,7 +146,10 @@ impl ExplicitBuckets {
     /// decreased.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         self.bounds == earlier.bounds
-            && self.counts_per_bucket().zip(earlier.counts_per_bucket()).all(|(now, then)| now >= then)
+            && self
+                .counts_per_bucket()
+                .zip(earlier.counts_per_bucket())
+                .all(|(now, then)| now >= then)
     }
 
     /// Returns the values that were added since `earlier`, or `None` unless `self`
