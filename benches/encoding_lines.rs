@@ -1,7 +1,7 @@
 //! Scrapes as InfluxDB lines, Graphite, CSV, JSON and StatsD, of 10,000 counters and of 1,000
 //! histograms with 999 values each. Times include the snapshot.
 
-use bench_workloads::scrape::{Change, Scrapes, Series};
+use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use tachometer::{
@@ -36,7 +36,7 @@ fn encoding(c: &mut Criterion) {
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
         let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
-        for change in Change::BOTH {
+        for change in ChangedShare::BOTH {
             let encoders: [(&str, Box<dyn Encoder>); 5] = [
                 ("influx", Box::new(InfluxEncoder::new())),
                 ("influx with buckets", Box::new(InfluxEncoder::new().with_buckets(true))),

@@ -1,7 +1,7 @@
 //! OpenMetrics and Prometheus text scrapes: counters, histograms of sixteen buckets, and histograms
 //! with exemplars. Times include the snapshot.
 
-use bench_workloads::scrape::{Change, Scrapes, Series};
+use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use tachometer::{Encoder, OpenMetricsEncoder, Registry, TextEncoder};
@@ -36,7 +36,7 @@ fn scrapes(counters: usize, histograms: usize, has_exemplars: bool) -> Scrapes {
 
 fn measure(c: &mut Criterion, name: &str, mut encoder: impl Encoder, scrapes: &mut Scrapes) {
     let mut body = Vec::new();
-    for change in Change::BOTH {
+    for change in ChangedShare::BOTH {
         c.bench_function(&format!("{name}, {change}"), |b| {
             b.iter_custom(|count| {
                 scrapes.time(count, change, |snapshot| {

@@ -1,6 +1,6 @@
 //! OTLP requests for 10,000 counters and for 1,000 histograms. Times include the snapshot.
 
-use bench_workloads::scrape::{Change, Scrapes, Series};
+use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use std::time::Duration;
@@ -31,7 +31,7 @@ fn requests(c: &mut Criterion) {
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
         let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
-        for change in Change::BOTH {
+        for change in ChangedShare::BOTH {
             for (name, mut encoder) in [
                 ("protobuf", OtlpEncoder::protobuf()),
                 ("protobuf delta", OtlpEncoder::protobuf().temporality(Temporality::Delta)),

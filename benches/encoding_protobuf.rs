@@ -3,7 +3,7 @@
 //!
 //! Each histogram starts with 10,000 lognormal latencies.
 
-use bench_workloads::scrape::{Change, Scrapes, Series};
+use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use tachometer::{
@@ -47,7 +47,7 @@ fn encoding(c: &mut Criterion) {
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
         let mut scrapes = scrapes(counters, histograms);
-        for change in Change::BOTH {
+        for change in ChangedShare::BOTH {
             let (mut encoder, mut body) = (ProtobufEncoder::new(), Vec::new());
             c.bench_function(&format!("protobuf, {contents}, {change}"), |b| {
                 b.iter_custom(|count| {

@@ -6,7 +6,7 @@
 
 use bench_workloads::application::XorShift;
 use bench_workloads::fresh::{self, resident_bytes};
-use bench_workloads::scrape::{Change, Scrapes, Series};
+use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
 use std::hint::black_box;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -143,8 +143,8 @@ fn scrape_100_000_series() -> BenchResult<()> {
             })
         };
         // An encoder's first scrape renders the names and labels, which later ones reuse.
-        println!("{SERIES} series as {name:<11} first scrape: {:?}", scrape(Change::All));
-        for change in Change::BOTH {
+        println!("{SERIES} series as {name:<11} first scrape: {:?}", scrape(ChangedShare::All));
+        for change in ChangedShare::BOTH {
             let (median, max) = median_and_max((0..30).map(|_| scrape(change)));
             println!("{SERIES} series as {name:<11} {change}:  median {median:?}, max {max:?}");
         }

@@ -1,7 +1,7 @@
 //! Reading metrics: taking a snapshot, computing a quantile, and a Prometheus text scrape with its
 //! snapshot.
 
-use bench_workloads::scrape::{Change, Scrapes, Series};
+use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use tachometer::{Registry, TextEncoder, Unit};
@@ -32,7 +32,7 @@ fn snapshots(c: &mut Criterion) {
         ("100 counters and 100 histograms", &mut small),
         ("10,000 counters and 1,000 histograms", &mut large),
     ] {
-        for change in Change::BOTH {
+        for change in ChangedShare::BOTH {
             c.bench_function(&format!("refresh, {contents}, {change}"), |b| {
                 b.iter_custom(|count| {
                     scrapes.time(count, change, |snapshot| _ = black_box(snapshot))
@@ -49,7 +49,7 @@ fn snapshots(c: &mut Criterion) {
 fn text_scrapes(c: &mut Criterion) {
     let mut scrapes = scrapes(10_000, 1_000);
     let (mut encoder, mut body) = (TextEncoder::new(), Vec::new());
-    for change in Change::BOTH {
+    for change in ChangedShare::BOTH {
         c.bench_function(&format!("text, 10,000 counters and 1,000 histograms, {change}"), |b| {
             b.iter_custom(|count| {
                 scrapes.time(count, change, |snapshot| {

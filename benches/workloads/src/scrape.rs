@@ -13,32 +13,32 @@ use tachometer::{Counter, Engine, Gauge, Histogram, ManualClock, Registry, Snaps
 
 /// How many series are updated between two scrapes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum ChangedShare {
     /// Every series.
     All,
     /// Every hundredth series, and different ones for each scrape.
     OnePercent,
 }
 
-impl Change {
+impl ChangedShare {
     /// Both cases, which are reported side by side.
-    pub const BOTH: [Change; 2] = [Change::All, Change::OnePercent];
+    pub const BOTH: [ChangedShare; 2] = [ChangedShare::All, ChangedShare::OnePercent];
 
     /// The indices, below `series`, that are updated before scrape number `scrape`.
     pub fn indices(self, series: usize, scrape: usize) -> impl Iterator<Item = usize> {
         let stride = match self {
-            Change::All => 1,
-            Change::OnePercent => 100,
+            ChangedShare::All => 1,
+            ChangedShare::OnePercent => 100,
         };
         (scrape % stride..series).step_by(stride)
     }
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for ChangedShare {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Change::All => "all changed",
-            Change::OnePercent => "1 % changed",
+            ChangedShare::All => "all changed",
+            ChangedShare::OnePercent => "1 % changed",
         })
     }
 }
@@ -82,7 +82,7 @@ impl Scrapes {
     pub fn time(
         &mut self,
         count: u64,
-        change: Change,
+        change: ChangedShare,
         mut encode: impl FnMut(&Arc<Snapshot>),
     ) -> Duration {
         let mut total = Duration::ZERO;
@@ -95,7 +95,7 @@ impl Scrapes {
         total
     }
 
-    fn update(&mut self, change: Change) {
+    fn update(&mut self, change: ChangedShare) {
         self.scrapes += 1;
         let Series { counters, gauges, histograms } = &self.series;
         let scrape = self.scrapes;
@@ -120,9 +120,9 @@ mod tests {
     #[test]
     fn one_percent_visits_each_series_once_in_a_hundred_scrapes() {
         let mut visited: Vec<usize> =
-            (0..100).flat_map(|scrape| Change::OnePercent.indices(1_000, scrape)).collect();
+            (0..100).flat_map(|scrape| ChangedShare::OnePercent.indices(1_000, scrape)).collect();
         visited.sort_unstable();
-        assert_eq!(visited, Vec::from_iter(Change::All.indices(1_000, 7)));
+        assert_eq!(visited, Vec::from_iter(ChangedShare::All.indices(1_000, 7)));
     }
 
     #[test]
@@ -132,7 +132,7 @@ mod tests {
         let histograms = (0..200).map(histogram).collect::<Result<_, _>>().unwrap();
         let mut scrapes = Scrapes::new(&registry, Series { histograms, ..Series::default() });
         let mut counts = Vec::new();
-        for change in Change::BOTH {
+        for change in ChangedShare::BOTH {
             scrapes
                 .time(2, change, |snapshot| counts.push(snapshot.histogram("h").unwrap().count()));
         }

@@ -92,7 +92,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use summaries::CompatSummaries;
 use table::ThreadCached;
-use tachometer_engine::adapter::{Generation, Sweep, add_sweeper};
+use tachometer_engine::adapter::{Sweep, SweepContext, add_sweeper};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
 use tachometer_support::sync::Mutex;
@@ -351,7 +351,7 @@ impl<M: NativeMetric> HandleStore<M> {
     ///
     /// The handle of an expired series is first removed from `cache`. A later sweep drops the
     /// handle if it has no other owner.
-    fn sweep(&self, idle: Duration, generation: &Generation<'_>) {
+    fn sweep(&self, idle: Duration, generation: &SweepContext<'_>) {
         // The thread that holds the lock may be waiting for the current snapshot, so skip this
         // sweep instead of blocking.
         let Some(mut by_series) = self.by_series.try_lock() else { return };
@@ -377,7 +377,7 @@ impl<M: NativeMetric> HandleStore<M> {
 }
 
 impl Sweep for SeriesStore {
-    fn sweep(&self, generation: &Generation<'_>) {
+    fn sweep(&self, generation: &SweepContext<'_>) {
         let Some(&idle) = self.idle_timeout.get() else { return };
         self.counters.sweep(idle, generation);
         self.histograms.sweep(idle, generation);

@@ -19,8 +19,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tachometer_engine::adapter::{
-    ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, overridden_scope, register_slot,
-    unbind,
+    ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, register_slot,
+    scope_without_overridden, unbind,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -293,7 +293,7 @@ impl Names {
         let is_overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
         let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
         let labels = if is_overflow { overflow_labels() } else { labels };
-        let scope = overridden_scope(&registry, &labels);
+        let scope = scope_without_overridden(&registry, &labels);
         let buckets = bounds.map_or(info.buckets, Buckets::computed);
         let builder = scope.metric(&info.exported, &info.help).unit(unit).buckets(buckets);
         let builder =
@@ -337,7 +337,7 @@ impl Names {
             return false;
         };
         let labels = self.sanitized_labels(info.kind, labels);
-        let scope = overridden_scope(&registry, &labels);
+        let scope = scope_without_overridden(&registry, &labels);
         let is_removed = unbind(&scope, &info.exported, info.kind, labels.clone(), held);
         if is_removed && label_sets.remove(&labels) && label_sets.is_empty() {
             // Frees the name, so that short-lived names do not accumulate.

@@ -40,7 +40,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::ProcessMetrics;
 use tachometer_engine::adapter::{attached, declare_bundle};
-use tachometer_engine::runtime::is_tick;
+use tachometer_engine::runtime::is_periodic_snapshot;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
 use tachometer_support::sync::Mutex;
 
@@ -245,10 +245,9 @@ impl Procfs {
 
     fn read(&mut self) -> Reading {
         let rusage = self.is_self.then(usage).flatten();
-        // `is_tick` is true during the engine's periodic snapshots.
         if let Some((mut reading, read_at)) = self.last_reading
             && let Some(rusage) = rusage
-            && is_tick()
+            && is_periodic_snapshot()
             && read_at.elapsed() < FILES_INTERVAL
         {
             // Reuse the last reading. Update only its first three entries, which come from

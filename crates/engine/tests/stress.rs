@@ -38,7 +38,7 @@ fn snapshots_are_causal() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
-        causality::tokens(&engine, &registry, stress_time());
+        causality::run_token_workload(&engine, &registry, stress_time());
     });
 }
 
@@ -52,7 +52,7 @@ fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
         // that the first engine reads.
         let other = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(1));
         let other = other.start().unwrap();
-        causality::tokens(&engine, &registry, stress_time() / 2);
+        causality::run_token_workload(&engine, &registry, stress_time() / 2);
         assert!(other.is_running());
     });
 }
@@ -63,7 +63,7 @@ fn groups_are_atomic() {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let threads = 2;
-        causality::groups(&engine, &registry, threads, stress_time());
+        causality::run_group_workload(&engine, &registry, threads, stress_time());
     });
 }
 

@@ -85,7 +85,7 @@ impl Encoder for CsvEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().demand_buckets();
+        snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.render_layout(layout, usize::MAX, write_identity) {
             let name = |bound| format!("le_{bound}");
@@ -117,7 +117,7 @@ impl Encoder for CsvEncoder {
                 }
                 #[cfg(feature = "json")]
                 if let Some(hdr) = &mut self.hdr
-                    && tachometer_engine::columns::HistogramExt::has_detail(histogram)
+                    && tachometer_engine::columns::HistogramExt::is_detail_complete(histogram)
                 {
                     begin_row(out, "hdr");
                     hdr.write_base64(histogram, out);

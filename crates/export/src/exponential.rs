@@ -106,7 +106,7 @@ impl<T: WrappingCount> Cumulative<T> {
         self.reserve(1);
         self.sums[0] = T::default();
         let mut total = T::default();
-        for (octave, cells) in histogram.cells().octaves() {
+        for (octave, cells) in histogram.bucket_counts().octaves() {
             let ordinal = shape_of(histogram.precision()).first_ordinal(octave);
             total = match cells {
                 Cells::U8(cells) => self.fill_octave(table, ordinal, cells, total),

@@ -82,7 +82,7 @@ impl Encoder for GraphiteEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().demand_buckets();
+        snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.render_layout(layout, MAX_GRAPHITE_PATH_BYTES, write_identity) {
             let tag = |bound| format!(";le={}", number::canonical_bound(bound));

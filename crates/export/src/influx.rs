@@ -107,7 +107,7 @@ impl Encoder for InfluxEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().demand_buckets();
+        snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.render_layout(layout, MAX_INFLUX_KEY_BYTES, write_identity) {
             let has_bucket_fields =

@@ -87,7 +87,7 @@ impl Quantiles {
         }
         let recent = earlier.and_then(|earlier| histogram.since(earlier).ok());
         let histogram = recent.as_ref().unwrap_or(histogram);
-        if !histogram.has_detail() {
+        if !histogram.is_detail_complete() {
             return;
         }
         let extremes = [("min", histogram.min()), ("max", histogram.max())];

@@ -3,7 +3,7 @@
 //! Applications use this crate through `tachometer::health`, whose documentation gives an overview.
 //!
 //! That module omits two items. [`probe`] is for the HTTP listener and `tacho open`, and
-//! [`own_declarations`] is for generating the reference documentation of the metrics.
+//! [`self_monitoring_declarations`] is for generating the reference documentation of the metrics.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -21,7 +21,7 @@ mod vitals;
 
 pub use builder::HealthBuilder;
 pub use check::CheckOutcome;
-pub use metrics::own_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use report::{
     CheckReport, ComponentReport, DegradationReport, HealthReport, HealthState, Issue, IssueRule,
     RulesReport, Threshold,

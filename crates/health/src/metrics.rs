@@ -42,7 +42,7 @@ tachometer_engine::bundle! {
 }
 
 /// Returns the declarations of this crate's self-monitoring metrics.
-pub fn own_declarations() -> Vec<Bundle> {
+pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![
         ReportMetrics::declaration(),
         in_scope(CheckMetrics::declaration(), &["component", "check"]),

@@ -2,8 +2,8 @@
 //!
 //! Applications use this crate through `tachometer::history`, whose documentation gives an
 //! overview. Four public items are not re-exported there. `rules` is for `tachometer-rules`,
-//! [`check`] is for `tachometer-config`, [`own_declarations`] is for generating the documentation
-//! of the built-in metrics, and [`formats`] is for tests and fuzz targets.
+//! [`check`] is for `tachometer-config`, [`self_monitoring_declarations`] is for generating the
+//! documentation of the built-in metrics, and [`formats`] is for tests and fuzz targets.
 //!
 //! # Terms
 //!
@@ -61,7 +61,7 @@ mod total;
 mod window;
 
 pub use log::{Damage, Persistence};
-pub use metrics::own_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use settings::{HistoryBuilder, check};
 pub use window::{Window, WindowSeries};
 

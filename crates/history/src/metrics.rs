@@ -69,7 +69,7 @@ tachometer_engine::bundle! {
 }
 
 /// Returns the declarations of the metrics that a history records about itself.
-pub fn own_declarations() -> Vec<Bundle> {
+pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![InMemory::declaration(), OnDisk::declaration()]
 }
 

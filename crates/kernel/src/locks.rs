@@ -43,13 +43,13 @@ thread_local! {
 /// Locks the state of external series, whose values are copied in before a snapshot. This keeps
 /// `fork` from running during an update of that state. The holder may wait for a cut.
 pub fn external() -> Held<'static, ()> {
-    watch_forks();
+    install_fork_handlers();
     EXTERNAL.lock()
 }
 
 /// Locks the cutter of this process. The first call in a forked child resets the totals.
 pub fn cutter() -> Held<'static, Cutter> {
-    watch_forks();
+    install_fork_handlers();
     let mut cutter = CUTTER.lock();
     if CUTTER_FORKS.swap(forks(), Ordering::Relaxed) != forks() {
         cutter.restart();
@@ -59,7 +59,7 @@ pub fn cutter() -> Held<'static, Cutter> {
 
 /// Locks the slots of this process. Registries change only while this lock is held.
 pub fn setup() -> Held<'static, Slots> {
-    watch_forks();
+    install_fork_handlers();
     SETUP.lock()
 }
 
@@ -103,7 +103,7 @@ pub fn reclaim_if_due() {
 /// first call has an effect.
 pub fn hold_across_forks(locks: &'static [&'static dyn AcrossForks]) {
     if REGISTERED_LOCKS.get().is_none() {
-        watch_forks();
+        install_fork_handlers();
         // `fork` takes this lock too, so the list cannot be set between `before_fork` and
         // `after_fork`.
         let _no_fork = RETIRED.lock();
@@ -120,7 +120,7 @@ pub fn forks() -> u64 {
 ///
 /// Racing threads may each install them. A thread does not wait for another to finish installing,
 /// because in a forked child that other thread no longer exists.
-pub fn watch_forks() {
+pub fn install_fork_handlers() {
     static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
     if !IS_INSTALLED.load(Ordering::Acquire) {
         platform::thread::on_fork(before_fork, after_fork, after_fork_in_child);

@@ -308,7 +308,7 @@ impl SeriesLayout {
     /// snapshot's scalars.
     pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
         match self.baseline()? {
-            Baseline::Count(count) => Some(definition.bits_of(*count)),
+            Baseline::Float(count) => Some(definition.bits_of(*count)),
             Baseline::Integer(count) if definition.kind == Kind::Counter => Some(*count),
             Baseline::Integer(count) => Some((*count as f64).to_bits()),
             Baseline::Histogram(_) => None,
@@ -319,7 +319,7 @@ impl SeriesLayout {
     pub fn baseline_histogram(&self) -> Option<&Arc<HistogramSnapshot>> {
         match self.baseline()? {
             Baseline::Histogram(histogram) => Some(histogram),
-            Baseline::Count(_) | Baseline::Integer(_) => None,
+            Baseline::Float(_) | Baseline::Integer(_) => None,
         }
     }
 

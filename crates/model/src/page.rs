@@ -99,7 +99,7 @@ pub struct Values {
 #[derive(Clone, Debug)]
 pub enum Baseline {
     /// The value of a counter or the sum of a summary, in the exported unit.
-    Count(f64),
+    Float(f64),
     /// The exact value of an integer counter, as a snapshot stores it.
     Integer(u64),
     /// The contents of a histogram.

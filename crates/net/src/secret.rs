@@ -9,7 +9,7 @@ use tachometer_engine::Error;
 use tachometer_support::input::{read_file, text::decoded};
 
 /// Encodes a username and password for HTTP basic authentication.
-pub fn basic_pair(user: &str, password: &str) -> String {
+pub fn encode_basic_credentials(user: &str, password: &str) -> String {
     base64::prelude::BASE64_STANDARD.encode(format!("{user}:{password}"))
 }
 

@@ -18,7 +18,7 @@ use tachometer_net::identity::add_instance;
 use tachometer_net::settings::{check_names, with_endpoint_name};
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
-use tachometer_rules::status::millis;
+use tachometer_rules::status::duration_to_ms;
 use tachometer_support::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_support::sync::Mutex;
 
@@ -233,7 +233,7 @@ impl Notifier {
             }
             Kind::Alertmanager(handler) => {
                 let alerts = NotificationKind::Alerts(subscriptions.resend_delays_ms.len());
-                subscriptions.resend_delays_ms.push(millis(handler.resend_delay));
+                subscriptions.resend_delays_ms.push(duration_to_ms(handler.resend_delay));
                 let mut origins = Vec::new();
                 for client in clients {
                     let origin = client.origin().to_owned();

@@ -2,7 +2,7 @@
 //!
 //! Applications use `tachometer::notify`, which has the overview. That module does not re-export
 //! [`check_settings`] and [`check_files`], which are for `tachometer-config`, or
-//! [`own_declarations`], which is for the metrics reference.
+//! [`self_monitoring_declarations`], which is for the metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -25,7 +25,7 @@ pub use alertmanager::Alertmanager;
 pub use builder::{Handler, NotifierBuilder, check_files, check_settings};
 pub use callback::Callback;
 pub use log::Log;
-pub use metrics::own_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use notice::Notice;
 pub use status::{Flush, HandlerStatus};
 pub use webhook::Webhook;

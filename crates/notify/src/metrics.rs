@@ -78,6 +78,6 @@ pub(super) fn reporter(
 }
 
 /// Returns the declarations of this crate's own metrics.
-pub fn own_declarations() -> Vec<Bundle> {
+pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![in_scope(Endpoint::declaration(), &["handler", "endpoint"])]
 }

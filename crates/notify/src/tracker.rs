@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_net::url::form;
 use tachometer_query::Labels;
-use tachometer_rules::status::{groups, millis};
+use tachometer_rules::status::{duration_to_ms, groups};
 use tachometer_rules::{Alert, AlertState, Evaluation, Rules, Transition};
 
 /// The kinds of notification that the handlers need, and the labels to add to them.
@@ -119,7 +119,7 @@ impl Tracker {
                     rules,
                     missed,
                     external_labels: &external_labels,
-                    interval_ms: millis(group_state.interval),
+                    interval_ms: duration_to_ms(group_state.interval),
                     evaluation_number: self.evaluation_number,
                     rule_id: &rule_id,
                     subscriptions: &self.subscriptions,

@@ -4,7 +4,7 @@
 //! these items:
 //!
 //! - [`check_target`], which is for `tachometer-config`;
-//! - [`own_declarations`], which is for the metrics reference;
+//! - [`self_monitoring_declarations`], which is for the metrics reference;
 //! - [`response`] and [`spool_format`], which parse untrusted input and have fuzz targets.
 
 #![forbid(unsafe_code)]
@@ -35,7 +35,7 @@ mod target;
 mod transport;
 
 pub use checked::check_target;
-pub use metrics::own_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use otlp::OtlpProtocol;
 pub use protocol::{Answer, Page, Part, Payload, Protocol, Verdict};
 pub use spool::record as spool_format;

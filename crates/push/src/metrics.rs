@@ -95,6 +95,6 @@ pub(super) fn reporter(
 }
 
 /// Returns the declarations of this crate's own metrics.
-pub fn own_declarations() -> Vec<Bundle> {
+pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![in_scope(TargetMetrics::declaration(), &["target"])]
 }

@@ -88,7 +88,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             Some(Point { step: step as u32, value })
         });
         let series = StepSeries { labels, points: points.collect() };
-        evaluation.request.release_since(bytes_before, 0)?;
+        evaluation.request.set_bytes_since(bytes_before, 0)?;
         evaluation.push_series(&mut out, series)?;
     }
     Ok(out)
@@ -281,7 +281,7 @@ fn top_k(
             }
         }
         let kept_bytes: usize = out[first_output..].iter().map(StepSeries::bytes).sum();
-        evaluation.request.release_since(bytes_before, kept_bytes)?;
+        evaluation.request.set_bytes_since(bytes_before, kept_bytes)?;
     }
     Ok(out)
 }

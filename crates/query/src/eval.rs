@@ -161,7 +161,7 @@ impl<'a> Evaluation<'a> {
             }),
         };
         self.peak_bytes = self.peak_bytes.max(self.request.bytes());
-        self.request.release_since(bytes_before, bytes)?;
+        self.request.set_bytes_since(bytes_before, bytes)?;
         self.count_work(points)?;
         self.peak_points = self.peak_points.max(points);
         self.check_points(points)?;

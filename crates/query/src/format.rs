@@ -61,7 +61,7 @@ impl Display for Selector {
 
 /// Formats the `anchored` or `smoothed` modifier with a leading space, if the selector has one.
 fn boundary_modifier(selector: &Selector) -> String {
-    match selector.ends.name() {
+    match selector.boundary.name() {
         "" => String::new(),
         name => format!(" {name}"),
     }

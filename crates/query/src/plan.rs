@@ -201,7 +201,7 @@ pub struct Selector {
     /// The `offset` and `@` modifiers.
     pub shift: Shift,
     /// The `anchored` or `smoothed` modifier.
-    pub ends: Ends,
+    pub boundary: Boundary,
     /// The selector's byte offset in the query.
     pub byte_offset: u32,
 }
@@ -216,7 +216,7 @@ impl Selector {
 
 /// How the values at the boundaries of a range are determined.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Ends {
+pub enum Boundary {
     /// The first and last samples within the range are used.
     #[default]
     Samples,
@@ -227,13 +227,13 @@ pub enum Ends {
     Smoothed,
 }
 
-impl Ends {
+impl Boundary {
     /// Returns the modifier's keyword.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Ends::Samples => "",
-            Ends::Anchored => "anchored",
-            Ends::Smoothed => "smoothed",
+            Boundary::Samples => "",
+            Boundary::Anchored => "anchored",
+            Boundary::Smoothed => "smoothed",
         }
     }
 }

@@ -147,13 +147,13 @@ impl Request {
     /// next [`Request::recover`].
     #[inline]
     pub fn charge(&self, bytes: usize) -> Result<()> {
-        self.release_since(self.bytes(), bytes)
+        self.set_bytes_since(self.bytes(), bytes)
     }
 
     /// Releases the memory charged since [`Request::bytes`] returned `before`, except for `kept`
     /// bytes. The memory in use becomes `before + kept`, and the call fails if that is too much.
     #[inline]
-    pub fn release_since(&self, before: usize, kept: usize) -> Result<()> {
+    pub fn set_bytes_since(&self, before: usize, kept: usize) -> Result<()> {
         let bytes = before.saturating_add(kept);
         self.bytes.set(bytes);
         self.peak_bytes.set(self.peak_bytes.get().max(bytes));
@@ -203,7 +203,7 @@ impl Request {
         })
     }
 
-    /// Like [`Request::release_since`], but also clears an earlier failure. The request can then
+    /// Like [`Request::set_bytes_since`], but also clears an earlier failure. The request can then
     /// continue after one of its parts exceeded the memory limit.
     pub fn recover(&self, before: usize, kept: usize) {
         self.is_exhausted.set(false);

@@ -38,7 +38,7 @@ impl Evaluation<'_> {
             let (added, bytes) = part.shrink();
             *points += added;
             evaluation.check_points(*points)?;
-            evaluation.request.release_since(bytes_before, if added > 0 { bytes } else { 0 })?;
+            evaluation.request.set_bytes_since(bytes_before, if added > 0 { bytes } else { 0 })?;
             Ok::<_, QueryError>((added > 0).then_some(part))
         };
         let (mut parts, mut points) = (Vec::new(), 0);

@@ -8,7 +8,7 @@ use super::eval::Evaluation;
 use super::functions::over_time::pick_sample;
 use super::functions::window::Span;
 use super::labels::Labels;
-use super::plan::{Ends, HistogramNeeds, Node, Selector};
+use super::plan::{Boundary, HistogramNeeds, Node, Selector};
 use super::source::{Content, Series, is_stale};
 use super::value::{Histograms, Point, Points, Sample, StepSeries, Steps};
 use std::cmp::Ordering;
@@ -53,7 +53,7 @@ impl Evaluation<'_> {
         let first_ms = lookups.start_ms.saturating_sub(offset_ms);
         let last_ms = lookups.end_ms().saturating_sub(offset_ms);
         let from_ms = self.settings.oldest_ms(first_ms, self.settings.lookback_ms());
-        let (_, margin_after) = self.margin(selector.ends);
+        let (_, margin_after) = self.margin(selector.boundary);
         if lookups.count == 1
             && margin_after == 0
             && selector.or_matchers.is_empty()
@@ -99,7 +99,7 @@ impl Evaluation<'_> {
                 &histograms,
                 returns_timestamps,
             );
-            if selector.ends == Ends::Smoothed && !returns_timestamps {
+            if selector.boundary == Boundary::Smoothed && !returns_timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
                 points = evaluation.smooth_points(
                     selector,
@@ -128,7 +128,7 @@ impl Evaluation<'_> {
     ) -> Result<()> {
         let bytes: usize = histograms.iter().map(|(_, histogram)| histogram.bytes()).sum();
         self.request
-            .release_since(bytes_before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
+            .set_bytes_since(bytes_before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
         // A histogram counts as one sample per bucket, plus one.
         let weight = histograms.iter().map(|(_, histogram)| histogram.buckets().len() + 1);
         self.count_samples(floats.len() + weight.sum::<usize>())
@@ -188,9 +188,9 @@ impl Evaluation<'_> {
 
     /// Selects the series of a range selector or subquery, for the windows of all steps.
     pub(crate) fn windows(&mut self, node: &Node) -> Result<Windows> {
-        let (shift, range_ms, ends) = match node.bare() {
-            Node::Matrix(selector, range_ms) => (selector.shift, *range_ms, selector.ends),
-            Node::Subquery(subquery) => (subquery.shift, subquery.range_ms, Ends::Samples),
+        let (shift, range_ms, boundary) = match node.bare() {
+            Node::Matrix(selector, range_ms) => (selector.shift, *range_ms, selector.boundary),
+            Node::Subquery(subquery) => (subquery.shift, subquery.range_ms, Boundary::Samples),
             _ => {
                 let found = node.returns().name();
                 return Err(QueryError::invalid(format!("expected a range vector, got {found}")));
@@ -201,8 +201,8 @@ impl Evaluation<'_> {
             range_ms,
             offset_ms: shift.offset_ms,
             fixed_time: self.fixed_time(&shift),
-            ends,
-            margin: self.margin(ends),
+            boundary,
+            margin: self.margin(boundary),
             is_prometheus_2: !self.settings.left_open,
         };
         if let Node::Subquery(subquery) = node.bare() {
@@ -223,7 +223,7 @@ impl Evaluation<'_> {
     /// shortcuts such as `Source::ends`. Returns `None` if the selector has `or` alternatives,
     /// `anchored` or `smoothed`, because those shortcuts do not support them.
     pub(crate) fn plain_selector_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
-        if selector.ends != Ends::Samples || !selector.or_matchers.is_empty() {
+        if selector.boundary != Boundary::Samples || !selector.or_matchers.is_empty() {
             return None;
         }
         let time = self.fixed_time(&selector.shift).unwrap_or(self.steps.start_ms);
@@ -232,11 +232,11 @@ impl Evaluation<'_> {
     }
 
     /// Returns how far before and after a window samples must be read, in milliseconds.
-    fn margin(&self, ends: Ends) -> (i64, i64) {
-        match ends {
-            Ends::Samples => (0, 0),
-            Ends::Anchored => (self.settings.lookback_ms(), 0),
-            Ends::Smoothed => (self.settings.lookback_ms(), self.settings.lookback_ms()),
+    fn margin(&self, boundary: Boundary) -> (i64, i64) {
+        match boundary {
+            Boundary::Samples => (0, 0),
+            Boundary::Anchored => (self.settings.lookback_ms(), 0),
+            Boundary::Smoothed => (self.settings.lookback_ms(), self.settings.lookback_ms()),
         }
     }
 }
@@ -262,7 +262,7 @@ pub(crate) struct Windows {
     /// The time of the `@` modifier, in milliseconds.
     fixed_time: Option<i64>,
     /// The `anchored` or `smoothed` modifier, if any.
-    pub(crate) ends: Ends,
+    pub(crate) boundary: Boundary,
     /// How far before and after each window samples are also read, in milliseconds.
     pub(crate) margin: (i64, i64),
     is_prometheus_2: bool,

@@ -1,6 +1,6 @@
 //! The syntax tree of a query.
 
-pub use crate::plan::{At, Binary, Ends, Grouping, ManySide, Node, Op, Selector, Shift, Type};
+pub use crate::plan::{At, Binary, Boundary, Grouping, ManySide, Node, Op, Selector, Shift, Type};
 
 use crate::{Matcher, Query};
 

@@ -12,7 +12,7 @@
 //! data is missing; see `resolution.rs`. Second, a rule that has reached its maximum number of
 //! alerts keeps its existing alerts and omits new ones.
 
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use crate::file::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -127,7 +127,7 @@ pub(crate) fn advance(
     has_cleared: impl Fn(&Alert) -> bool,
 ) -> (StateChanges, usize) {
     let mut changes = Vec::new();
-    let (hold_ms, keep_firing_ms) = (millis(rule.hold), millis(rule.keep_firing));
+    let (hold_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
     alerts.retain(|labels, alert| {
         if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
@@ -145,7 +145,7 @@ pub(crate) fn advance(
             }
             AlertState::Resolved => {
                 let resolved = alert.resolved_at_ms.unwrap_or(now_ms);
-                now_ms.saturating_sub(resolved) <= millis(RESOLVED_RETENTION)
+                now_ms.saturating_sub(resolved) <= duration_to_ms(RESOLVED_RETENTION)
             }
             AlertState::Pending | AlertState::Inactive => {
                 alert.state = AlertState::Inactive;

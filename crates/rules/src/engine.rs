@@ -2,7 +2,7 @@
 
 use super::alert::{Alert, AlertState, Transition};
 use super::binding::{BindingBudget, BindingSlot};
-use super::evaluate::{RuleContext, RuleOutput, Samples, millis};
+use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::missing::MetricCheck;
 use super::output::{OutputLabels, replace_series};
@@ -318,7 +318,7 @@ impl Rules {
         let elapsed = || settings.query.clock.elapsed();
         for group_state in &mut *groups {
             let interval = group_state.interval;
-            let interval_number = Some(now_ms.div_euclid(millis(interval).max(1)));
+            let interval_number = Some(now_ms.div_euclid(duration_to_ms(interval).max(1)));
             // The group is not due, but failures still propagate through its rules.
             if group_state.interval_number == interval_number && interval > tick {
                 for rule in &group_state.group.rules {
@@ -332,7 +332,7 @@ impl Rules {
             evaluation.groups += 1;
             let group_started = elapsed();
             let group = &*group_state.group;
-            let query_time_ms = now_ms.saturating_sub(millis(group.query_offset()));
+            let query_time_ms = now_ms.saturating_sub(duration_to_ms(group.query_offset()));
             let limit = group.limit;
             for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
                 // Forget the rule's previous failure. It is added again below if it recurs.
@@ -374,7 +374,7 @@ impl Rules {
             group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
         evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
-        recorded.write().expire(now_ms, millis(settings.recorded_retention));
+        recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
         self.check_metrics(now_ms, source);
         evaluation
     }

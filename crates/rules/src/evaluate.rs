@@ -114,7 +114,7 @@ impl RuleContext<'_> {
                 return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
-        let lookback_ms = millis(self.settings.query.lookback);
+        let lookback_ms = duration_to_ms(self.settings.query.lookback);
         // Matches a pending or firing alert that the expression no longer returns.
         let is_missing =
             |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
@@ -218,6 +218,6 @@ fn samples_of(answer: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, 
 }
 
 /// Converts a duration to milliseconds, saturating at `i64::MAX`.
-pub fn millis(duration: Duration) -> i64 {
+pub fn duration_to_ms(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

@@ -7,7 +7,7 @@
 //! `absent(b)`.
 
 use super::engine::Rules;
-use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};
+use super::evaluate::{ALERTS, ALERTS_FOR_STATE, duration_to_ms};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tachometer_engine::WeakRegistry;
@@ -38,7 +38,7 @@ impl MetricCheck {
         let is_due = |(first, last): (i64, i64)| {
             let elapsed_ms = now_ms.saturating_sub(last);
             elapsed_ms < 0
-                || elapsed_ms >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
+                || elapsed_ms >= last.saturating_sub(first).min(duration_to_ms(RULE_METRICS_PERIOD))
         };
         !self.all_exist && self.checked_ms.is_none_or(is_due)
     }
@@ -130,7 +130,7 @@ impl Rules {
                 set.insert(rule.name.clone());
             }
         }
-        let from_ms = now_ms.saturating_sub(millis(self.settings.query.lookback));
+        let from_ms = now_ms.saturating_sub(duration_to_ms(self.settings.query.lookback));
         let stored_names =
             |matchers: &[Matcher]| source.label_values(METRIC_NAME, matchers, from_ms, now_ms).ok();
         // Returns whether a metric exists, or `None` if the source cannot be read.

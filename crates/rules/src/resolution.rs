@@ -3,7 +3,7 @@
 //! missing if a recording rule has failed, or if a restarted process still has too few samples.
 
 use super::alert::Alert;
-use super::evaluate::millis;
+use super::evaluate::duration_to_ms;
 use super::reach::reach_ms;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::syntax::Inspect;
@@ -25,7 +25,7 @@ pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
 /// their series are present. The period lasts until new samples can fill the ranges that the rule
 /// reads, but no longer than [`RULE_OUTAGE_TOLERANCE`].
 pub(crate) fn restart_grace_ms(query: &Query, lookback_ms: i64) -> i64 {
-    reach_ms(query).saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
+    reach_ms(query).saturating_add(lookback_ms).min(duration_to_ms(RULE_OUTAGE_TOLERANCE))
 }
 
 /// The series of one selector, each reduced to the labels that alerts also have. The key lists the

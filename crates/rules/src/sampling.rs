@@ -1,6 +1,6 @@
 //! Adapts rules that assume one sample per second to series that are sampled less often.
 
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use crate::file::{Rule, RuleFile};
 use std::time::Duration;
 use tachometer_query::Query;
@@ -42,7 +42,7 @@ impl RuleFile {
     #[must_use]
     pub fn sampled_every(mut self, interval: Duration) -> RuleFile {
         if interval > ASSUMED_INTERVAL {
-            let interval_ms = millis(interval.min(LONGEST_INTERVAL));
+            let interval_ms = duration_to_ms(interval.min(LONGEST_INTERVAL));
             for rule in self.groups.iter_mut().flat_map(|group| &mut group.rules) {
                 adapt(rule, interval_ms);
             }
@@ -101,7 +101,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
     extend(&mut rule.keep_firing, min_range_ms);
     // A single event keeps a condition true for the length of its range. A `for` duration that was
     // longer than the range ignored such an event, so it must grow with the range.
-    if short_ranges.iter().any(|range_ms| *range_ms < millis(rule.hold)) {
+    if short_ranges.iter().any(|range_ms| *range_ms < duration_to_ms(rule.hold)) {
         extend(&mut rule.hold, min_range_ms);
     }
     // An expression that measures an age, such as `time() - x`, needs no second sample: one sample

@@ -3,7 +3,7 @@
 
 use super::alert::{Alert, AlertState};
 use super::engine::{GroupState, Rules};
-use super::evaluate::millis;
+use super::evaluate::duration_to_ms;
 use super::silence::Silence;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -133,7 +133,7 @@ impl Rules {
         let mut restored = Restored::default();
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         for saved in state.alerts {
-            let is_recent = downtime_ms <= millis(RULE_OUTAGE_TOLERANCE);
+            let is_recent = downtime_ms <= duration_to_ms(RULE_OUTAGE_TOLERANCE);
             let Some((group, rule)) = self.find_rule(&saved).filter(|_| is_recent) else {
                 restored.forgotten += 1;
                 continue;
@@ -186,7 +186,7 @@ impl Rules {
     pub(crate) fn advance_to(&mut self, now_ms: i64) {
         let elapsed_ms =
             self.last_time_ms.replace(now_ms).map_or(0, |last| now_ms.saturating_sub(last));
-        if !(0..=millis(HISTORY_GAP)).contains(&elapsed_ms) {
+        if !(0..=duration_to_ms(HISTORY_GAP)).contains(&elapsed_ms) {
             let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
             for alert in rules.flat_map(|rule| rule.alerts.values_mut()) {
                 adjust_for_gap(alert, elapsed_ms);

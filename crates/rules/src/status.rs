@@ -1,12 +1,10 @@
 //! The state of running rules, for the crates that display it or react to it.
 
 pub use crate::engine::{GroupState, RuleState};
-// Converts a `Duration` to the `i64` milliseconds in which rules measure time.
-pub use crate::evaluate::millis;
-// The evaluator passes each evaluation to its followers, which are subscribers, as a `Round`.
-// `own_declarations` lists the metrics that a rule manager records about itself.
+pub use crate::evaluate::duration_to_ms;
+// The evaluator passes each evaluation to its subscribers as a `Round`.
 #[cfg(feature = "history")]
-pub use crate::manager::{Evaluator, Follower, Round, own_declarations};
+pub use crate::manager::{EvaluationSubscriber, Evaluator, Round, self_monitoring_declarations};
 pub use crate::reach::beyond_retention;
 pub use crate::stored::{StoredAlert, file_of_stored_alerts, stored_alerts};
 

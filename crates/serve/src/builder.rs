@@ -19,7 +19,7 @@ use std::time::Duration;
 use tachometer_engine::naming::{check_label_name, check_pattern};
 use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, OpenMetricsEncoder};
-use tachometer_net::secret::{Credential, Secret, basic_pair};
+use tachometer_net::secret::{Credential, Secret, encode_basic_credentials};
 
 /// A builder for a [`Listener`]. Requires the `http` feature.
 ///
@@ -203,7 +203,7 @@ impl ListenerBuilder {
                     "the user must not contain a colon, and the password must not be empty";
                 return Err(reason.to_owned());
             }
-            Ok(Secret::new(basic_pair(&user, password)))
+            Ok(Secret::new(encode_basic_credentials(&user, password)))
         });
         let added = pair.map(|pair| self.config.auth.basic.push(Arc::new(pair)));
         self.keep_first_error(added)

@@ -2,7 +2,7 @@
 //!
 //! Applications use this crate through `tachometer::serve`, whose documentation gives an overview.
 //! That module does not re-export [`configure`], which `tachometer-config` uses, or
-//! [`own_declarations`], which is used to generate the metrics reference.
+//! [`self_monitoring_declarations`], which is used to generate the metrics reference.
 //!
 //! # Implementation
 //!
@@ -69,7 +69,7 @@ mod worker;
 pub use self::axum::router;
 pub use builder::{ListenerBuilder, configure};
 pub use calls::{EndpointAnswer, EndpointError, EndpointRequest};
-pub use metrics::own_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use network::{InvalidNetwork, Network};
 pub use responder::{Answer, Responder};
 #[cfg(feature = "promql")]

@@ -5,7 +5,7 @@
 //!
 //! - [`check_settings`], which is for `tachometer-config`;
 //! - [`unreported_sources`], which is for `tacho fleet`;
-//! - [`own_declarations`], which is for the metrics reference.
+//! - [`self_monitoring_declarations`], which is for the metrics reference.
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
@@ -37,7 +37,7 @@ pub use host::HostSource;
 pub use include::include;
 pub use json::{JsonSource, JsonSourceBuilder};
 pub use mapping::{Mapping, MetricMapping};
-pub use metrics::own_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use page::{PageSource, PageSourceBuilder};
 pub use samples::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,

@@ -42,7 +42,7 @@ tachometer_engine::bundle! {
 }
 
 /// Returns the declarations of this crate's own metrics.
-pub fn own_declarations() -> Vec<Bundle> {
+pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![Sources::declaration()]
 }
 

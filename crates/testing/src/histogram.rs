@@ -120,7 +120,9 @@ impl RecordedHistogram {
     /// computed. Only a float histogram can have values outside those buckets.
     #[track_caller]
     fn require_hdr_buckets(&self) {
-        if let Some(buckets) = self.histogram.explicit().filter(|_| !self.histogram.has_detail()) {
+        if let Some(buckets) =
+            self.histogram.explicit().filter(|_| !self.histogram.is_detail_complete())
+        {
             panic!(
                 "{} has no extremes or quantiles, because some of its {} values are known only by \
                  their bucket: the counts up to the bounds {:?} are {:?}",
@@ -163,7 +165,7 @@ impl RecordedHistogram {
         let quantiles = [("min", 0.0), ("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
         let mut summary = String::new();
         for (name, q) in quantiles {
-            if histogram.has_detail()
+            if histogram.is_detail_complete()
                 && let Some(value) = histogram.quantile(q)
             {
                 summary += &format!(", {name} {value}");

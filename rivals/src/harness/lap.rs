@@ -13,7 +13,7 @@ use std::sync::Barrier;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use tacho_bench::allocated;
+use tacho_bench::allocation_count;
 
 use super::processor;
 use super::workload::{LABEL_PAIRS, LATENCIES, label_pairs, latencies_ns, latencies_seconds};
@@ -118,13 +118,13 @@ impl<'a> Lap<'a> {
     fn run(&mut self, mut call: impl FnMut(usize)) {
         call = repeat(call, WARM_UP_CALLS);
         self.sync.start.wait();
-        let allocations_before = allocated();
+        let allocations_before = allocation_count();
         let preemptions_before = processor::preemptions();
         let started = Instant::now();
         call = repeat(call, self.calls);
         let elapsed = started.elapsed();
         let preemptions = processor::preemptions() - preemptions_before;
-        let allocations = allocated() - allocations_before;
+        let allocations = allocation_count() - allocations_before;
         let mut all_calls = WARM_UP_CALLS + self.calls;
         // Relaxed is enough: the count only signals when to stop, and the threads are joined before
         // any result is read.

@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use bench_workloads::scrape::Change;
+use bench_workloads::scrape::ChangedShare;
 use serde_json::{Map, Value, json};
 
 use super::measure::Sample;
@@ -59,7 +59,7 @@ pub struct Run {
 pub fn table(rows: &[Row]) -> String {
     let mut tables =
         format!("Recording, ns:\n\n{}", table_for(rows, |workload| !workload.is_scrape()));
-    for change in Change::BOTH {
+    for change in ChangedShare::BOTH {
         let scrapes = table_for(rows, |workload| workload.change() == Some(change));
         _ = write!(
             tables,

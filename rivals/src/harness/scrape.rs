@@ -6,8 +6,8 @@
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use bench_workloads::scrape::Change;
-use tacho_bench::allocated;
+use bench_workloads::scrape::ChangedShare;
+use tacho_bench::allocation_count;
 
 use super::measure::Sample;
 use super::workload::{LABEL_PAIRS, LATENCIES, ScrapeKind, VALUES_PER_HISTOGRAM, latencies_ns};
@@ -24,7 +24,7 @@ pub struct Scraper {
     /// `None` means Prometheus text.
     format: Option<Format>,
     /// The share of the series that change between scrapes.
-    change: Change,
+    change: ChangedShare,
     /// The number of update rounds so far, which selects the series that change next.
     update_rounds: usize,
     /// The sum of all counters, or the number of values in all histograms.
@@ -37,7 +37,7 @@ impl Scraper {
         rival: &dyn Rival,
         scrape_kind: ScrapeKind,
         format: Option<Format>,
-        change: Change,
+        change: ChangedShare,
     ) -> Option<Self> {
         let scrape = match (scrape_kind, format) {
             (ScrapeKind::Counters, None) => rival.scrape_counters(),
@@ -73,12 +73,12 @@ impl Scraper {
         let (mut elapsed, mut allocations, mut preemptions) = (Duration::ZERO, 0, 0);
         for _ in 0..scrapes {
             self.update();
-            let allocations_before = allocated();
+            let allocations_before = allocation_count();
             let preemptions_before = processor::preemptions();
             let started = Instant::now();
             (self.scrape.render)(&mut |bytes| _ = black_box(bytes));
             elapsed += started.elapsed();
-            allocations += allocated() - allocations_before;
+            allocations += allocation_count() - allocations_before;
             preemptions += processor::preemptions() - preemptions_before;
         }
         Sample {
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn every_timed_scrape_follows_an_update() {
-        for (change, per_scrape) in [(Change::All, 1_000), (Change::OnePercent, 10)] {
+        for (change, per_scrape) in [(ChangedShare::All, 1_000), (ChangedShare::OnePercent, 10)] {
             let mut scraper =
                 Scraper::new(&Tachometer, ScrapeKind::Histograms, None, change).unwrap();
             scraper.time(2);
@@ -144,7 +144,8 @@ mod tests {
     #[should_panic(expected = "the sum of their values")]
     fn a_stale_response_fails_the_check() {
         let mut scraper =
-            Scraper::new(&Tachometer, ScrapeKind::Counters, None, Change::OnePercent).unwrap();
+            Scraper::new(&Tachometer, ScrapeKind::Counters, None, ChangedShare::OnePercent)
+                .unwrap();
         let mut cached = Vec::new();
         (scraper.scrape.render)(&mut |bytes| cached = bytes.to_vec());
         scraper.scrape.render = Box::new(move |on_response| on_response(&cached));

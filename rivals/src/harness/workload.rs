@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use bench_workloads::scrape::Change::{self, All, OnePercent};
+use bench_workloads::scrape::ChangedShare::{self, All, OnePercent};
 
 use super::Format::{self, OpenMetrics, Otlp, Protobuf};
 use ScrapeKind::{Counters, Histograms};
@@ -36,7 +36,7 @@ pub enum Kind {
     /// Incrementing a counter that is looked up by two borrowed label values.
     Labels,
     /// Rendering series after some have been updated. A `format` of `None` means Prometheus text.
-    Scrape { scrape_kind: ScrapeKind, format: Option<Format>, change: Change },
+    Scrape { scrape_kind: ScrapeKind, format: Option<Format>, change: ChangedShare },
 }
 
 /// The series in a scrape.
@@ -78,7 +78,7 @@ impl Workload {
     }
 
     /// Returns the share of series that change between scrapes, or `None` if this is not a scrape.
-    pub fn change(&self) -> Option<Change> {
+    pub fn change(&self) -> Option<ChangedShare> {
         match self.kind {
             Kind::Scrape { change, .. } => Some(change),
             _ => None,
@@ -95,7 +95,7 @@ const fn scrape(
     title: &'static str,
     scrape_kind: ScrapeKind,
     format: Option<Format>,
-    change: Change,
+    change: ChangedShare,
 ) -> Workload {
     column(id, title, Kind::Scrape { scrape_kind, format, change }, 1)
 }

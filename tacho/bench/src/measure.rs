@@ -70,9 +70,9 @@ impl Pair {
         (0..self.calls).for_each(&mut baseline);
         let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
         for _ in 0..rounds {
-            let before = allocated();
+            let before = allocation_count();
             let ns = time_calls(self.calls, &mut path);
-            allocations = allocated() - before;
+            allocations = allocation_count() - before;
             path_samples.push(ns);
             baseline_samples.push(time_calls(self.calls, &mut baseline));
         }
@@ -118,7 +118,7 @@ thread_local! {
 /// Returns the calling thread's allocation count, which is zero unless the program uses
 /// [`CountingAllocator`].
 #[inline]
-pub fn allocated() -> u64 {
+pub fn allocation_count() -> u64 {
     ALLOCATIONS.get()
 }
 

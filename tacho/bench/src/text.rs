@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEncoder, Unit};
 
-use super::measure::{Pair, Row, allocated, time_calls};
+use super::measure::{Pair, Row, allocation_count, time_calls};
 use super::paths::latencies;
 
 /// Sixteen bucket bounds in seconds, doubling from 1 µs. The benchmarks against other metrics
@@ -128,7 +128,7 @@ fn time_scrapes(
         // The first round warms up.
         for _ in 0..=rounds {
             let mut elapsed = Duration::ZERO;
-            let allocations_before = allocated();
+            let allocations_before = allocation_count();
             for _ in 0..SCRAPES {
                 scrapes += 1;
                 for update in updates.iter().skip(scrapes % stride).step_by(stride) {
@@ -138,7 +138,7 @@ fn time_scrapes(
                 encode(&engine.refresh());
                 elapsed += start.elapsed();
             }
-            allocations = allocated() - allocations_before;
+            allocations = allocation_count() - allocations_before;
             path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
             baseline_samples.push(time_calls(SCRAPES, &mut copy_template));
         }

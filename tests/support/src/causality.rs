@@ -1,10 +1,10 @@
 //! Two workloads that check that each snapshot is a *causal cut*: if it includes an update, it
 //! includes every update that happened before that update.
 //!
-//! In [`tokens`], one thread increments `started` and then hands a token to a second thread, which
-//! increments `finished`. A causal cut therefore never has `finished` above `started`. In
-//! [`groups`], counters and a histogram must agree, because they are only updated together in a
-//! [`group()`], which a snapshot includes entirely or not at all.
+//! In [`run_token_workload`], one thread increments `started` and then hands a token to a second
+//! thread, which increments `finished`. A causal cut therefore never has `finished` above
+//! `started`. In [`run_group_workload`], counters and a histogram must agree, because they are only
+//! updated together in a [`group()`], which a snapshot includes entirely or not at all.
 //!
 //! These guarantees hold only for *complete* snapshots. A snapshot is incomplete if the engine
 //! timed out while waiting for a thread.
@@ -53,7 +53,7 @@ struct TokenMetrics {
 ///
 /// Panics if a complete snapshot is not a causal cut, a count decreases, or the last snapshot
 /// misses an update.
-pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> CheckCounts {
+pub fn run_token_workload(engine: &Engine, registry: &Registry, time: Duration) -> CheckCounts {
     let metrics = TokenMetrics {
         started: registry.counter("started_total", "Tokens handed over.").unwrap(),
         finished: registry.counter("finished_total", "Tokens taken.").unwrap(),
@@ -130,7 +130,7 @@ fn take_tokens(
     }
 }
 
-/// Checks a snapshot of [`tokens`], and returns the counts that must never decrease.
+/// Checks a snapshot of [`run_token_workload`], and returns the counts that must never decrease.
 fn check_tokens(snapshot: &Snapshot) -> [u64; 3] {
     let count = |name| snapshot.counter(name).unwrap();
     let (started, finished) = (count("started_total"), count("finished_total"));
@@ -210,7 +210,12 @@ struct GroupMetrics {
 ///
 /// Panics if a complete snapshot has part of a group, a count decreases, or the last snapshot
 /// misses an update.
-pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Duration) -> CheckCounts {
+pub fn run_group_workload(
+    engine: &Engine,
+    registry: &Registry,
+    threads: usize,
+    time: Duration,
+) -> CheckCounts {
     let metrics = GroupMetrics {
         ones: registry.counter("ones_total", "One a group.").unwrap(),
         sevens: registry.counter("sevens_total", "Seven a group.").unwrap(),
@@ -264,7 +269,7 @@ fn record_group(metrics: &GroupMetrics, nested: bool) {
     outer.add_signed(&metrics.balance, -5);
 }
 
-/// Checks a snapshot of [`groups`], and returns the counts that must never decrease.
+/// Checks a snapshot of [`run_group_workload`], and returns the counts that must never decrease.
 fn check_groups(snapshot: &Snapshot) -> [u64; 4] {
     let count = |name| snapshot.counter(name).unwrap();
     let (ones, sevens, plain) = (count("ones_total"), count("sevens_total"), count("plain_total"));

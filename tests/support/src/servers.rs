@@ -192,7 +192,7 @@ pub fn first_event(address: SocketAddr, target: &str) -> String {
 }
 
 /// Percent-encodes a query parameter.
-pub fn encoded(text: &str) -> String {
+pub fn percent_encoded(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02x}")).collect()
 }
 
@@ -203,7 +203,7 @@ pub fn now() -> Duration {
 }
 
 /// Distinct label values that cover every character that some format must escape.
-pub const ODD: [&str; 14] = [
+pub const ODD_LABEL_VALUES: [&str; 14] = [
     "plain",
     "/api/v1/a b",
     "a,b=c d",
@@ -220,10 +220,11 @@ pub const ODD: [&str; 14] = [
     "a%20b",
 ];
 
-/// Returns a registry with a series for each of [`ODD`], and values at the limits of their types.
+/// Returns a registry with a series for each of [`ODD_LABEL_VALUES`], and values at the limits of
+/// their types.
 pub fn odd_registry() -> Registry {
     let registry = Registry::new();
-    for (index, value) in ODD.iter().enumerate() {
+    for (index, value) in ODD_LABEL_VALUES.iter().enumerate() {
         let metric = registry.metric("odd_total", "Odd labels.").label("odd", *value);
         metric.counter().unwrap().add(index as u64 + 1);
     }

@@ -16,7 +16,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer_engine::adapter::{Generation, HeldSlot, Idle, Lease, LeasedBuckets, Step};
+use tachometer_engine::adapter::{HeldSlot, Idle, Lease, LeasedBuckets, Step, SweepContext};
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 use tachometer_support::sync::Mutex;
 
@@ -123,7 +123,7 @@ impl<M: NativeMetric> Handle<M> {
 
     /// Takes the next step toward expiry if the series has been idle for `timeout`. Called for each
     /// snapshot, which `generation` describes. Returns `true` if the series has expired.
-    pub(super) fn advance_expiry(&self, timeout: Duration, generation: &Generation<'_>) -> bool {
+    pub(super) fn advance_expiry(&self, timeout: Duration, generation: &SweepContext<'_>) -> bool {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut registration) = self.registration.try_lock() else { return false };
         let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {

@@ -99,14 +99,14 @@ fn self_monitoring_documentation_is_current() {
                     This page is generated from the declarations.\n"
         .to_owned();
     let all = [
-        tachometer_engine::runtime::own_declarations(),
-        tachometer_history::own_declarations(),
-        tachometer_serve::own_declarations(),
-        tachometer_push::own_declarations(),
-        tachometer_source::own_declarations(),
-        tachometer_rules::status::own_declarations(),
-        tachometer_notify::own_declarations(),
-        tachometer_health::own_declarations(),
+        tachometer_engine::runtime::self_monitoring_declarations(),
+        tachometer_history::self_monitoring_declarations(),
+        tachometer_serve::self_monitoring_declarations(),
+        tachometer_push::self_monitoring_declarations(),
+        tachometer_source::self_monitoring_declarations(),
+        tachometer_rules::status::self_monitoring_declarations(),
+        tachometer_notify::self_monitoring_declarations(),
+        tachometer_health::self_monitoring_declarations(),
     ];
     for bundle in all.iter().flatten() {
         let markdown = bundle.to_markdown();

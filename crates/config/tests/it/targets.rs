@@ -347,7 +347,8 @@ fn a_configured_target_pushes_to_a_real_pushgateway() {
     let listen = format!("--web.listen-address={address}");
     // Disable persistence, because Debian's default file would be shared between tests.
     let arguments = [&*listen, "--persistence.file="];
-    let _gateway = real::Real::start("prometheus-pushgateway", &arguments, address, "/-/ready");
+    let _gateway =
+        real::RealServer::start("prometheus-pushgateway", &arguments, address, "/-/ready");
     let folder = tools::folder("config-gateway");
     let file = folder.join("tachometer.toml");
     let text = format!(

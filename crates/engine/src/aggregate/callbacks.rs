@@ -8,7 +8,7 @@
 
 use super::heartbeat::Heartbeat;
 use super::losses::format_names;
-use super::tick::{IS_TICK, is_tick};
+use super::tick::{IS_TICK, is_periodic_snapshot};
 use crate::Definition;
 use crate::budget::processor::{Work, Working};
 use crate::degraded::{Condition, Conditions, Part};
@@ -192,7 +192,12 @@ impl Callbacks {
             // Give the helper all callbacks up to the next one that must be skipped.
             let from = results.values.len();
             let count = callbacks[from..].iter().take_while(|next| !self.should_skip(next)).count();
-            let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
+            let batch = Batch {
+                callbacks: callbacks.clone(),
+                from,
+                count,
+                is_tick: is_periodic_snapshot(),
+            };
             let batch_results = helper.run(batch, max_waits, heartbeat);
             results.panics += batch_results.panics;
             results.values.extend(&batch_results.values);

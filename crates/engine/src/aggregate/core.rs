@@ -123,7 +123,7 @@ impl Core {
         constant_labels: Labels,
         clock: Option<ManualClock>,
     ) -> Result<Core, Error> {
-        locks::watch_forks();
+        locks::install_fork_handlers();
         // Continue from the last complete snapshot of the registry's previous engine, if any.
         let last_complete = registry.inner.claim_engine(locks::forks())?;
         // From here on, dropping the core releases the registry.

@@ -52,7 +52,7 @@ pub(super) fn adapt_to_layout(sources: &Sources, columns: &mut Columns) {
         }
         for series in histogram_series(layout) {
             if let Some(&index) = old_indices.get(&series.identity()) {
-                columns.set(series.value_index, old_columns.histogram(index));
+                columns.set(series.value_index, old_columns.histogram_row(index));
             }
         }
     }

@@ -12,7 +12,7 @@
 use super::callbacks::{Callback, Callbacks};
 use super::histograms;
 use super::sources::{Source, Sources};
-use super::tick::is_tick;
+use super::tick::is_periodic_snapshot;
 use crate::peaks::HistogramPeaks;
 use crate::registry::layout::layout_of;
 use crate::registry::slowest::DrainedOperations;
@@ -132,7 +132,7 @@ impl SnapshotBuilder {
         columns.demand = self.demand.clone();
         // Precompute what encoders need only for a requested snapshot, because most periodic
         // snapshots are never encoded.
-        if !is_tick() {
+        if !is_periodic_snapshot() {
             columns.meet_demand();
         }
         let snapshot = Arc::new(Snapshot::new(header, columns));
@@ -210,7 +210,7 @@ impl SnapshotBuilder {
         columns.cut_number = cutter.cuts();
         columns.gains = gains.unwrap_or_default();
         let cutter = RefCell::new(cutter);
-        self.registry.inner.expire(&idle::Generation {
+        self.registry.inner.expire(&idle::SweepContext {
             now: moment.elapsed,
             settled: cut.is_settled(),
             value: &|slot, kind| count_or_value(&cutter.borrow(), slot, kind),

@@ -10,6 +10,6 @@ thread_local! {
 
 /// Returns `true` if this thread is taking a periodic snapshot, as opposed to one that was
 /// requested.
-pub fn is_tick() -> bool {
+pub fn is_periodic_snapshot() -> bool {
     IS_TICK.get()
 }

@@ -73,7 +73,8 @@ fn to_hdr(
     // Add the new values to `last` instead of returning `converted`. A reader that subtracts two
     // snapshots subtracts the sum of each octave separately. The increase in the total sum must
     // therefore go to the octaves that received the new values.
-    let added: Vec<_> = HistogramSnapshot::new(precision, unit, added).cells().ordinals().collect();
+    let added: Vec<_> =
+        HistogramSnapshot::new(precision, unit, added).bucket_counts().ordinals().collect();
     let mut next = last.clone();
     match next.merge(&assemble(&added, histogram.sum().saturating_sub(last.sum()))) {
         Ok(()) => next,

@@ -82,7 +82,7 @@ impl Entry {
     /// accumulate.
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<Interrupted> {
         let baseline = match self.place {
-            Place::Scalar(index) => Baseline::Count(self.total.map(|_| values.scalars[index])?),
+            Place::Scalar(index) => Baseline::Float(self.total.map(|_| values.scalars[index])?),
             Place::Histogram(index) => {
                 Baseline::Histogram(values.histograms[index].histogram.clone())
             }

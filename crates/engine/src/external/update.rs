@@ -103,7 +103,7 @@ impl ExternalValue<'_> {
             (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => {
                 has_grown(current, previous)
             }
-            (_, Baseline::Count(previous)) => {
+            (_, Baseline::Float(previous)) => {
                 previous.is_finite() && continues(self.total(kind), last.total)
             }
             _ => false,

@@ -10,7 +10,7 @@
 use crate::recent::RecentMax;
 use crate::record::builder::register_slot;
 use crate::registry::expiry::add_sweeper;
-use crate::registry::idle::{Generation, Sweep};
+use crate::registry::idle::{Sweep, SweepContext};
 use crate::sketch::{from_ordered_bits, ordered_bits};
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::sync::Arc;
@@ -111,7 +111,7 @@ impl PeakGauge {
 }
 
 impl Sweep for Tracker {
-    fn sweep(&self, generation: &Generation<'_>) {
+    fn sweep(&self, generation: &SweepContext<'_>) {
         let Window { last_value, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
         let extremes =
@@ -124,7 +124,7 @@ impl Sweep for Tracker {
         let values = recorded
             .chain([std::mem::replace(last_value, value), value])
             .filter(|value| !value.is_nan());
-        let Generation { now, peak_window, .. } = *generation;
+        let SweepContext { now, peak_window, .. } = *generation;
         negated_min.advance(now, peak_window, values.clone().map(|value| -value));
         max.advance(now, peak_window, values);
         let min = negated_min.get().map_or(f64::NAN, |value| -value);

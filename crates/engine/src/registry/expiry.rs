@@ -6,11 +6,11 @@
 //! Updates reach such a series through a *lease*, a revocable claim on its storage. When the series
 //! has been idle for its expiry time, its lease is revoked and the series is *expiring*. The series
 //! is removed if a later cut finds no new update. That cut must have begun after the revocation and
-//! be [settled](super::idle::Generation::settled). An update or a lookup before the removal keeps
+//! be [settled](super::idle::SweepContext::settled). An update or a lookup before the removal keeps
 //! the series. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::held::Flag;
-use super::idle::{Generation, Sweep};
+use super::idle::{Sweep, SweepContext};
 use super::members::Members;
 use super::scan::CHUNK;
 use super::{HeldSlot, Inner, Registry, checked_labels};
@@ -22,7 +22,7 @@ use tachometer_model::layout::Labels;
 
 impl Inner {
     /// Removes idle series. Called after a cut.
-    pub(crate) fn expire(&self, generation: &Generation<'_>) {
+    pub(crate) fn expire(&self, generation: &SweepContext<'_>) {
         self.for_each_due_family(|members| members.sweep(generation));
         self.for_each(
             |tables| &mut tables.sweepers,

@@ -12,7 +12,7 @@ use tachometer_kernel::histogram::Extremes;
 use tachometer_model::Kind;
 
 /// The information about a snapshot that is needed to expire series.
-pub struct Generation<'a> {
+pub struct SweepContext<'a> {
     /// The time of the snapshot on the engine's monotonic clock.
     pub now: Duration,
     /// Whether the snapshot's cut includes every update that was made through a lease that had been
@@ -29,7 +29,7 @@ pub struct Generation<'a> {
     pub(crate) peak_window: Duration,
 }
 
-impl Generation<'_> {
+impl SweepContext<'_> {
     /// Returns a number that changes when a counter or histogram is updated.
     pub fn count_of(&self, held: &HeldSlot) -> u64 {
         let (definition, first) = (held.definition(), held.slot());
@@ -39,9 +39,9 @@ impl Generation<'_> {
     }
 }
 
-impl fmt::Debug for Generation<'_> {
+impl fmt::Debug for SweepContext<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Generation").field("now", &self.now).finish_non_exhaustive()
+        f.debug_struct("SweepContext").field("now", &self.now).finish_non_exhaustive()
     }
 }
 
@@ -51,7 +51,7 @@ impl fmt::Debug for Generation<'_> {
 /// that is held during a registration, because a registration may be waiting for the cut.
 pub trait Sweep: Send + Sync + fmt::Debug {
     /// Takes each series that can expire through one [step](Idle::step).
-    fn sweep(&self, generation: &Generation<'_>);
+    fn sweep(&self, generation: &SweepContext<'_>);
 }
 
 /// How long a series has been idle.
@@ -60,7 +60,7 @@ pub trait Sweep: Send + Sync + fmt::Debug {
 // flags, which then fit in the bytes that the padding would have taken.
 #[repr(Rust, packed)]
 pub struct Idle {
-    /// The series' [count](Generation::count_of) at the last snapshot.
+    /// The series' [count](SweepContext::count_of) at the last snapshot.
     last_count: u64,
     /// When the series was last in use, on the engine's monotonic clock; zero before its first
     /// snapshot.
@@ -110,7 +110,7 @@ impl Idle {
     /// expire.
     pub fn step(
         &mut self,
-        generation: &Generation<'_>,
+        generation: &SweepContext<'_>,
         was_used: bool,
         is_due: impl FnOnce(Duration) -> bool,
     ) -> Step {

@@ -187,7 +187,7 @@ impl Registry {
 
 /// Returns a view of `registry` without the scope labels whose names also occur in `own`. Register
 /// a series in that view to let its `own` labels override the labels of the scope.
-pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Registry {
+pub fn scope_without_overridden(registry: &Registry, own: &[(String, String)]) -> Registry {
     let kept: Vec<_> = inherited_labels(&registry.scope, own).cloned().collect();
     if kept.len() == registry.scope.len() {
         return registry.clone();

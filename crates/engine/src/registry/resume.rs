@@ -46,7 +46,7 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
     let mut predecessor = series.to_predecessor();
     predecessor.baseline = Some(match kind {
         Kind::Counter => Baseline::Integer(columns.scalars[series.value_index]),
-        Kind::FloatCounter => Baseline::Count(f64::from_bits(columns.scalars[series.value_index])),
+        Kind::FloatCounter => Baseline::Float(f64::from_bits(columns.scalars[series.value_index])),
         _ => Baseline::Histogram(columns.histograms[series.value_index].clone()),
     });
     predecessor

@@ -41,10 +41,10 @@ pub(super) fn is_below_baseline(
 ) -> bool {
     match predecessor.baseline {
         Some(Baseline::Integer(count)) => bits < count,
-        Some(Baseline::Count(count)) if counter.series().is_float_counter() => {
+        Some(Baseline::Float(count)) if counter.series().is_float_counter() => {
             was_reset(f64::from_bits(bits), count)
         }
-        Some(Baseline::Count(count)) => was_reset(bits as f64, count),
+        Some(Baseline::Float(count)) => was_reset(bits as f64, count),
         _ => false,
     }
 }

@@ -8,7 +8,7 @@ use crate::logging::Level;
 use crate::registry::attached::attached;
 use crate::registry::collectors::add_weak_collector;
 use crate::registry::expiry::add_sweeper;
-use crate::registry::idle::{Generation, Sweep};
+use crate::registry::idle::{Sweep, SweepContext};
 use crate::registry::{checked_labels, inherited_labels};
 use crate::sketch::{FinalQuantile, Sketch, Window};
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
@@ -355,7 +355,7 @@ impl SnapshotTime {
 }
 
 impl Sweep for SnapshotTime {
-    fn sweep(&self, generation: &Generation<'_>) {
+    fn sweep(&self, generation: &SweepContext<'_>) {
         // Relaxed: see `SnapshotTime::get`.
         self.0.store(generation.now.as_nanos() as u64, Relaxed);
     }

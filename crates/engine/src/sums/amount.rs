@@ -148,7 +148,7 @@ impl Amount {
     pub(super) fn to_baseline(&self) -> Baseline {
         match self {
             Amount::Integer(count) => Baseline::Integer(*count),
-            Amount::Float(total) => Baseline::Count(*total),
+            Amount::Float(total) => Baseline::Float(*total),
             Amount::Histogram(histogram) => Baseline::Histogram(histogram.clone()),
         }
     }

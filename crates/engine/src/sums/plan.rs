@@ -142,7 +142,7 @@ fn sum_of(
     ended: Option<&Amount>,
 ) -> HistogramRow {
     if let ([only], None) = (parts, ended) {
-        return source.histogram(*only);
+        return source.histogram_row(*only);
     }
     let mut sum = HistogramSnapshot::empty_of(&family.definition);
     let live = parts.iter().map(|part| &*source.histograms[*part]);

@@ -25,9 +25,9 @@ fn check_fence_mode() {
     let registry = Registry::new();
     let engine = fast_engine(&registry);
     assert_eq!(barrier_mode(), Mode::Fence);
-    causality::tokens(&engine, &registry, stress_time() / 3);
+    causality::run_token_workload(&engine, &registry, stress_time() / 3);
     let group_threads = 2;
-    causality::groups(&engine, &registry, group_threads, stress_time() / 3);
+    causality::run_group_workload(&engine, &registry, group_threads, stress_time() / 3);
     let samples = page::parse(&render_page(&engine));
     let info = page::value(&samples, "tachometer_info", &[("barrier", "fence")]);
     assert_eq!(info, Some("1"), "the mode must be exported");

@@ -26,8 +26,8 @@ fn fast_engine(registry: &Registry) -> Engine {
 /// Checks that cuts are causal and groups are atomic while threads record.
 fn assert_cuts_are_causal() {
     let (tokens, groups) = (Registry::new(), Registry::new());
-    causality::tokens(&fast_engine(&tokens), &tokens, stress_time() / 3);
-    causality::groups(&fast_engine(&groups), &groups, 3, stress_time() / 3);
+    causality::run_token_workload(&fast_engine(&tokens), &tokens, stress_time() / 3);
+    causality::run_group_workload(&fast_engine(&groups), &groups, 3, stress_time() / 3);
 }
 
 /// The number of short-lived threads that `conservation::run` starts. Its last two arguments are

@@ -51,7 +51,7 @@ fn fill_maps_each_hdr_bucket_to_an_exponential_one_and_discards_earlier_counts()
                 let indexes = indexes(precision, unit);
                 let mut expected = std::collections::BTreeMap::new();
                 for (ordinal, count) in
-                    histogram.cells().ordinals().filter(|(ordinal, _)| *ordinal > 0)
+                    histogram.bucket_counts().ordinals().filter(|(ordinal, _)| *ordinal > 0)
                 {
                     *expected.entry(i32::from(indexes[ordinal])).or_insert(0) += count;
                 }

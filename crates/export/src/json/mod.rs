@@ -91,7 +91,7 @@ impl Encoder for JsonEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().demand_buckets();
+        snapshot.columns().request_hdr_buckets();
         if self.template.clear_if_stale(&snapshot.columns().layout) {
             for (index, family) in snapshot.columns().layout.families.iter().enumerate() {
                 self.template.fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
@@ -258,7 +258,7 @@ fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &m
     out.extend_from_slice(b",\"max\":");
     write_optional(out, histogram.max());
     out.extend_from_slice(b",\"octave_sums\":[");
-    comma_separated(out, histogram.cells().octave_sums(), |out, sum| {
+    comma_separated(out, histogram.bucket_counts().octave_sums(), |out, sum| {
         out.push(b'"');
         number::write_decimal(out, sum, 1);
         out.push(b'"');

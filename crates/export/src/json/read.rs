@@ -113,7 +113,7 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     // Parsing counts the larger of the in-memory size (8 bytes per bucket) and the decompressed
     // size (at most 9 bytes per bucket, and a smaller header). The in-memory size plus one byte per
     // bucket is therefore at least as large as either.
-    let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
+    let histograms = columns.histograms.iter().map(|histogram| histogram.bucket_counts());
     let histograms =
         histograms.map(|cells| cells.heap_bytes_at_full_width() + cells.stored_buckets());
     let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
@@ -348,6 +348,10 @@ fn read_histogram(
     // Charge for buckets as if they had 64-bit counts, because merging can widen them. Charge at
     // least the decompressed size, because runs of empty buckets take time to decompress although
     // they use no memory.
-    charge(allowance, histogram.cells().heap_bytes_at_full_width().max(inflated_bytes), node)?;
+    charge(
+        allowance,
+        histogram.bucket_counts().heap_bytes_at_full_width().max(inflated_bytes),
+        node,
+    )?;
     Ok(histogram)
 }

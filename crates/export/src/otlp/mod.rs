@@ -319,7 +319,7 @@ impl Encoder for OtlpEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().demand_buckets();
+        snapshot.columns().request_hdr_buckets();
         // Decide what became of the previous request. A delta that was not committed is lost. A
         // cumulative request counts as delivered, unless the same snapshot is encoded again.
         if self.settings.temporality == Temporality::Delta || self.cursor.is_staged(snapshot) {

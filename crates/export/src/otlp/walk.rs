@@ -274,7 +274,7 @@ impl<F: Format> Walk<'_, F> {
         let (ends, buckets) = match current.explicit() {
             Some(explicit) => {
                 let (bounds, cumulative) = (explicit.bounds(), increase.cumulative());
-                let ends = occupied_ends(octaves).filter(|_| increase.has_detail());
+                let ends = occupied_ends(octaves).filter(|_| increase.is_detail_complete());
                 (ends, PointBuckets::Explicit(Explicit { bounds, cumulative, count }))
             }
             None => {

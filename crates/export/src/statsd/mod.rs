@@ -319,7 +319,7 @@ impl Encoder for StatsdEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().demand_buckets();
+        snapshot.columns().request_hdr_buckets();
         self.render_layout_if_changed(snapshot);
         let dialect = self.dialect;
         let columns = snapshot.columns();
@@ -331,7 +331,7 @@ impl Encoder for StatsdEncoder {
             if is_histogram(row.kind) {
                 let current = &columns.histograms[row.value_index];
                 diff.histogram(row.value_index, increase);
-                if increase.count() > 0 && increase.has_detail() {
+                if increase.count() > 0 && increase.is_detail_complete() {
                     dialect.write_histogram(current, increase.octaves(), line);
                 }
                 if let Some(explicit) = current.explicit() {

@@ -9,7 +9,7 @@ use tachometer::{
     Encoder, HistogramSnapshot, InfluxEncoder, ManualClock, Registry, Snapshot, Value, limits,
 };
 use test_support::servers;
-use test_support::servers::{Server, encoded, odd_registry, wait_for};
+use test_support::servers::{Server, odd_registry, percent_encoded, wait_for};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 fn text(encoder: &mut InfluxEncoder, snapshot: &Snapshot) -> String {
@@ -213,7 +213,7 @@ fn influxd_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> 
 /// Selects everything from `measurement` in the database `test`. Returns the fields and the
 /// distinct timestamps.
 fn query_stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
-    let query = encoded(&format!("SELECT * FROM {measurement} GROUP BY *"));
+    let query = percent_encoded(&format!("SELECT * FROM {measurement} GROUP BY *"));
     let path = format!("/query?db=test&epoch=ns&q={query}");
     let (status, body) = influx.http_request("GET", &path, "", b"");
     assert_eq!(status, 200, "{body}");
@@ -248,7 +248,7 @@ fn influxdb_stores_what_was_recorded() {
     let snapshot = manual_engine(&registry).refresh();
     let body = InfluxEncoder::new().to_vec(&snapshot);
     let influx = Server::start("influxd", 2, influxd_command);
-    let create = format!("/query?q={}", encoded("CREATE DATABASE test"));
+    let create = format!("/query?q={}", percent_encoded("CREATE DATABASE test"));
     assert_eq!(influx.http_request("POST", &create, "", b"").0, 200);
     let (status, response_body) = influx.http_request("POST", "/write?db=test", "", &body);
     assert_eq!((status, &*response_body), (204, ""), "{}", String::from_utf8_lossy(&body));
@@ -304,7 +304,7 @@ fn victoria_metrics_accepts_both_write_paths() {
 
 /// Returns everything that was written to `db`.
 fn export_database(victoria: &Server, db: &str) -> Stored {
-    let selector = encoded(&format!("{{db=\"{db}\"}}"));
+    let selector = percent_encoded(&format!("{{db=\"{db}\"}}"));
     let (_, _) = victoria.http_request("GET", "/internal/force_flush", "", b"");
     let (status, body) =
         victoria.http_request("GET", &format!("/api/v1/export?match[]={selector}"), "", b"");

@@ -304,7 +304,7 @@ fn a_collector_decodes_protobuf() {
     let grpc = body(OtlpEncoder::protobuf(), "by-grpc", &snapshot);
     assert_eq!(send::grpc(rotel.grpc, &grpc), 0);
     for service in ["by-http", "by-grpc"] {
-        let text = rotel.printed(is_fully_printed(service, &snapshot));
+        let text = rotel.wait_for_output(is_fully_printed(service, &snapshot));
         assert_printed(&text, service, &snapshot, &Expectation::CUMULATIVE);
     }
     // Confirm that the collector rejects invalid input, so that the successes above are meaningful.
@@ -321,7 +321,7 @@ fn a_collector_decodes_json() {
     let snapshot = Node::without_histogram().record_and_snapshot(0);
     let json = body(OtlpEncoder::json(), "json", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::JSON, &json), 200);
-    let text = rotel.printed(is_fully_printed("json", &snapshot));
+    let text = rotel.wait_for_output(is_fully_printed("json", &snapshot));
     assert_printed(
         &text,
         "json",
@@ -344,7 +344,7 @@ fn a_collector_decodes_deltas() {
         let body = encoder.to_vec(&snapshot);
         if is_delivered {
             assert_eq!(send::grpc(rotel.grpc, &body), 0);
-            let text = rotel.printed(is_fully_printed(&service, &snapshot));
+            let text = rotel.wait_for_output(is_fully_printed(&service, &snapshot));
             let expectation = Expectation {
                 temporality: Temporality::Delta,
                 acknowledged: committed.as_deref(),
@@ -382,7 +382,7 @@ fn a_collector_decodes_exemplars_and_end_markers() {
     let mut encoder = encoder.resource("service.name", "after").unwrap();
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, &encoder.to_vec(&after)), 200);
 
-    let text = rotel.printed(is_fully_printed("before", &before));
+    let text = rotel.wait_for_output(is_fully_printed("before", &before));
     assert_printed(&text, "before", &before, &Expectation::CUMULATIVE);
     let time = before.unix_time().as_nanos().to_string();
     let expected = [
@@ -398,7 +398,7 @@ fn a_collector_decodes_exemplars_and_end_markers() {
             == before.len()
             && text.ends_with('\n')
     };
-    let points = points(&rotel.printed(is_printed), "after");
+    let points = points(&rotel.wait_for_output(is_printed), "after");
     let time = after.unix_time().as_nanos().to_string();
     assert!(points.iter().all(|point| point.text("Timestamp") == time), "{points:?}");
     let (live, ended): (Vec<_>, Vec<_>) =

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::{
     Encoder, Engine, Family, ManualClock, Registry, Snapshot, StatsdEncoder, Unit, Value, limits,
 };
-use test_support::servers::{ODD, odd_registry};
+use test_support::servers::{ODD_LABEL_VALUES, odd_registry};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -168,9 +168,9 @@ fn unusual_labels_never_merge_two_series() {
         let odd = receiver.counters.iter().filter(|(name, _)| name.starts_with("odd_total"));
         let mut counts: Vec<_> = odd.map(|(_, count)| *count as u64).collect();
         counts.sort();
-        // The series labelled with `ODD` have the counts 1, 2 and so on. The unlabelled series has
-        // the count 201.
-        let expected: Vec<_> = (1..=ODD.len() as u64).chain([201]).collect();
+        // The series labelled with `ODD_LABEL_VALUES` have the counts 1, 2 and so on. The
+        // unlabelled series has the count 201.
+        let expected: Vec<_> = (1..=ODD_LABEL_VALUES.len() as u64).chain([201]).collect();
         assert_eq!(counts, expected);
         assert_eq!(receiver.gauges["negative"], -17.0);
         assert_eq!(receiver.gauges["minus"], -1.25);

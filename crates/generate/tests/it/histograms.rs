@@ -9,7 +9,7 @@ use tachometer::{Histogram, Kind};
 use tachometer_generate::filtered;
 use test_support::prometheus::panels::queries;
 use test_support::prometheus::server::Prometheus;
-use test_support::promql::data::{Native, START, Sent};
+use test_support::promql::data::{NativeHistogram, START_MS, SentSeries};
 use test_support::promql::remote::Connection;
 
 tachometer::bundle! {
@@ -85,8 +85,8 @@ fn every_expression_over_a_histogram_names_both_forms() {
 const SAMPLES: u64 = 25;
 
 /// Returns a histogram that gains 150 observations between 1 and 2 with each sample.
-fn series(name: &str, instance: &str, is_native: bool) -> Vec<Sent> {
-    let counts = || (0..SAMPLES).map(|n| (START + n as i64 * 15_000, (n + 1) * 150));
+fn series(name: &str, instance: &str, is_native: bool) -> Vec<SentSeries> {
+    let counts = || (0..SAMPLES).map(|n| (START_MS + n as i64 * 15_000, (n + 1) * 150));
     let labels = |suffix: &str, le: Option<&str>| {
         let name = format!("{name}{suffix}");
         let common = [("__name__", name.as_str()), ("instance", instance)];
@@ -95,7 +95,7 @@ fn series(name: &str, instance: &str, is_native: bool) -> Vec<Sent> {
     if is_native {
         let natives = counts().map(|(time, count)| {
             // In schema 0, the bucket with index 1 holds the values between 1 and 2.
-            let native = Native {
+            let native = NativeHistogram {
                 schema: 0,
                 zero_threshold: 0.0,
                 zero_count: 0,
@@ -105,13 +105,13 @@ fn series(name: &str, instance: &str, is_native: bool) -> Vec<Sent> {
             };
             (time, Some(native))
         });
-        return vec![Sent {
+        return vec![SentSeries {
             labels: labels("", None),
             floats: Vec::new(),
             natives: natives.collect(),
         }];
     }
-    let part = |(suffix, le, factor): (&str, Option<&str>, f64)| Sent {
+    let part = |(suffix, le, factor): (&str, Option<&str>, f64)| SentSeries {
         labels: labels(suffix, le),
         floats: counts().map(|(time, count)| (time, count as f64 * factor)).collect(),
         natives: Vec::new(),
@@ -143,7 +143,7 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
         sent.extend(histograms.iter().flat_map(|name| series(name, instance, is_native)));
     }
     connection.write(&sent);
-    let time = (START / 1_000 + (SAMPLES as i64 - 1) * 15).to_string();
+    let time = (START_MS / 1_000 + (SAMPLES as i64 - 1) * 15).to_string();
     let mut results = |expression: &str, instance: &str| {
         let query = filtered(expression, &format!("instance=\"{instance}\""));
         let data = connection.query("/api/v1/query", &[("query", query), ("time", time.clone())]);

@@ -53,7 +53,7 @@ pub struct Columns {
 pub struct Demand {
     /// Set by [`Columns::cumulative`].
     cumulative: AtomicBool,
-    /// Set by [`Columns::demand_buckets`].
+    /// Set by [`Columns::request_hdr_buckets`].
     buckets: AtomicBool,
 }
 
@@ -169,7 +169,7 @@ impl Columns {
     }
 
     /// Records that an encoder reads the HDR buckets of its snapshots.
-    pub fn demand_buckets(&self) {
+    pub fn request_hdr_buckets(&self) {
         self.demand.buckets.store(true, Ordering::Relaxed);
     }
 
@@ -184,7 +184,7 @@ impl Columns {
         if self.demand.buckets.load(Ordering::Relaxed) {
             for histogram in &self.histograms {
                 // The call is made for its effect: it computes the buckets and caches them.
-                histogram.cells();
+                histogram.bucket_counts();
             }
         }
     }
@@ -217,12 +217,12 @@ impl Columns {
                 self.histograms[at].counts().prefetch();
             }
             for &at in batch {
-                let replaced = self.set(at, newer.histogram(at));
+                let replaced = self.set(at, newer.histogram_row(at));
                 self.spare_rows.push(replaced);
             }
         }
         for at in self.histograms.len()..newer.histograms.len() {
-            self.push(newer.histogram(at));
+            self.push(newer.histogram_row(at));
             self.cumulative[at] = newer.cumulative[at].clone();
         }
     }
@@ -255,7 +255,7 @@ impl Columns {
     }
 
     /// Returns the row of the histogram at index `at`.
-    pub fn histogram(&self, at: usize) -> HistogramRow {
+    pub fn histogram_row(&self, at: usize) -> HistogramRow {
         HistogramRow {
             histogram: self.histograms[at].clone(),
             version: self.versions[at],

@@ -39,7 +39,7 @@ impl Snapshot {
                     continue;
                 }
                 let value_index = if is_histogram(definition.kind) {
-                    subset.push(unfiltered.histogram(candidate.value_index));
+                    subset.push(unfiltered.histogram_row(candidate.value_index));
                     subset.histograms.len() - 1
                 } else {
                     subset.scalars.push(unfiltered.scalars[candidate.value_index]);

@@ -82,7 +82,7 @@ impl HdrV2 {
 fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.clear();
     // Two bytes suffice for most counts, so the buffer rarely grows when counts do.
-    out.reserve(HEADER_LEN + 2 * histogram.cells().stored_buckets());
+    out.reserve(HEADER_LEN + 2 * histogram.bucket_counts().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
     // Four bytes as a placeholder for the length of the counts, and four for the index offset,
     // which is always zero.
@@ -100,7 +100,7 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     // Write each non-empty bucket after the run of empty buckets that precedes it. An *ordinal* is
     // a bucket's index among all buckets.
     let mut next_ordinal = 0;
-    for (ordinal, count) in histogram.cells().ordinals() {
+    for (ordinal, count) in histogram.bucket_counts().ordinals() {
         match ordinal - next_ordinal {
             0 => {}
             1 => write_integer(out, 0),

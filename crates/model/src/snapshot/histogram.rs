@@ -194,7 +194,7 @@ impl HistogramSnapshot {
             .explicit_if_detail_incomplete()
             .into_iter()
             .flat_map(|explicit| explicit.ranges(self.unit));
-        let is_detail_complete = self.has_detail();
+        let is_detail_complete = self.is_detail_complete();
         coarse.chain(is_detail_complete.then(|| self.counts.buckets()).into_iter().flatten())
     }
 
@@ -283,15 +283,15 @@ pub trait HistogramExt {
 
     /// Returns `true` if the detail is complete, meaning that the HDR buckets hold all values. Only
     /// a float histogram can return `false`, and its HDR buckets may then still hold some values.
-    fn has_detail(&self) -> bool;
+    fn is_detail_complete(&self) -> bool;
 
     /// Returns a copy that has only the HDR buckets.
     fn detail(&self) -> HistogramSnapshot;
 
     /// Returns a view of [`HistogramExt::counts`] for iterating over the *cells*, which are the
     /// counts of the individual HDR buckets. The cells omit some values if
-    /// [`HistogramExt::has_detail`] returns `false`.
-    fn cells(&self) -> HistogramCells<'_>;
+    /// [`HistogramExt::is_detail_complete`] returns `false`.
+    fn bucket_counts(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.
     fn set_exported_bounds(&mut self, bounds: &[f64]);
@@ -387,7 +387,7 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     #[inline]
-    fn has_detail(&self) -> bool {
+    fn is_detail_complete(&self) -> bool {
         self.explicit_if_detail_incomplete().is_none()
     }
 
@@ -396,7 +396,7 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     #[inline]
-    fn cells(&self) -> HistogramCells<'_> {
+    fn bucket_counts(&self) -> HistogramCells<'_> {
         HistogramCells(&self.counts)
     }
 

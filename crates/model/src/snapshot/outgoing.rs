@@ -52,7 +52,9 @@ enum StoredValue {
 impl StoredValue {
     fn read(columns: &Columns, kind: Kind, at: usize) -> StoredValue {
         match kind {
-            Kind::Histogram | Kind::FloatHistogram => StoredValue::Histogram(columns.histogram(at)),
+            Kind::Histogram | Kind::FloatHistogram => {
+                StoredValue::Histogram(columns.histogram_row(at))
+            }
             _ => StoredValue::Scalar(columns.scalars[at]),
         }
     }

@@ -1,7 +1,7 @@
 //! The configured headers of a client, with the current values of their secrets.
 
 use crate::reload::Reloading;
-use crate::secret::{Credential, Redactor, Secret, basic_pair};
+use crate::secret::{Credential, Redactor, Secret, encode_basic_credentials};
 use crate::settings::{Header, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use tachometer_engine::Error;
@@ -77,7 +77,7 @@ fn header_value(
     let text = match scheme {
         Scheme::Plain => secret.to_owned(),
         Scheme::Token(word) => format!("{word} {secret}"),
-        Scheme::Basic(user) => format!("Basic {}", basic_pair(user, secret)),
+        Scheme::Basic(user) => format!("Basic {}", encode_basic_credentials(user, secret)),
     };
     // A server may echo the credentials without their scheme (such as `Bearer`), so redact that
     // form too.

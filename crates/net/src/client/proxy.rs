@@ -2,7 +2,7 @@
 
 use super::socket::Socket;
 use super::{Failure, FailureKind};
-use crate::secret::{Secret, basic_pair};
+use crate::secret::{Secret, encode_basic_credentials};
 use crate::url::{Authority, Url};
 use ipnet::IpNet;
 use percent_encoding::percent_decode_str;
@@ -58,7 +58,10 @@ impl Proxy {
         let authorization = (!credentials.is_empty()).then(|| {
             let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
             let decoded = |text| percent_decode_str(text).decode_utf8_lossy();
-            Secret::new(format!("Basic {}", basic_pair(&decoded(user), &decoded(password))))
+            Secret::new(format!(
+                "Basic {}",
+                encode_basic_credentials(&decoded(user), &decoded(password))
+            ))
         });
         Ok(Proxy { authority: url.authority, authorization })
     }

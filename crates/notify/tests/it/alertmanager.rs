@@ -14,13 +14,13 @@ use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
 use test_support::loopback::{WAIT_TIMEOUT, free_address, wait, wait_until};
 use test_support::push::fake::FakeServer;
-use test_support::push::real::{Real, get};
+use test_support::push::real::{RealServer, get};
 
 const MS: Duration = Duration::from_millis(1);
 
 /// Starts an Alertmanager that immediately forwards every alert to `hook`. It keeps no state across
 /// restarts.
-fn alertmanager(name: &str, address: SocketAddr, hook: &FakeServer) -> Real {
+fn alertmanager(name: &str, address: SocketAddr, hook: &FakeServer) -> RealServer {
     alertmanager_with(name, address, hook, &[], "/am/-/ready")
 }
 
@@ -32,7 +32,7 @@ pub fn alertmanager_with(
     hook: &FakeServer,
     extra_args: &[&str],
     ready_path: &str,
-) -> Real {
+) -> RealServer {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
         .join(format!("alertmanager-{name}-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&folder);
@@ -53,7 +53,7 @@ pub fn alertmanager_with(
     ];
     let arguments = arguments.iter().map(String::as_str).chain(extra_args.iter().copied());
     let arguments: Vec<&str> = arguments.collect();
-    Real::start("prometheus-alertmanager", &arguments, address, ready_path)
+    RealServer::start("prometheus-alertmanager", &arguments, address, ready_path)
 }
 
 fn settings() -> RuleSettings {

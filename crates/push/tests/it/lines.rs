@@ -1,8 +1,9 @@
 //! Tests of line-based formats: InfluxDB requests, and a fake StatsD receiver that is unresolvable
 //! or down. Tests with real servers are in `receivers`.
 //!
-//! `Steps::work` adds 1 to the counter `raft_commits_total`, records one value in a histogram, and
-//! advances the clock. `eager` gives a target very short push and retry intervals.
+//! `Steps::record_and_advance` adds 1 to the counter `raft_commits_total`, records one value in a
+//! histogram, and advances the clock. `with_short_intervals` gives a target very short push and
+//! retry intervals.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -14,7 +15,7 @@ use tachometer::limits;
 use tachometer::{Counter, Family, Pusher, Target, Unit};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, free_address, send_text, wait_until};
-use test_support::push::steps::{Steps, eager, wait_until_delivered};
+use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
 
 #[test]
 fn requests_to_influxdb_are_as_documented() {
@@ -27,11 +28,13 @@ fn requests_to_influxdb_are_as_documented() {
     let v2 = v2.grouping("instance", "");
     let v1 = Target::influx(&url, "db").gzip(false).basic_auth("u", "hunter2");
     let v1 = v1.grouping("instance", "n1");
-    let pusher = Pusher::builder(&steps.engine).target("v2", eager(v2)).start().unwrap();
-    steps.work();
+    let pusher =
+        Pusher::builder(&steps.engine).target("v2", with_short_intervals(v2)).start().unwrap();
+    steps.record_and_advance();
     assert!(pusher.stop().is_complete());
-    let second = Pusher::builder(&steps.engine).target("v1", eager(v1)).start().unwrap();
-    steps.work();
+    let second =
+        Pusher::builder(&steps.engine).target("v1", with_short_intervals(v1)).start().unwrap();
+    steps.record_and_advance();
     assert!(second.stop().is_complete());
     let requests = server.requests();
     assert_eq!(requests.len(), 2);
@@ -130,7 +133,8 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
                 Err(std::io::Error::other("no such host"))
             }
         };
-        let mut target = eager(Target::statsd("statsd.test:8125")).datagram_bytes(600);
+        let mut target =
+            with_short_intervals(Target::statsd("statsd.test:8125")).datagram_bytes(600);
         if plain {
             target = target.plain();
         }
@@ -141,7 +145,7 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         wait_until("a look-up", || error().is_some_and(|error| error.contains("no such host")));
         for _ in 0..10 {
             increment_all();
-            steps.work();
+            steps.record_and_advance();
             steps.engine.refresh();
         }
         resolves.store(true, Ordering::SeqCst);
@@ -152,12 +156,12 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         });
         for _ in 0..10 {
             increment_all();
-            steps.work();
+            steps.record_and_advance();
             steps.engine.refresh();
             totals.drain(&socket);
         }
         increment_all();
-        steps.work();
+        steps.record_and_advance();
         assert!(pusher.stop().is_complete());
         totals.receive_until(&socket, |totals| {
             totals.counters.get("raft_commits_total") == Some(&22)
@@ -193,8 +197,10 @@ fn accepted_datagrams_are_not_sent_again() {
     increment_all();
     // With no listener, the operating system accepts one datagram and refuses the next.
     let address: SocketAddr = free_address();
-    let pusher = steps.push(eager(Target::statsd(address.to_string()).datagram_bytes(600)));
-    steps.work();
+    let pusher = steps.start_pusher(with_short_intervals(
+        Target::statsd(address.to_string()).datagram_bytes(600),
+    ));
+    steps.record_and_advance();
     steps.engine.refresh();
     let error = || pusher.status()[0].last_error.clone();
     wait_until("a refused datagram", || error().is_some_and(|error| error.contains("refused")));
@@ -202,7 +208,7 @@ fn accepted_datagrams_are_not_sent_again() {
     wait_until_delivered(&pusher);
     assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
     increment_all();
-    steps.work();
+    steps.record_and_advance();
     assert!(pusher.stop().is_complete());
     let mut totals = StatsdTotals::default();
     // Label values are sorted as text, so `99` is sent last.
@@ -223,8 +229,8 @@ fn telegraf_gets_time_counters_in_whole_seconds() {
     let busy = steps.registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
     busy.counter().unwrap().add(2_600_000_000);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let pusher = steps.push(Target::telegraf(socket.local_addr().unwrap().to_string()));
-    steps.work();
+    let pusher = steps.start_pusher(Target::telegraf(socket.local_addr().unwrap().to_string()));
+    steps.record_and_advance();
     assert!(pusher.stop().is_complete());
     let mut totals = StatsdTotals::default();
     totals.receive_until(&socket, |totals| totals.counters.contains_key("raft_commits_total"));
@@ -245,8 +251,8 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(test_support::loopback::WAIT_TIMEOUT)).unwrap();
     let started = Instant::now();
-    let pusher = steps.push(Target::statsd(socket.local_addr().unwrap().to_string()));
-    steps.work();
+    let pusher = steps.start_pusher(Target::statsd(socket.local_addr().unwrap().to_string()));
+    steps.record_and_advance();
     assert!(pusher.stop().is_complete());
     let took = started.elapsed();
     let mut totals = StatsdTotals::default();

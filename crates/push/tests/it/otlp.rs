@@ -1,9 +1,9 @@
 //! Tests of OTLP over HTTP: rejected points, and deltas that stay correct when requests fail. Tests
 //! with a real collector are in `receivers`.
 //!
-//! `Steps::work` adds 1 to the counter `raft_commits_total` and advances the clock. `Steps::step`
-//! also takes a snapshot and waits for its payloads. `eager` gives a target very short push and
-//! retry intervals.
+//! `Steps::record_and_advance` adds 1 to the counter `raft_commits_total` and advances the clock.
+//! `Steps::step` also takes a snapshot and waits for its payloads. `with_short_intervals` gives a
+//! target very short push and retry intervals.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value};
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, Target, Temporality};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, Request, send_text, wait_until};
-use test_support::push::steps::{Steps, eager, wait_until_delivered};
+use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 /// A protobuf response: `{partial_success: {rejected_data_points: 3, error_message: "too old"}}`
@@ -96,7 +96,9 @@ fn rejected_points_are_counted_and_not_resent() {
         }
     };
     let servers = [false, true].map(|json| FakeServer::answering("127.0.0.1:0", partial(json)));
-    let target = |index: usize| eager(Target::otlp(url(servers[index].address)).json(index == 1));
+    let target = |index: usize| {
+        with_short_intervals(Target::otlp(url(servers[index].address)).json(index == 1))
+    };
     let pusher = Pusher::builder(&steps.engine);
     let pusher = pusher.target("protobuf", target(0)).target("json", target(1)).start().unwrap();
     for _ in 1..=3 {
@@ -138,15 +140,15 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
         _ => send_text(stream, OK),
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).gzip(true);
-    let pusher = steps.push(eager(target));
+    let pusher = steps.start_pusher(with_short_intervals(target));
     let mut recorded = 0;
     wait_until("six requests", || {
-        steps.work();
+        steps.record_and_advance();
         steps.engine.refresh();
         recorded += 1;
         server.requests().len() >= 6
     });
-    steps.work();
+    steps.record_and_advance();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     // Request 0 was rejected, so request 1 includes its data and has the same start time. Requests
@@ -177,7 +179,7 @@ fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
         _ => send_text(stream, OK),
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta);
-    let pusher = steps.push(eager(target));
+    let pusher = steps.start_pusher(with_short_intervals(target));
     steps.step(&pusher);
     wait_until("a refusal", || pusher.status()[0].dropped == 1);
     let error = pusher.status()[0].last_error.clone().unwrap();
@@ -210,13 +212,13 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
             _ => send_text(stream, OK),
         });
         let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).json(json);
-        let pusher =
-            steps.push(target.every(Duration::from_millis(10)).time_limit(fake::WAIT_TIMEOUT));
+        let pusher = steps
+            .start_pusher(target.every(Duration::from_millis(10)).time_limit(fake::WAIT_TIMEOUT));
         increment_all();
         steps.step(&pusher);
         wait_until_delivered(&pusher);
         increment_all();
-        steps.work();
+        steps.record_and_advance();
         assert!(pusher.stop().is_complete());
         let requests = server.requests();
         assert!(requests.len() >= 4);
@@ -246,9 +248,9 @@ fn final_values_of_expired_series_arrive_once() {
         // pushes only when it stops, so that no value is counted twice in the sum below.
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
-        let pusher = steps.push(target.time_limit(fake::WAIT_TIMEOUT).every(every));
+        let pusher = steps.start_pusher(target.time_limit(fake::WAIT_TIMEOUT).every(every));
         peers.at(["a"]).add(5);
-        steps.work();
+        steps.record_and_advance();
         steps.engine.refresh();
         if is_delta {
             server.wait_for(1);
@@ -265,7 +267,7 @@ fn final_values_of_expired_series_arrive_once() {
         }
         released.store(true, Ordering::SeqCst);
         peers.at(["a"]).add(3);
-        steps.work();
+        steps.record_and_advance();
         assert!(pusher.stop().is_complete());
         let points: Vec<_> =
             server.requests().iter().map(|request| points_of(request, "peers_total")).collect();

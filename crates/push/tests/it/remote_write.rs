@@ -1,9 +1,9 @@
 //! Tests of remote write: falling back to 1.0, and resending after dropped requests. Tests with
 //! real receivers are in `receivers`.
 //!
-//! `Steps::work` adds 1 to the counter `raft_commits_total`, records one value in a histogram, and
-//! advances the clock. `Steps::step` also takes a snapshot and waits for its payloads. `eager`
-//! gives a target very short push and retry intervals.
+//! `Steps::record_and_advance` adds 1 to the counter `raft_commits_total`, records one value in a
+//! histogram, and advances the clock. `Steps::step` also takes a snapshot and waits for its
+//! payloads. `with_short_intervals` gives a target very short push and retry intervals.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, RemoteWriteVersion, Target};
 use test_support::protobuf;
 use test_support::push::fake::{FakeServer, Request, free_address, send_text};
-use test_support::push::steps::{Steps, eager, wait_until_delivered};
+use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
 
 /// The bits of the NaN with which Prometheus marks the end of a series.
 const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
@@ -59,7 +59,7 @@ fn ended(request: &protobuf::Request) -> BTreeSet<String> {
 }
 
 fn target(server: &FakeServer) -> Target {
-    eager(Target::remote_write(format!("http://{}/api/v1/write", server.address)))
+    with_short_intervals(Target::remote_write(format!("http://{}/api/v1/write", server.address)))
 }
 
 /// Formats the contents that versions 1.0 and 2.0 have in common.
@@ -83,8 +83,11 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         let url = format!("http://{address}/api/v1/write");
         let spool =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{}.spool", address.port()));
-        let target =
-            || eager(Target::remote_write(&url)).version(RemoteWriteVersion::V2).spool_file(&spool);
+        let target = || {
+            with_short_intervals(Target::remote_write(&url))
+                .version(RemoteWriteVersion::V2)
+                .spool_file(&spool)
+        };
         // Some of the queued payloads come from an earlier pusher.
         let flush_timeout = Duration::from_millis(20);
         let earlier = Pusher::builder(&steps.engine).target("t", target().end_series(false));
@@ -93,9 +96,9 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
             steps.step(&earlier);
         }
         // Stopping takes a fourth snapshot. With three from the next pusher, seven are queued.
-        steps.work();
+        steps.record_and_advance();
         assert!(!earlier.stop().is_complete());
-        let pusher = steps.push(target());
+        let pusher = steps.start_pusher(target());
         for _ in 1..=3 {
             steps.step(&pusher);
         }
@@ -111,7 +114,7 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         for _ in 1..=2 {
             steps.step(&pusher);
         }
-        steps.work();
+        steps.record_and_advance();
         assert!(pusher.stop().is_complete());
         let requests: Vec<_> = server.requests().iter().map(decode).collect();
         let versions: Vec<_> = requests.iter().map(|request| request.0).collect();
@@ -144,11 +147,12 @@ fn receiver_that_reports_written_counts_keeps_getting_version_2() {
         2 => send_text(stream, "no answer"),
         _ => send_text(stream, RESPONSE_WITH_COUNTS),
     });
-    let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
+    let pusher =
+        steps.start_pusher(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
         steps.step(&pusher);
     }
-    steps.work();
+    steps.record_and_advance();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     // The server records a request's time after reading it, so the measured delay can be less than
@@ -214,11 +218,12 @@ fn partial_write_counts_the_rejected_points() {
         ),
         _ => send_text(stream, RESPONSE_WITH_COUNTS),
     });
-    let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
+    let pusher =
+        steps.start_pusher(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
         steps.step(&pusher);
     }
-    steps.work();
+    steps.record_and_advance();
     let flush = pusher.stop();
     assert_eq!(server.requests().len(), 3);
     let status = &flush.targets[0];
@@ -239,7 +244,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let server = FakeServer::answering(&address.to_string(), |_, stream| {
         send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
-    let pusher = steps.push(target(&server).spool(2, 1 << 20));
+    let pusher = steps.start_pusher(target(&server).spool(2, 1 << 20));
     steps.step(&pusher);
     wait_until_delivered(&pusher);
     let first = decode(&server.requests()[0]).1;
@@ -311,7 +316,7 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
         0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         _ => send_text(stream, RESPONSE_WITHOUT_COUNTS),
     });
-    let pusher = steps.push(target(&server).end_series(false));
+    let pusher = steps.start_pusher(target(&server).end_series(false));
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     let accepted = requests.iter().enumerate().filter(|(number, _)| number % 3 != 0);

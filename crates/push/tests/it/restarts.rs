@@ -8,7 +8,7 @@ use tachometer::{
 };
 use test_support::push::carbon::Carbon;
 use test_support::push::fake::{WAIT_TIMEOUT, free_address, wait_until};
-use test_support::push::real::{Real, get};
+use test_support::push::real::{RealServer, get};
 
 struct Node {
     engine: Engine,
@@ -84,7 +84,7 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     let listen = format!("-httpListenAddr={address}");
     let start = || {
         let arguments = [&listen, &data, "-search.latencyOffset=0s", "-loggerLevel=ERROR"];
-        Real::start("victoria-metrics", &arguments, address, "/health")
+        RealServer::start("victoria-metrics", &arguments, address, "/health")
     };
     let node = node();
     let url = format!("http://{address}");

@@ -14,7 +14,7 @@ use test_support::push::authority;
 use test_support::push::authority::{Authority, CURRENTLY_VALID, Identity, LONG_AGO};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, free_address, wait_until};
-use test_support::push::real::Real;
+use test_support::push::real::RealServer;
 use test_support::push::steps::accepted;
 
 /// Returns the error of the first attempt, and asserts that it was counted under `reason`.
@@ -50,7 +50,7 @@ fn victoria_metrics_accepts_pushes_over_tls() {
         "-loggerLevel=ERROR".to_owned(),
     ];
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let start = || Real::start("victoria-metrics", &arguments, address, "");
+    let start = || RealServer::start("victoria-metrics", &arguments, address, "");
     let server = start();
 
     let registry = Registry::new();
@@ -130,7 +130,7 @@ fn client_certificate_is_presented_to_a_pushgateway() {
         format!("--persistence.file={}", folder.join("data").display()),
     ];
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let _gateway = Real::start("prometheus-pushgateway", &arguments, address, "");
+    let _gateway = RealServer::start("prometheus-pushgateway", &arguments, address, "");
 
     let node = Node::new();
     let url = format!("https://{address}");

@@ -216,7 +216,7 @@ impl BoundEvaluation<'_> {
             return Ok(None);
         };
         state.next_backoff = 0;
-        request.release_since(bytes, size_of_val(&*vector.samples))?;
+        request.set_bytes_since(bytes, size_of_val(&*vector.samples))?;
         self.general.count_work(vector.samples.len())?;
         self.general.check_points(vector.samples.len())?;
         Ok(Some(vector))

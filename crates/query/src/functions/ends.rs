@@ -10,7 +10,7 @@ use crate::distribution::Distribution;
 use crate::eval::Evaluation;
 use crate::labels::Labels;
 use crate::notes::MIXED_SAMPLES;
-use crate::plan::{Ends, Selector};
+use crate::plan::{Boundary, Selector};
 use crate::value::{Floats, Histograms, Points, Sample, Steps};
 use std::sync::Arc;
 
@@ -125,11 +125,11 @@ fn change<V: SampleValue>(
 /// is set for `rate` and `increase`, and `is_rate` only for `rate`.
 pub(super) fn boundary_change(
     window: &Window<'_>,
-    ends: Ends,
+    boundary: Boundary,
     is_counter: bool,
     is_rate: bool,
 ) -> Option<Sample> {
-    let is_smoothed = ends == Ends::Smoothed;
+    let is_smoothed = boundary == Boundary::Smoothed;
     let scale = if is_rate { 1.0 / window.span.seconds() } else { 1.0 };
     if window.histograms.is_empty() {
         let change = change(window.floats, window.span, is_smoothed, is_counter)?;

@@ -197,7 +197,7 @@ impl Function {
         }
         for (index, arg) in args.iter().enumerate() {
             if let Node::Matrix(selector, _) = arg.bare() {
-                range::check_boundary_modifier(name, selector.ends)?;
+                range::check_boundary_modifier(name, selector.boundary)?;
             }
             let (expected, found) = (types[index.min(types.len() - 1)], arg.returns());
             if found != expected {

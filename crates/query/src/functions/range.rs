@@ -11,7 +11,7 @@ use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
 use crate::labels::Labels;
 use crate::notes::{MIXED_SAMPLES, NoteWriter};
-use crate::plan::{Ends as Boundary, Node};
+use crate::plan::{Boundary, Node};
 use crate::select::{Windows, sort_by_labels};
 use crate::source::{Content, Series, is_stale};
 use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates};
@@ -154,9 +154,9 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
 }
 
 /// Fails if the function does not support the `anchored` or `smoothed` modifier.
-pub(super) fn check_boundary_modifier(name: &str, ends: Boundary) -> Result<()> {
+pub(super) fn check_boundary_modifier(name: &str, boundary: Boundary) -> Result<()> {
     let boundary_evaluation = named(name).and_then(|function| function.boundary_evaluation);
-    let (is_supported, supported_functions) = match ends {
+    let (is_supported, supported_functions) = match boundary {
         Boundary::Samples => return Ok(()),
         Boundary::Anchored => {
             (boundary_evaluation.is_some(), "changes, delta, increase, rate, resets")
@@ -171,7 +171,7 @@ pub(super) fn check_boundary_modifier(name: &str, ends: Boundary) -> Result<()> 
     }
     let reason = format!(
         "{} modifier can only be used with: {supported_functions} - not with {name}",
-        ends.name()
+        boundary.name()
     );
     Err(QueryError::invalid(reason))
 }
@@ -188,7 +188,7 @@ impl RangeFunction {
     }
 
     /// Evaluates the function for one window, and adds any notes.
-    fn evaluate(&self, window: &Window<'_>, ends: Boundary) -> Option<Sample> {
+    fn evaluate(&self, window: &Window<'_>, boundary: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
         if is_mixed && self.rejects_mixed {
             window.warn(MIXED_SAMPLES);
@@ -198,9 +198,9 @@ impl RangeFunction {
             let message = "ignored histograms in a range containing both floats and histograms";
             window.notes.inform_about(window.series.labels(), message);
         }
-        match self.boundary_evaluation.filter(|_| ends != Boundary::Samples) {
+        match self.boundary_evaluation.filter(|_| boundary != Boundary::Samples) {
             Some(BoundaryEvaluation::Change { is_counter, is_rate }) => {
-                ends::boundary_change(window, ends, is_counter, is_rate)
+                ends::boundary_change(window, boundary, is_counter, is_rate)
             }
             Some(BoundaryEvaluation::Transitions) => (self.eval_window)(&ends::anchored(window)?),
             None => (self.eval_window)(window),
@@ -268,7 +268,7 @@ pub(crate) fn call(
             if !window.floats.is_empty() {
                 (function.check_parameters)(parameters)?;
             }
-            if let Some(mut value) = function.evaluate(&window, windows.ends) {
+            if let Some(mut value) = function.evaluate(&window, windows.boundary) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
                     && let Some(reduced) =
                         histogram.reduce_to_quantile(quantiles[step], window.span.is_prometheus_2)
@@ -354,7 +354,7 @@ pub(crate) fn absent_over_time(
             let window = sliding.window(&**series, time, [f64::NAN; 2]);
             present[step] |= !window.floats.is_empty() || !window.histograms.is_empty();
         }
-        evaluation.request.release_since(bytes_before, 0)?;
+        evaluation.request.set_bytes_since(bytes_before, 0)?;
     }
     Ok(absent_result(&args[0], &present))
 }

@@ -12,7 +12,7 @@ use super::error::QueryError;
 use super::functions::{EXPERIMENTAL, Function};
 use super::language::Language;
 use super::literal;
-use super::plan::{Aggregate, AggregateOp, Binary, Ends, Grouping, ManySide, Node, Op, Type};
+use super::plan::{Aggregate, AggregateOp, Binary, Boundary, Grouping, ManySide, Node, Op, Type};
 use super::spelling::suggestion;
 use std::fmt::Display;
 use tachometer_support::limits::MAX_QUERY_DEPTH;
@@ -277,9 +277,9 @@ impl<'a> Parser<'a> {
             } else if self.eat("offset") || self.eat("@") {
                 self.shift_modifier(start, &mut node)?;
             } else if self.eat("anchored") {
-                self.set_boundary_modifier(start, &mut node, Ends::Anchored)?;
+                self.set_boundary_modifier(start, &mut node, Boundary::Anchored)?;
             } else if self.eat("smoothed") {
-                self.set_boundary_modifier(start, &mut node, Ends::Smoothed)?;
+                self.set_boundary_modifier(start, &mut node, Boundary::Smoothed)?;
             } else {
                 return Ok((node, height));
             }

@@ -5,7 +5,7 @@ use super::{MAX_DURATION_MS, Parser};
 use crate::error::QueryError;
 use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
-use crate::plan::{At, Ends, Node, Selector, Shift, Subquery, Type};
+use crate::plan::{At, Boundary, Node, Selector, Shift, Subquery, Type};
 use std::sync::Arc;
 use tachometer_support::limits::MAX_QUERY_REGEXES;
 
@@ -139,17 +139,17 @@ impl<'a> Parser<'a> {
         &self,
         start: Token<'_>,
         node: &mut Node,
-        ends: Ends,
+        boundary: Boundary,
     ) -> Result<(), QueryError> {
-        self.require_experimental(start, ends.name())?;
-        if let (Node::Matrix(selector, _), _) | (Node::Selector(selector), Ends::Smoothed) =
-            (node, ends)
-            && selector.ends == Ends::Samples
+        self.require_experimental(start, boundary.name())?;
+        if let (Node::Matrix(selector, _), _) | (Node::Selector(selector), Boundary::Smoothed) =
+            (node, boundary)
+            && selector.boundary == Boundary::Samples
         {
-            selector.ends = ends;
+            selector.boundary = boundary;
             return Ok(());
         }
-        Err(self.error_at(start, format!("`{}` must follow a range selector", ends.name())))
+        Err(self.error_at(start, format!("`{}` must follow a range selector", boundary.name())))
     }
 
     /// Parses the argument of `@`.

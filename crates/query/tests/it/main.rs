@@ -18,7 +18,7 @@ use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
-use test_support::promql::data::{SPAN, START};
+use test_support::promql::data::{SPAN_MS, START_MS};
 use test_support::promql::memory;
 use test_support::promql::remote::Connection;
 
@@ -32,10 +32,10 @@ fn prometheus() -> Prometheus {
 
 /// The times and ranges at which each query is evaluated.
 const QUERY_TIMES: [QueryTime; 4] = [
-    QueryTime::At(START + 3_600_000),
-    QueryTime::At(START + 2_718_281),
-    QueryTime::Range(START + 1_200_000, START + 3_600_000, 60_000),
-    QueryTime::Range(START - 100_000, START + SPAN + 400_000, 333_333),
+    QueryTime::At(START_MS + 3_600_000),
+    QueryTime::At(START_MS + 2_718_281),
+    QueryTime::Range(START_MS + 1_200_000, START_MS + 3_600_000, 60_000),
+    QueryTime::Range(START_MS - 100_000, START_MS + SPAN_MS + 400_000, 333_333),
 ];
 
 /// Loads the same series into an in-memory source and into a new Prometheus.

@@ -6,7 +6,7 @@ use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
 use super::own::Manager as ManagerMetrics;
 use super::state_file::{SavedState, StateFile};
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
 use std::path::PathBuf;
@@ -149,7 +149,7 @@ impl RuleManagerBuilder {
         let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
-        let now_ms = millis(handle.now().unix);
+        let now_ms = duration_to_ms(handle.now().unix);
         let state_file = match self.state_file {
             None => None,
             Some(path) => {

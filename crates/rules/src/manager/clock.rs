@@ -5,7 +5,7 @@
 //! time would be mistaken for a backward step of the clock, and the times of all alerts would be
 //! shifted. Such a snapshot is evaluated one millisecond after the previous evaluation instead.
 
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use tachometer_support::limits::HISTORY_GAP;
 
 #[derive(Debug, Default)]
@@ -23,7 +23,8 @@ impl EvaluationClock {
     /// Returns the time at which to evaluate a snapshot that was taken at `time_ms`.
     pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
         // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
-        let is_late = |last: &i64| (0..millis(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
+        let is_late =
+            |last: &i64| (0..duration_to_ms(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
         self.time_ahead_of_snapshot_ms =
             self.time_ahead_of_snapshot_ms.filter(is_late).map(|last| last + 1);
         self.time_ahead_of_snapshot_ms.unwrap_or(time_ms)
@@ -46,7 +47,7 @@ mod tests {
     #[test]
     fn the_evaluation_time_follows_a_clock_change() {
         let mut clock = EvaluationClock::default();
-        clock.without_snapshot(1_000 + millis(HISTORY_GAP));
+        clock.without_snapshot(1_000 + duration_to_ms(HISTORY_GAP));
         assert_eq!([1_000, 2_000].map(|time| clock.of_snapshot(time)), [1_000, 2_000]);
     }
 }

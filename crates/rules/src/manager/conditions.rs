@@ -3,7 +3,7 @@
 
 use crate::Rules;
 use crate::engine::RuleState;
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
@@ -54,7 +54,7 @@ impl Conditions {
             panics: condition("rule evaluation no longer panics"),
             lost_samples: condition("rule results fit within their memory limit again"),
             manager_dropped: condition("a new RuleManager evaluates rules"),
-            max_wait_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
+            max_wait_ms: duration_to_ms(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
             progress: Mutex::default(),
         }
     }

@@ -6,7 +6,7 @@ use super::mailbox::{Mailbox, Message};
 use super::own::Manager as ManagerMetrics;
 use super::state_file::StateFile;
 use crate::engine::GroupState;
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use crate::reach::beyond_retention;
 use crate::recorded::Recorded;
 use crate::{AlertState, Evaluation, RuleObserver, Rules};
@@ -26,7 +26,7 @@ use tachometer_query::syntax::Inspect;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Worker;
 
-/// One evaluation, as a [`Follower`] receives it.
+/// One evaluation, as an [`EvaluationSubscriber`] receives it.
 #[derive(Debug)]
 pub struct Round<'a> {
     /// The generation (sequence number) of the evaluated snapshot, or `None` if none arrived.
@@ -40,7 +40,7 @@ pub struct Round<'a> {
 /// Receives each evaluation for as long as the follower is alive. Unlike a [`RuleObserver`], a
 /// follower can be added to a running manager. It is called with the rules locked, so it must be
 /// quick.
-pub trait Follower: Send + Sync {
+pub trait EvaluationSubscriber: Send + Sync {
     /// Called after each evaluation.
     fn on_round(&self, round: &Round<'_>);
 }
@@ -59,7 +59,7 @@ pub struct Evaluator {
     /// A copy of the state after the last evaluation, which can be read without locking `rules`.
     pub(super) view: ArcSwap<Vec<GroupState>>,
     pub(super) observers: Vec<Arc<dyn RuleObserver>>,
-    pub(super) followers: Mutex<Vec<Weak<dyn Follower>>>,
+    pub(super) followers: Mutex<Vec<Weak<dyn EvaluationSubscriber>>>,
     pub(super) mailbox: Mailbox,
     /// The time of the last snapshot in milliseconds since the Unix epoch, and the monotonic time
     /// at which it arrived.
@@ -85,7 +85,7 @@ impl Subscriber for Evaluator {
         // is the time of this snapshot.
         let now_ms = match &self.history {
             Some(history) => now_ms(history),
-            None => Some(millis(snapshot.unix_time())),
+            None => Some(duration_to_ms(snapshot.unix_time())),
         };
         let Some(now_ms) = now_ms else { return };
         if self.mailbox.is_stopping() {
@@ -189,7 +189,7 @@ impl Evaluator {
         let (mut interest, mut selectors) = (Interest::default(), Vec::new());
         for (group, rule, _) in rules.iter() {
             for (matchers, back_ms) in rule.query.selectors() {
-                let back_ms = back_ms.saturating_add(millis(group.query_offset()));
+                let back_ms = back_ms.saturating_add(duration_to_ms(group.query_offset()));
                 interest.add(matchers, back_ms);
                 selectors.push((matchers, back_ms));
             }
@@ -222,9 +222,9 @@ impl Evaluator {
         let now = self.engine.now();
         let last = *self.last_snapshot.lock();
         let advanced_by_elapsed = |(snapshot_ms, arrived_at): (i64, Duration)| {
-            snapshot_ms.saturating_add(millis(now.elapsed.saturating_sub(arrived_at)))
+            snapshot_ms.saturating_add(duration_to_ms(now.elapsed.saturating_sub(arrived_at)))
         };
-        millis(now.unix).max(last.map_or(i64::MIN, advanced_by_elapsed))
+        duration_to_ms(now.unix).max(last.map_or(i64::MIN, advanced_by_elapsed))
     }
 
     /// Evaluates the groups that are due, and calls observers and followers. `generation` is `None`
@@ -289,7 +289,7 @@ impl Evaluator {
     }
 
     /// Adds a follower, from the next evaluation on.
-    pub fn add_follower(&self, follower: Weak<dyn Follower>) {
+    pub fn add_follower(&self, follower: Weak<dyn EvaluationSubscriber>) {
         self.followers.lock().push(follower);
     }
 

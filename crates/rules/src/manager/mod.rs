@@ -14,8 +14,8 @@ mod own;
 mod state_file;
 
 pub use builder::RuleManagerBuilder;
-pub use evaluator::{Evaluator, Follower, Round};
-pub use own::declarations as own_declarations;
+pub use evaluator::{EvaluationSubscriber, Evaluator, Round};
+pub use own::declarations as self_monitoring_declarations;
 pub use state_file::SavedState;
 
 use super::recorded::Layers;

@@ -8,7 +8,7 @@
 //! A damaged state file is renamed so that it can be inspected. An unrelated file is an error, and
 //! is left unchanged.
 
-use crate::evaluate::millis;
+use crate::evaluate::duration_to_ms;
 use crate::{Restored, RulesState};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
@@ -214,7 +214,7 @@ impl StateFile {
         let Some(last_attempt_ms) = schedule.last_attempt_ms else { return true };
         let elapsed_ms = now_ms.saturating_sub(last_attempt_ms);
         // A clock that steps back must not prevent writes.
-        let has_elapsed = |period| !(0..millis(period)).contains(&elapsed_ms);
+        let has_elapsed = |period| !(0..duration_to_ms(period)).contains(&elapsed_ms);
         (schedule.has_changed && has_elapsed(RULE_STATE_PERIOD))
             || (has_active_alerts && has_elapsed(RULE_STATE_REFRESH))
     }

@@ -16,7 +16,7 @@ use test_support::manual_engine;
 use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::memory::{Memory, Stored};
-use test_support::servers::encoded;
+use test_support::servers::percent_encoded;
 
 const RULES: &str = r#"
 groups:
@@ -77,7 +77,7 @@ impl Encoder for Script {
 
 /// All samples of a selector by label set, with times in milliseconds.
 fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64, f64)>> {
-    let path = format!("/api/v1/query?query={}", encoded(&format!("{selector}[5m]")));
+    let path = format!("/api/v1/query?query={}", percent_encoded(&format!("{selector}[5m]")));
     let (status, body) =
         test_support::servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
     assert_eq!(status, 200, "{body}");

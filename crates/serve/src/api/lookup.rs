@@ -73,7 +73,7 @@ fn find_all<T: Ord>(
             }
         }
         // Reset the count to `bytes_before + retained_bytes`. This fails if that exceeds the limit.
-        request.release_since(bytes_before, retained_bytes)?;
+        request.set_bytes_since(bytes_before, retained_bytes)?;
     }
     warn_if_truncated(all.len(), limit);
     while all.len() > limit {

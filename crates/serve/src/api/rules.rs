@@ -14,7 +14,7 @@ use tachometer_query::number::scientific;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Source};
 use tachometer_rules::status::{
-    Evaluator, Follower, GroupState, Round, RuleState, evaluator, formatted,
+    EvaluationSubscriber, Evaluator, GroupState, Round, RuleState, evaluator, formatted,
 };
 use tachometer_rules::{Alert, AlertState, Rule, RuleManager, Transition};
 
@@ -30,7 +30,7 @@ impl RulesApi {
         let evaluator = evaluator(manager).clone();
         let events = Arc::new(Events::new());
         // Subscribe the event log to the result of each evaluation.
-        let follower: Arc<dyn Follower> = events.clone();
+        let follower: Arc<dyn EvaluationSubscriber> = events.clone();
         evaluator.add_follower(Arc::downgrade(&follower));
         RulesApi { evaluator, source: manager.source(), events }
     }
@@ -93,7 +93,7 @@ impl RulesProvider for RulesApi {
     }
 }
 
-impl Follower for Events {
+impl EvaluationSubscriber for Events {
     /// Publishes an `alert` event for each state change in one evaluation of the rules, and a
     /// `generation` event with the sequence number of the evaluated snapshot, if there was one.
     fn on_round(&self, round: &Round<'_>) {

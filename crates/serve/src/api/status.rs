@@ -75,7 +75,7 @@ impl Api {
             *pairs.entry(pair).or_default() += 1;
         }
         // Count `pairs` towards the memory limit, in place of the memory that `select` counted.
-        request.release_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
+        request.set_bytes_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
         let mut series_by_metric = Vec::new();
         let mut series_by_pair = Vec::new();
         let mut values_by_label = BTreeMap::new();

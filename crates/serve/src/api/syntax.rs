@@ -7,7 +7,9 @@ use super::{Data, Form};
 use serde_json::{Value, json};
 use tachometer_query::Matcher;
 use tachometer_query::syntax::Inspect;
-use tachometer_query::syntax::{At, Binary, Ends, Grouping, ManySide, Node, Selector, Shift, Type};
+use tachometer_query::syntax::{
+    At, Binary, Boundary, Grouping, ManySide, Node, Selector, Shift, Type,
+};
 
 pub(super) fn format(form: &Form) -> Data {
     Ok(to_json(&*query(form)?.root().pretty())?)
@@ -128,8 +130,8 @@ fn selector(expr: &Selector, kind: &str) -> Value {
         "matchers": label_matchers.iter().chain(name).map(matcher).collect::<Vec<_>>(),
         "timestamp": timestamp,
         "startOrEnd": start_or_end,
-        "anchored": expr.ends == Ends::Anchored,
-        "smoothed": expr.ends == Ends::Smoothed,
+        "anchored": expr.boundary == Boundary::Anchored,
+        "smoothed": expr.boundary == Boundary::Smoothed,
     })
 }
 

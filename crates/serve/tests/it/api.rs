@@ -10,14 +10,14 @@ use tachometer::query::Settings;
 use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
-use test_support::promql::data::{SPAN, START};
+use test_support::promql::data::{SPAN_MS, START_MS};
 use test_support::promql::remote;
-use test_support::servers::{encoded, http_request};
+use test_support::servers::{http_request, percent_encoded};
 
 const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
 /// The time of the listener's manual clock, in milliseconds since the Unix epoch.
-const NOW: i64 = START + 3_600_000;
+const NOW: i64 = START_MS + 3_600_000;
 const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// A listener and a Prometheus with the same samples.
@@ -124,7 +124,9 @@ fn difference(ours: &Value, theirs: &Value, path: &str) -> Option<String> {
 }
 
 fn form(parameters: &[(&str, &str)]) -> String {
-    let pair = |(name, value): &(&str, &str)| format!("{}={}", encoded(name), encoded(value));
+    let pair = |(name, value): &(&str, &str)| {
+        format!("{}={}", percent_encoded(name), percent_encoded(value))
+    };
     parameters.iter().map(pair).collect::<Vec<_>>().join("&")
 }
 
@@ -133,7 +135,7 @@ fn form(parameters: &[(&str, &str)]) -> String {
 fn query_results_match_prometheus() {
     let servers = ServerPair::new();
     let seconds = |ms: i64| (ms as f64 / 1000.0).to_string();
-    let (start, end, now) = (seconds(START), seconds(START + SPAN), seconds(NOW));
+    let (start, end, now) = (seconds(START_MS), seconds(START_MS + SPAN_MS), seconds(NOW));
     let mut points = 0;
     for query in [
         "1",
@@ -321,8 +323,11 @@ fn promtool(address: SocketAddr, arguments: &[&str], rest: &[&str]) -> (bool, Ve
 #[ignore = "needs Prometheus"]
 fn promtool_output_matches_prometheus() {
     let servers = ServerPair::new();
-    let (now, start, end) =
-        ((NOW / 1000).to_string(), (START / 1000).to_string(), (START / 1000 + 600).to_string());
+    let (now, start, end) = (
+        (NOW / 1000).to_string(),
+        (START_MS / 1000).to_string(),
+        (START_MS / 1000 + 600).to_string(),
+    );
     let (time, from, to) =
         (format!("--time={now}"), format!("--start={start}"), format!("--end={end}"));
     // The arguments before the URL, the arguments after it, and whether the command succeeds.

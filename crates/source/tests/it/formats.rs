@@ -10,7 +10,7 @@ use tachometer::{
     Unit, Value,
 };
 use test_support::manual_engine;
-use test_support::servers::{ODD, odd_registry};
+use test_support::servers::{ODD_LABEL_VALUES, odd_registry};
 
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf, PageFormat::Json];
@@ -113,13 +113,13 @@ proptest! {
     #[test]
     fn arbitrary_values_round_trip(
         counts in prop::collection::vec((any::<u64>(), any::<i64>(), any::<f64>()), 1..6),
-        labels in prop::collection::vec((0..ODD.len(), "[^\\x00]{0,6}"), 1..6),
+        labels in prop::collection::vec((0..ODD_LABEL_VALUES.len(), "[^\\x00]{0,6}"), 1..6),
         values in prop::collection::vec(any::<u64>(), 0..60),
     ) {
         let registry = Registry::new();
         for (index, (odd, text)) in labels.iter().enumerate() {
             let metric = |name: &str, help: &str| {
-                let metric = registry.metric(name, help).label("odd", ODD[*odd]);
+                let metric = registry.metric(name, help).label("odd", ODD_LABEL_VALUES[*odd]);
                 metric.label("at", index.to_string()).label("text", format!("x{text}"))
             };
             let (count, updown, gauge) = counts[index % counts.len()];

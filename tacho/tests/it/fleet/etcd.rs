@@ -14,7 +14,7 @@ use std::time::SystemTime;
 use serde_json::Value;
 use tacho::fleet::Fleet;
 use test_support::loopback::{free_addresses, wait, wait_for};
-use test_support::servers::{Running, Server, encoded, http_request};
+use test_support::servers::{Running, Server, http_request, percent_encoded};
 
 use super::fixtures::{Listening, args, wait_for_number};
 
@@ -85,7 +85,7 @@ struct Api(SocketAddr);
 
 impl Api {
     fn get(self, endpoint: &str, query: &str, times: &str) -> Vec<Value> {
-        let path = format!("/api/v1/{endpoint}?query={}&{times}", encoded(query));
+        let path = format!("/api/v1/{endpoint}?query={}&{times}", percent_encoded(query));
         let (status, body) = http_request(self.0, "GET", &path, "", b"").expect("a response");
         assert_eq!(status, 200, "{query}: {body}");
         let answer: Value = serde_json::from_str(&body).expect("JSON");

@@ -38,7 +38,7 @@ impl Rotel {
 
     /// Waits until `is_complete` returns `true` for the collector's output, and returns that
     /// output.
-    pub fn printed(&self, is_complete: impl Fn(&str) -> bool) -> String {
+    pub fn wait_for_output(&self, is_complete: impl Fn(&str) -> bool) -> String {
         wait(|| match self.server.output() {
             text if is_complete(&text) => Ok(text),
             text => Err(format!("rotel printed only\n{text}")),

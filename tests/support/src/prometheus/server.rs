@@ -1,13 +1,13 @@
 //! Runs Prometheus on loopback and queries it.
 
 use crate::loopback::wait;
-use crate::servers::{self, Server, encoded};
+use crate::servers::{self, Server, percent_encoded};
 use std::net::SocketAddr;
 use std::process::Command;
 
 /// Returns the value of a query with a single series, or `None` if the result is empty.
 pub fn query(address: SocketAddr, query: &str) -> Option<f64> {
-    let path = format!("/api/v1/query?query={}", encoded(query));
+    let path = format!("/api/v1/query?query={}", percent_encoded(query));
     let (status, body) = servers::http_request(address, "GET", &path, "", b"").unwrap();
     assert_eq!(status, 200, "{query}: {body}");
     let mut values = body.split("\"value\":[").skip(1);

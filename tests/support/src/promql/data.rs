@@ -7,14 +7,14 @@ use std::sync::Arc;
 use tachometer::query::{Bucket, Distribution, Labels, STALE};
 
 /// The time of the first sample, in Unix milliseconds. It falls on a whole hour.
-pub const START: i64 = 1_700_002_800_000;
+pub const START_MS: i64 = 1_700_002_800_000;
 /// The time that the samples cover, in milliseconds.
-pub const SPAN: i64 = 100 * 60_000;
+pub const SPAN_MS: i64 = 100 * 60_000;
 const SCRAPE_INTERVAL_MS: i64 = 15_000;
 
 /// A native histogram in the form that remote write uses.
 #[derive(Clone, Debug)]
-pub struct Native {
+pub struct NativeHistogram {
     /// The resolution: each power of two is divided into `2^schema` buckets.
     pub schema: i32,
     pub zero_threshold: f64,
@@ -25,7 +25,7 @@ pub struct Native {
     pub sum: f64,
 }
 
-impl Native {
+impl NativeHistogram {
     pub fn count(&self) -> u64 {
         self.zero_count
             + self.positive.iter().chain(&self.negative).map(|(_, count)| count).sum::<u64>()
@@ -52,14 +52,14 @@ impl Native {
 
 /// A series as it is sent to Prometheus. A `None` in `natives` is a staleness marker, which
 /// ends the series.
-pub struct Sent {
+pub struct SentSeries {
     pub labels: Labels,
     pub floats: Vec<(i64, f64)>,
-    pub natives: Vec<(i64, Option<Native>)>,
+    pub natives: Vec<(i64, Option<NativeHistogram>)>,
 }
 
 /// Converts the series to a source for the evaluator.
-pub fn memory(sent: &[Sent]) -> Memory {
+pub fn memory(sent: &[SentSeries]) -> Memory {
     let stored = sent.iter().map(|series| {
         let mut floats = series.floats.clone();
         let mut histograms = Vec::new();
@@ -76,18 +76,18 @@ pub fn memory(sent: &[Sent]) -> Memory {
 
 /// The times of regular scrapes.
 fn times() -> impl Iterator<Item = i64> {
-    (0..=SPAN / SCRAPE_INTERVAL_MS).map(|index| START + index * SCRAPE_INTERVAL_MS)
+    (0..=SPAN_MS / SCRAPE_INTERVAL_MS).map(|index| START_MS + index * SCRAPE_INTERVAL_MS)
 }
 
 struct Builder {
     random: Random,
-    sent: Vec<Sent>,
+    sent: Vec<SentSeries>,
 }
 
 impl Builder {
     fn add_floats(&mut self, labels: &[(&str, &str)], floats: Vec<(i64, f64)>) {
         let labels = Labels::new(labels.iter().copied());
-        self.sent.push(Sent { labels, floats, natives: Vec::new() });
+        self.sent.push(SentSeries { labels, floats, natives: Vec::new() });
     }
 
     fn random_fraction(&mut self) -> f64 {
@@ -111,7 +111,7 @@ impl Builder {
                         gap = self.random.below(40);
                     }
                     gap = gap.saturating_sub(1);
-                    if gap == 0 && time + phase <= START + SPAN {
+                    if gap == 0 && time + phase <= START_MS + SPAN_MS {
                         samples.push((time + phase, value));
                     }
                 }
@@ -172,7 +172,7 @@ impl Builder {
         }
         let samples = times().map(|time| (time, (time / 1000) as f64)).collect();
         self.add_floats(&[("__name__", "start_time_seconds")], samples);
-        self.add_floats(&[("__name__", "lonely"), ("a", "b")], vec![(START + 3_000_000, 42.5)]);
+        self.add_floats(&[("__name__", "lonely"), ("a", "b")], vec![(START_MS + 3_000_000, 42.5)]);
     }
 
     /// Series that end and restart, or have sparse or irregular samples.
@@ -193,10 +193,11 @@ impl Builder {
             }
             self.add_floats(&[("__name__", "pod_restarts_total"), ("pod", pod)], samples);
         }
-        let samples = (0..SPAN / 240_000).map(|i| (START + i * 240_000, (i * i) as f64)).collect();
+        let samples =
+            (0..SPAN_MS / 240_000).map(|i| (START_MS + i * 240_000, (i * i) as f64)).collect();
         self.add_floats(&[("__name__", "rare")], samples);
-        let (mut time, mut samples) = (START, Vec::new());
-        while time < START + SPAN {
+        let (mut time, mut samples) = (START_MS, Vec::new());
+        while time < START_MS + SPAN_MS {
             samples.push((time, self.random_fraction() * 1e6));
             time += 1 + self.random.below(40_000) as i64;
         }
@@ -257,7 +258,7 @@ impl Builder {
     fn add_native_histograms(&mut self) {
         for (job, schema, has_edge_cases) in [("api", 3, false), ("db", 3, true), ("web", 0, false)]
         {
-            let initial = Native {
+            let initial = NativeHistogram {
                 schema,
                 zero_threshold: 1e-3,
                 zero_count: 0,
@@ -283,13 +284,13 @@ impl Builder {
                 natives.push((time, Some(native.clone())));
             }
             let labels = Labels::new([("__name__", "native_seconds"), ("job", job)]);
-            self.sent.push(Sent { labels, floats: Vec::new(), natives });
+            self.sent.push(SentSeries { labels, floats: Vec::new(), natives });
         }
     }
 }
 
 /// Generates the series deterministically.
-pub fn series() -> Vec<Sent> {
+pub fn series() -> Vec<SentSeries> {
     let mut builder = Builder { random: Random::new(4), sent: Vec::new() };
     builder.add_counters();
     builder.add_gauges();

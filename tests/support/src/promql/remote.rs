@@ -1,6 +1,6 @@
 //! A persistent connection to Prometheus, for sending samples by remote write and running queries.
 
-use crate::promql::data::{Native, Sent};
+use crate::promql::data::{NativeHistogram, SentSeries};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -66,8 +66,9 @@ impl Connection {
 
     /// Returns the result of a query, or Prometheus's error.
     pub fn query(&mut self, path: &str, parameters: &[(&str, String)]) -> Result<Value, String> {
-        let pair =
-            |(name, value): &(&str, String)| format!("{name}={}", crate::servers::encoded(value));
+        let pair = |(name, value): &(&str, String)| {
+            format!("{name}={}", crate::servers::percent_encoded(value))
+        };
         let body = parameters.iter().map(pair).collect::<Vec<_>>().join("&");
         let form = "Content-Type: application/x-www-form-urlencoded\r\n";
         let (_, body) = self.post(path, form, body.as_bytes());
@@ -80,8 +81,8 @@ impl Connection {
 
     /// Writes all series in ten-minute batches, because Prometheus rejects samples much older than
     /// the latest sample that it has received.
-    pub fn write(&mut self, series: &[Sent]) {
-        let times_of = |sent: &Sent| {
+    pub fn write(&mut self, series: &[SentSeries]) {
+        let times_of = |sent: &SentSeries| {
             let floats = sent.floats.iter().map(|sample| sample.0);
             let natives = sent.natives.iter().map(|sample| sample.0);
             floats.chain(natives).collect::<Vec<_>>()
@@ -135,7 +136,7 @@ fn put_bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
 
 /// Encodes a `WriteRequest` with the samples whose times are in `from..to`. The field numbers here
 /// and below are from Prometheus's `remote.proto` and `types.proto`.
-fn encode_write_request(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
+fn encode_write_request(series: &[SentSeries], from: i64, to: i64) -> Vec<u8> {
     let mut message = Vec::new();
     for sent in series {
         let mut time_series = Vec::new();
@@ -163,7 +164,7 @@ fn encode_write_request(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
 }
 
 /// Encodes a `prometheus.Histogram`, or a staleness marker if `native` is `None`.
-fn encode_histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
+fn encode_histogram(time: i64, native: Option<&NativeHistogram>) -> Vec<u8> {
     let mut out = Vec::new();
     let Some(native) = native else {
         put_double(&mut out, 3, STALE);

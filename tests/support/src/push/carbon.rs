@@ -1,7 +1,7 @@
 //! Runs Carbon, Graphite's storage daemon, in a private directory.
 
 use crate::loopback::free_addresses;
-use crate::push::real::Real;
+use crate::push::real::RealServer;
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -59,10 +59,10 @@ impl Carbon {
         Carbon { folder, address: addresses[0] }
     }
 
-    pub fn start(&self) -> Real {
+    pub fn start(&self) -> RealServer {
         let _ = std::fs::remove_file(self.folder.join("carbon-cache-a.pid"));
         let config = format!("--config={}", self.folder.join("carbon.conf").display());
-        Real::start("carbon-cache", &[&config, "--nodaemon", "start"], self.address, "")
+        RealServer::start("carbon-cache", &[&config, "--nodaemon", "start"], self.address, "")
     }
 
     /// Returns the values and Unix times, in seconds, that Carbon has written to `file` since
@@ -83,7 +83,7 @@ impl Carbon {
 
 /// Returns the file in which Carbon stores a tagged series such as `name;tag=value`. The path is
 /// derived from the SHA-256 hash of that text.
-pub fn tagged(series: &str) -> PathBuf {
+pub fn tagged_series_file(series: &str) -> PathBuf {
     let mut process = Command::new("sha256sum");
     process.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut process = process.spawn().unwrap();

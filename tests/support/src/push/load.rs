@@ -2,8 +2,8 @@
 //! must end up with exactly the recorded samples, at their original times.
 
 use crate::loopback::wait;
-use crate::push::real::Real;
-use crate::push::steps::{Steps, eager, wait_until_delivered};
+use crate::push::real::RealServer;
+use crate::push::steps::{Steps, wait_until_delivered, with_short_intervals};
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Pusher, Target};
 
@@ -13,7 +13,7 @@ pub const SNAPSHOTS: u64 = 30;
 /// then removed.
 pub const PEERS: u64 = 10;
 /// The number of further snapshots in which a peer's series may remain after its removal.
-pub const LEAVING: u64 = 3;
+pub const REMOVAL_DELAY_SNAPSHOTS: u64 = 3;
 
 /// Values with their Unix times in milliseconds, oldest first.
 pub type Samples = Vec<(f64, u64)>;
@@ -44,8 +44,8 @@ impl Load {
         Load { steps, balance, peers }
     }
 
-    /// Records the values for snapshot `number`, which counts from 1. [`Steps::work`] records the
-    /// rest: the counter's increment and the latency of 1 ms.
+    /// Records the values for snapshot `number`, which counts from 1. [`Steps::record_and_advance`]
+    /// records the rest: the counter's increment and the latency of 1 ms.
     pub fn record(&self, number: u64) {
         self.balance.set(balance(number));
         for ms in 2..=100 {
@@ -71,11 +71,11 @@ impl Load {
     pub fn assert_delivered_across_restart(
         &self,
         target: Target,
-        start: impl Fn() -> Real,
+        start: impl Fn() -> RealServer,
         samples: impl Fn(&str, &str) -> Samples,
-    ) -> Real {
+    ) -> RealServer {
         let server = start();
-        let pusher = self.steps.push(eager(target));
+        let pusher = self.steps.start_pusher(with_short_intervals(target));
         let third = SNAPSHOTS / 3;
         self.step(&pusher, 1..=third);
         wait_until_delivered(&pusher);
@@ -89,7 +89,7 @@ impl Load {
         self.step(&pusher, 2 * third + 1..=SNAPSHOTS - 1);
         // Stopping the pusher takes and sends the last snapshot.
         self.record(SNAPSHOTS);
-        self.steps.work();
+        self.steps.record_and_advance();
         let flush = pusher.stop();
         assert!(flush.is_complete(), "{flush:?}");
         assert_eq!((flush.targets[0].dropped, flush.targets[0].rejected), (0, 0), "{flush:?}");
@@ -126,7 +126,7 @@ impl Load {
             let additions = (1..=count).filter(|number| number % PEERS == peer);
             let is_same = additions.into_iter().all(|number| {
                 let was_added = rest.next() == Some((number as f64, self.steps.time(number)));
-                let removed_by = self.steps.time(number + LEAVING);
+                let removed_by = self.steps.time(number + REMOVAL_DELAY_SNAPSHOTS);
                 let is_repeat = |next: &(f64, u64)| next.0 == number as f64 && next.1 <= removed_by;
                 while rest.next_if(is_repeat).is_some() {}
                 was_added

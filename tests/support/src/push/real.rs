@@ -5,20 +5,20 @@ use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
 /// A running server, which is stopped on drop.
-pub struct Real(Running);
+pub struct RealServer(Running);
 
-impl Real {
+impl RealServer {
     /// Starts a server on `address`. If `path` is not empty, waits until a GET request for `path`
     /// returns 200.
-    pub fn start(program: &str, arguments: &[&str], address: SocketAddr, path: &str) -> Real {
+    pub fn start(program: &str, arguments: &[&str], address: SocketAddr, path: &str) -> RealServer {
         let mut command = Command::new(program);
         command.args(arguments).stdout(Stdio::null()).stderr(Stdio::null());
         let running = Running::start(&mut command, &[address], path);
-        Real(running.unwrap_or_else(|| panic!("{program} does not start")))
+        RealServer(running.unwrap_or_else(|| panic!("{program} does not start")))
     }
 }
 
-impl Drop for Real {
+impl Drop for RealServer {
     /// Stops the server gracefully, so that it persists what it has received.
     fn drop(&mut self) {
         self.0.stop();

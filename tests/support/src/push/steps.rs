@@ -50,7 +50,7 @@ impl Steps {
     }
 
     /// Records one commit with a latency of 1 ms, and advances the clock to the next snapshot.
-    pub fn work(&self) {
+    pub fn record_and_advance(&self) {
         self.commits.inc();
         self.latency.record(1_000_000);
         self.clock.advance(self.every);
@@ -62,7 +62,7 @@ impl Steps {
         let payload_count =
             |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
         let before: Vec<u64> = pusher.status().iter().map(payload_count).collect();
-        self.work();
+        self.record_and_advance();
         self.engine.refresh();
         wait_until("the payloads of a snapshot", || {
             pusher
@@ -84,7 +84,7 @@ impl Steps {
     }
 
     /// Starts a pusher that sends this engine's snapshots to `target`.
-    pub fn push(&self, target: Target) -> Pusher {
+    pub fn start_pusher(&self, target: Target) -> Pusher {
         Pusher::builder(&self.engine)
             .target("t", target)
             .flush_within(WAIT_TIMEOUT)
@@ -106,7 +106,7 @@ pub fn wait_until_delivered(pusher: &Pusher) {
 }
 
 /// Gives a target very short push and retry intervals.
-pub fn eager(target: Target) -> Target {
+pub fn with_short_intervals(target: Target) -> Target {
     let soon = Duration::from_millis(10);
     target.every(soon).retry(soon * 2, soon * 20)
 }

@@ -13,7 +13,7 @@ use super::{MUST_SWEEP, Member, MemberList, MemberState, Members, NO_REMOVALS};
 use crate::Kind;
 use crate::registry::Tables;
 use crate::registry::allocation::is_float;
-use crate::registry::idle::{Generation, Step};
+use crate::registry::idle::{Step, SweepContext};
 use crate::registry::scan::CHUNK;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 impl Members {
     /// Sweeps the family, and requests another sweep if members may be due for removal later.
     /// Called only if a sweep was requested for the family's scope.
-    pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
+    pub(in crate::registry) fn sweep(&self, generation: &SweepContext<'_>) {
         self.sweep_members(generation);
         if self.config.expire_after.is_some()
             || self.pending_removals.load(Ordering::Relaxed) == MUST_SWEEP
@@ -31,7 +31,7 @@ impl Members {
     }
 
     /// Advances the expiry of each member, holding the locks for one chunk of members at a time.
-    fn sweep_members(&self, generation: &Generation<'_>) {
+    fn sweep_members(&self, generation: &SweepContext<'_>) {
         if self.lacks_slots.load(Ordering::Relaxed)
             && self.lacks_slots.swap(false, Ordering::Acquire)
         {
@@ -111,7 +111,7 @@ impl Members {
     fn step(
         &self,
         entry: &mut MemberState,
-        generation: &Generation<'_>,
+        generation: &SweepContext<'_>,
         is_held: bool,
         was_skipped: bool,
     ) -> Step {

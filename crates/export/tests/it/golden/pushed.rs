@@ -10,7 +10,7 @@ use std::sync::{Arc, mpsc};
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Engine, Pusher, Snapshot, Target};
 use test_support::push::fake::{FakeServer, WAIT_TIMEOUT, send_text};
-use test_support::push::steps::eager;
+use test_support::push::steps::with_short_intervals;
 
 /// A protocol that sends each snapshot to the [`SteppedPusher`], and then waits to be resumed.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl SteppedPusher {
         let (snapshot_sender, snapshots) = mpsc::channel();
         let (resume, resume_receiver) = mpsc::channel();
         let capture = Capture { snapshots: snapshot_sender, resume: resume_receiver };
-        let target = eager(Target::http_with(server.url(), capture));
+        let target = with_short_intervals(Target::http_with(server.url(), capture));
         let pusher = Pusher::builder(engine).target("golden", target).start().unwrap();
         SteppedPusher {
             snapshots,

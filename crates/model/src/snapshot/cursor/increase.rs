@@ -47,7 +47,7 @@ impl HistogramIncrease {
     }
 
     /// Returns `true` if the [HDR buckets](HistogramIncrease::octaves) hold all of the values.
-    pub fn has_detail(&self) -> bool {
+    pub fn is_detail_complete(&self) -> bool {
         self.detail_count == self.count
     }
 
@@ -60,7 +60,7 @@ impl HistogramIncrease {
     /// Sets the increase to all values of `now`.
     pub fn set_whole(&mut self, now: &HistogramSnapshot) {
         self.clear_detail();
-        for (octave, cells) in now.cells().octaves() {
+        for (octave, cells) in now.bucket_counts().octaves() {
             self.push_octave(octave, cells);
         }
         self.detail_count = now.counts().count();
@@ -135,8 +135,8 @@ impl HistogramIncrease {
             return false;
         }
         self.detail_count = now.counts().count().wrapping_sub(earlier.counts().count());
-        let mut earlier_octaves = earlier.cells().octaves().peekable();
-        for (octave, cells) in now.cells().octaves() {
+        let mut earlier_octaves = earlier.bucket_counts().octaves().peekable();
+        for (octave, cells) in now.bucket_counts().octaves() {
             let cells = self.push_octave(octave, cells);
             let is_monotonic = match earlier_octaves.next_if(|(index, _)| *index == octave) {
                 Some((_, Cells::U8(before))) => subtract(cells, before),
@@ -219,7 +219,7 @@ mod tests {
         let mut increase = HistogramIncrease::default();
         let mut since = |now: HistogramSnapshot| {
             let change = increase.set(&now, Some(&earlier));
-            assert_eq!(increase.has_detail(), increase.count() == 0);
+            assert_eq!(increase.is_detail_complete(), increase.count() == 0);
             (change, increase.cumulative().to_vec(), increase.count(), increase.sum())
         };
         assert_eq!(since(earlier.clone()), (Change::Unchanged, vec![0, 0], 0, 0.0));

@@ -94,8 +94,8 @@ proptest! {
         let before = snapshot(Precision::Two, &before);
         let after = snapshot(Precision::Two, &after);
         let mut gain = Gain::default();
-        let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();
-        let is_monotonic = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
+        let counts: std::collections::HashMap<_, _> = after.bucket_counts().ordinals().collect();
+        let is_monotonic = before.bucket_counts().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
         // An engine never produces a power-of-two range in which one bucket falls and another rises
         // while the count and the sum stay the same. `Gain::set` does not detect that case, so the
         // test skips it.

@@ -84,8 +84,8 @@ impl HistogramSnapshot {
         });
         // Without an exact count, fall back to the HDR buckets, provided that they hold all values.
         match exact {
-            None if self.has_detail() && bound < 0.0 => Some(0),
-            None if self.has_detail() => {
+            None if self.is_detail_complete() && bound < 0.0 => Some(0),
+            None if self.is_detail_complete() => {
                 self.counts.cumulative(&[to_recorded_unit(bound, self.unit)]).next()
             }
             exact => exact,

@@ -23,7 +23,7 @@ fn graphite_stores_the_recorded_values() {
         stored(match name.strip_prefix(histogram) {
             Some(suffix) => file_of(&suffix[1..]),
             None if peer.is_empty() => format!("{name}.wsp").into(),
-            None => carbon::tagged(&format!("{name};peer={peer}")),
+            None => carbon::tagged_series_file(&format!("{name};peer={peer}")),
         })
     };
     let target = Target::graphite(carbon.address.to_string());

@@ -4,7 +4,7 @@ use super::{Folder, query_json};
 use tachometer::Target;
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
-use test_support::push::real::Real;
+use test_support::push::real::RealServer;
 use test_support::servers;
 
 #[test]
@@ -24,9 +24,9 @@ fn influxdb_stores_the_recorded_values() {
     std::fs::write(folder.path("config"), config).unwrap();
     let start = || {
         let arguments = ["-config", &folder.path("config")];
-        let server = Real::start("influxd", &arguments, address, "/query?q=SHOW%20DATABASES");
+        let server = RealServer::start("influxd", &arguments, address, "/query?q=SHOW%20DATABASES");
         // This does nothing if the database exists.
-        let create = format!("/query?q={}", servers::encoded("CREATE DATABASE \"a&b\""));
+        let create = format!("/query?q={}", servers::percent_encoded("CREATE DATABASE \"a&b\""));
         assert_eq!(servers::http_request(address, "POST", &create, "", b"").unwrap().0, 200);
         server
     };

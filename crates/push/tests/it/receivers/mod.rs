@@ -41,7 +41,8 @@ impl Drop for Folder {
 
 /// Appends `=query` to `path`, requests it, and parses the response as JSON.
 fn query_json(address: SocketAddr, path: &str, query: &str) -> serde_json::Value {
-    serde_json::from_str(&get(address, &format!("{path}={}", servers::encoded(query)))).unwrap()
+    serde_json::from_str(&get(address, &format!("{path}={}", servers::percent_encoded(query))))
+        .unwrap()
 }
 
 /// Evaluates a PromQL query at the Unix time `time_ms`. Returns `None` if the result is empty.

@@ -9,8 +9,8 @@ use tachometer::{Target, Temporality};
 use test_support::loopback::{free_addresses, wait, wait_until};
 use test_support::otlp::rotel;
 use test_support::push::load::{self, Load, PEERS, SNAPSHOTS, Samples};
-use test_support::push::real::Real;
-use test_support::push::steps::{eager, wait_until_delivered};
+use test_support::push::real::RealServer;
+use test_support::push::steps::{wait_until_delivered, with_short_intervals};
 
 const HISTOGRAM: &str = "raft_commit_latency_seconds";
 
@@ -62,7 +62,9 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     let running = collector.start();
     let load = Load::new();
     let target = Target::otlp(format!("http://{}", collector.http));
-    let pusher = load.steps.push(eager(target.temporality(Temporality::Delta).gzip(true)));
+    let pusher = load
+        .steps
+        .start_pusher(with_short_intervals(target.temporality(Temporality::Delta).gzip(true)));
     load.step(&pusher, 1..=10);
     wait_until_delivered(&pusher);
     drop(running);
@@ -72,7 +74,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     // request after it.
     for snapshot in 12..=20 {
         load.record(snapshot);
-        load.steps.work();
+        load.steps.record_and_advance();
         load.steps.engine.refresh();
     }
     assert_eq!(pusher.status()[0].waiting, 1);
@@ -80,7 +82,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     wait_until_delivered(&pusher);
     load.step(&pusher, 21..=SNAPSHOTS - 1);
     load.record(SNAPSHOTS);
-    load.steps.work();
+    load.steps.record_and_advance();
     let flush = pusher.stop();
     assert!(flush.is_complete(), "{flush:?}");
 
@@ -149,7 +151,7 @@ impl Collector {
         Collector { folder, http: addresses[0], grpc: addresses[1] }
     }
 
-    fn start(&self) -> Real {
+    fn start(&self) -> RealServer {
         let command = format!(
             "exec '{}' start --exporter blackhole --debug-log metrics \
              --debug-log-verbosity detailed --otlp-http-endpoint {} --otlp-grpc-endpoint {} \
@@ -161,7 +163,7 @@ impl Collector {
             self.folder.path("log"),
             self.folder.path("out")
         );
-        Real::start("sh", &["-c", &command], self.http, "")
+        RealServer::start("sh", &["-c", &command], self.http, "")
     }
 
     /// Returns the printed points of the metric `name`, in order. Unless `peer` is empty, returns

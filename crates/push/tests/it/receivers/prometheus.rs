@@ -4,7 +4,7 @@ use super::{Folder, promql, query_json};
 use tachometer::{RemoteWriteVersion, Target};
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
-use test_support::push::real::Real;
+use test_support::push::real::RealServer;
 
 #[test]
 #[ignore = "needs Prometheus"]
@@ -30,7 +30,7 @@ fn assert_prometheus_stores_all(features: &[&str]) {
     ];
     let arguments = arguments.iter().map(String::as_str).chain(features.iter().copied());
     let arguments: Vec<&str> = arguments.collect();
-    let start = || Real::start("prometheus", &arguments, address, "/-/ready");
+    let start = || RealServer::start("prometheus", &arguments, address, "/-/ready");
     // Without the feature, Prometheus rejects native histograms. The target then switches to
     // classic histograms, and also converts the payloads that are already queued.
     let is_native = !features.is_empty();

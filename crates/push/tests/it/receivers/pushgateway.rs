@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 use tachometer::Target;
 use test_support::loopback::{free_address, wait, wait_until};
 use test_support::push::fake::FakeServer;
-use test_support::push::load::{self, LEAVING, Load, PEERS, SNAPSHOTS};
-use test_support::push::real::{Real, get};
-use test_support::push::steps::eager;
+use test_support::push::load::{self, Load, PEERS, REMOVAL_DELAY_SNAPSHOTS, SNAPSHOTS};
+use test_support::push::real::{RealServer, get};
+use test_support::push::steps::with_short_intervals;
 
 /// A label value that must be encoded in a path.
 const INSTANCE: &str = "a/b c \u{e9}";
@@ -22,10 +22,12 @@ fn pushgateway_holds_the_latest_snapshot() {
     let listen = format!("--web.listen-address={address}");
     // Debian's build defaults to a shared persistence file.
     let file = format!("--persistence.file={}", folder.path("data"));
-    let start = || Real::start("prometheus-pushgateway", &[&listen, &file], address, "/-/ready");
+    let start =
+        || RealServer::start("prometheus-pushgateway", &[&listen, &file], address, "/-/ready");
     let load = Load::new();
     let target = Target::pushgateway(format!("http://{address}/"), "batch");
-    let pusher = load.steps.push(eager(target.grouping("instance", INSTANCE)));
+    let pusher =
+        load.steps.start_pusher(with_short_intervals(target.grouping("instance", INSTANCE)));
     let step = |snapshot: u64| {
         load.step(&pusher, snapshot..=snapshot);
         wait(|| check_gateway(address, snapshot, snapshot));
@@ -40,7 +42,7 @@ fn pushgateway_holds_the_latest_snapshot() {
     wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
     for snapshot in 12..=16 {
         load.record(snapshot);
-        load.steps.work();
+        load.steps.record_and_advance();
         load.steps.engine.refresh();
     }
     // Only the payload in flight and the latest are kept, because the latest supersedes the others.
@@ -51,7 +53,7 @@ fn pushgateway_holds_the_latest_snapshot() {
         step(snapshot);
     }
     load.record(SNAPSHOTS);
-    load.steps.work();
+    load.steps.record_and_advance();
     assert!(pusher.stop().is_complete());
     check_gateway(address, SNAPSHOTS, SNAPSHOTS).unwrap();
 }
@@ -60,10 +62,10 @@ fn pushgateway_holds_the_latest_snapshot() {
 fn series_that_end_during_an_outage_reach_the_pushgateway() {
     let (load, address) = (Load::new(), free_address());
     let target = Target::pushgateway(format!("http://{address}"), "batch");
-    let pusher = load.steps.push(eager(target));
+    let pusher = load.steps.start_pusher(with_short_intervals(target));
     for snapshot in 1..PEERS {
         load.record(snapshot);
-        load.steps.work();
+        load.steps.record_and_advance();
         load.steps.engine.refresh();
         // Wait, so that each peer's series gets its own payload, which the next payload supersedes.
         wait_until("a payload", || {
@@ -113,8 +115,8 @@ fn check_gateway(address: SocketAddr, snapshot: u64, first_new: u64) -> Result<(
     let peers = page.lines().filter(|line| line.starts_with("peers_total{")).count();
     let has_final_value =
         |&n: &u64| value("peers_total", &format!(",peer=\"{}\"", n % PEERS)) == Some(n as f64);
-    // A removed peer can remain in `LEAVING` further snapshots.
-    let oldest = first_new.saturating_sub(LEAVING + 1).max(1);
+    // A removed peer can remain in `REMOVAL_DELAY_SNAPSHOTS` further snapshots.
+    let oldest = first_new.saturating_sub(REMOVAL_DELAY_SNAPSHOTS + 1).max(1);
     let matching_peers = (oldest..=snapshot).rev().take_while(has_final_value).count();
     if matching_peers == 0 || matching_peers != peers {
         return Err(format!("{matching_peers} of {peers} peers match snapshot {snapshot}: {page}"));

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use tachometer::Target;
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
-use test_support::push::real::{Real, get};
+use test_support::push::real::{RealServer, get};
 use test_support::servers;
 
 /// A query for the histogram's median, and the factor by which the result may be off. Adjacent
@@ -63,7 +63,7 @@ fn assert_victoria_metrics_stores_all(
     let (folder, address) = (Folder::new(&format!("victoria-{variant}")), free_address());
     let data = format!("-storageDataPath={}", folder.path("data"));
     let listen = format!("-httpListenAddr={address}");
-    let start = || Real::start("victoria-metrics", &[&listen, &data], address, "/health");
+    let start = || RealServer::start("victoria-metrics", &[&listen, &data], address, "/health");
     let load = Load::new();
     let target = target(&format!("http://{address}"));
     let _server = load.assert_delivered_across_restart(target, start, |name, peer| {
@@ -79,7 +79,7 @@ fn assert_victoria_metrics_stores_all(
 fn samples(address: SocketAddr, name: &str, peer: &str) -> Samples {
     // Flush, because samples otherwise become visible only after a delay.
     get(address, "/internal/force_flush");
-    let series = servers::encoded(&format!("{name}{{peer=\"{peer}\"}}"));
+    let series = servers::percent_encoded(&format!("{name}{{peer=\"{peer}\"}}"));
     let page = get(address, &format!("/api/v1/export?match[]={series}&start=0&reduce_mem_usage=1"));
     let parse_line = |line: &str| {
         // Some staleness markers are exported as `NaN`, which is not valid JSON.

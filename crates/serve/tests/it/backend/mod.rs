@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::net::SocketAddr;
 use tachometer::backend::BackendBuilder;
 use tachometer::{Backend, Engine, Listener, ManualClock, Registry};
-use test_support::servers::{encoded, http_request};
+use test_support::servers::{http_request, percent_encoded};
 
 const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
@@ -60,7 +60,9 @@ impl Proxy {
 
 /// Encodes `parameters` as a form or query string.
 fn form(parameters: &[(&str, &str)]) -> String {
-    let pair = |(name, value): &(&str, &str)| format!("{}={}", encoded(name), encoded(value));
+    let pair = |(name, value): &(&str, &str)| {
+        format!("{}={}", percent_encoded(name), percent_encoded(value))
+    };
     parameters.iter().map(pair).collect::<Vec<_>>().join("&")
 }
 

@@ -13,7 +13,7 @@ use tachometer::{Backend, Engine, Listener, ManualClock, Registry, Target};
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
 use test_support::promql::remote;
-use test_support::push::steps::{Steps, eager, wait_until_delivered};
+use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
 use test_support::servers::{self, http_request};
 
 /// The flags with which Prometheus accepts remote writes, including native histograms.
@@ -27,7 +27,8 @@ pub fn push_snapshots(address: SocketAddr, classic: bool) -> Steps {
     let steps = Steps::new();
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
     let target = target.grouping("instance", "");
-    let pusher = steps.push(eager(target).classic_histograms(classic).end_series(false));
+    let pusher = steps
+        .start_pusher(with_short_intervals(target).classic_histograms(classic).end_series(false));
     for _ in 1..=40 {
         steps.step(&pusher);
     }
@@ -208,12 +209,12 @@ fn fetched_samples_match_a_local_source() {
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
     // `/metrics/aggregated` gives the same response over the backend as over a local source with
     // the same samples.
-    let clock = ManualClock::at(Duration::from_millis(data::START as u64));
+    let clock = ManualClock::at(Duration::from_millis(data::START_MS as u64));
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
     let builder = Listener::builder().query(memory.clone(), Settings::default());
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let proxy = Proxy::for_address(prometheus.address());
-    let time_ms = data::START + 3_600_000;
+    let time_ms = data::START_MS + 3_600_000;
     for parameters in ["", "&window=1h", "&by=job"] {
         let target = format!("/metrics/aggregated?time={}{parameters}", time_ms / 1000);
         let (status, theirs) = proxy.get(&target);

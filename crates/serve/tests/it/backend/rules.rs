@@ -9,7 +9,7 @@ use tachometer::Backend;
 use tachometer::query::{Labels, STALE};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::prometheus::server::Prometheus;
-use test_support::promql::data::Sent;
+use test_support::promql::data::SentSeries;
 use test_support::promql::remote::Connection;
 use test_support::push::fake::{FakeServer, send_text};
 use test_support::servers;
@@ -105,7 +105,7 @@ fn now_ms() -> i64 {
 /// Returns the times, in milliseconds, at which `alert` was firing in Prometheus.
 fn firing_times(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}[5m]");
-    let path = format!("/api/v1/query?query={}", servers::encoded(&query));
+    let path = format!("/api/v1/query?query={}", servers::percent_encoded(&query));
     let (_, body) = servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
     let response: Value = serde_json::from_str(&body).unwrap();
     let series = response["data"]["result"].as_array().unwrap_or_else(|| panic!("{body}"));
@@ -125,7 +125,11 @@ fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
     let mut write = |value: f64| {
         let labels = Labels::new([("__name__", "thing"), ("name", name)]);
         let time = now_ms();
-        connection.write(&[Sent { labels, floats: vec![(time, value)], natives: Vec::new() }]);
+        connection.write(&[SentSeries {
+            labels,
+            floats: vec![(time, value)],
+            natives: Vec::new(),
+        }]);
         in_flight.push((time, now_ms()));
         time
     };

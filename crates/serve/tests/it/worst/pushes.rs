@@ -9,8 +9,8 @@ use tachometer::{Pusher, Target, TextEncoder, Worst};
 use test_support::loopback::wait_until;
 use test_support::prometheus::server::Prometheus;
 use test_support::push::fake::FakeServer;
-use test_support::push::steps::eager;
-use test_support::servers::{encoded, http_request};
+use test_support::push::steps::with_short_intervals;
+use test_support::servers::{http_request, percent_encoded};
 
 /// The time between steps, in seconds.
 const INTERVAL: u64 = 15;
@@ -33,7 +33,7 @@ fn push(
 ) {
     let mut pusher = Pusher::builder(&process.engine);
     for (at, target) in targets.into_iter().enumerate() {
-        pusher = pusher.target(at.to_string(), eager(target));
+        pusher = pusher.target(at.to_string(), with_short_intervals(target));
     }
     let pusher = pusher.start().unwrap();
     for step in 1..=steps {
@@ -112,7 +112,7 @@ fn prometheus_computes_the_true_totals_and_rates() {
     // Returns a query's values from the tenth step to the second-to-last step.
     let range = |query: &str| -> Vec<f64> {
         let (start, end) = (start_seconds + 10 * INTERVAL, start_seconds + (STEPS - 1) * INTERVAL);
-        let query = encoded(query);
+        let query = percent_encoded(query);
         let path =
             format!("/api/v1/query_range?query={query}&start={start}&end={end}&step={INTERVAL}");
         let (_, body) = http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
