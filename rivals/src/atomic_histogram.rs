@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bench_workloads::application::{self, Group};
-use bench_workloads::shapes::{self, Handles};
+use bench_workloads::shapes::{self, StepMetrics};
 use histogram::AtomicHistogram;
 
 use crate::harness::{Recording, Rival};
@@ -99,7 +99,7 @@ impl application::Library for Atomic {
 }
 
 impl shapes::Library for Atomic {
-    type Handles = Handles<AtomicU64, AtomicHistogram, AtomicU64>;
+    type Handles = StepMetrics<AtomicU64, AtomicHistogram, AtomicU64>;
 
     const HAS_LABELS: bool = false;
 

@@ -5,7 +5,7 @@
 //! which model different kinds of application, use `'static` label values, which need no copy.
 
 use bench_workloads::application::{self, Group};
-use bench_workloads::shapes::{self, Handles};
+use bench_workloads::shapes::{self, StepMetrics};
 use fastmetrics::metrics::counter::Counter;
 use fastmetrics::metrics::family::Family;
 use fastmetrics::metrics::gauge::Gauge;
@@ -114,10 +114,10 @@ impl application::Library for FastMetrics {
 type Labelled<M> = Family<[&'static str; 2], M>;
 
 /// The counter, histogram and gauge families of the `shapes` workloads.
-struct Families(Handles<Labelled<Counter>, Labelled<Histogram>, Labelled<Gauge>>);
+struct Families(StepMetrics<Labelled<Counter>, Labelled<Histogram>, Labelled<Gauge>>);
 
 impl shapes::Library for Families {
-    type Handles = Handles<Counter, Histogram, Gauge>;
+    type Handles = StepMetrics<Counter, Histogram, Gauge>;
 
     fn start() -> Self {
         let histogram = |_| Family::new(|| Histogram::new(shapes::bounds_seconds()));

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bench_workloads::application::{Group, Library, Register, register};
-use bench_workloads::shapes::{self, Handles};
+use bench_workloads::shapes::{self, StepMetrics};
 use prometheus::core::Collector;
 use prometheus::{
     Encoder, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
@@ -111,10 +111,10 @@ impl Rival for Shared {
 }
 
 /// The labelled metrics of the [`shapes`] workloads, which model different kinds of application.
-struct Vectors(Handles<IntCounterVec, HistogramVec, IntGaugeVec>);
+struct Vectors(StepMetrics<IntCounterVec, HistogramVec, IntGaugeVec>);
 
 impl shapes::Library for Vectors {
-    type Handles = Handles<IntCounter, Histogram, IntGauge>;
+    type Handles = StepMetrics<IntCounter, Histogram, IntGauge>;
 
     fn start() -> Self {
         let options = |name: &str| Opts::new(name, workload::HELP);

@@ -441,8 +441,8 @@ fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result
     let url = Url::parse(url).map_err(bad_url)?;
     Dialer::check_settings(&url, http)?;
     check_headers(&http.headers, url_kind)?;
-    // Collect the secrets of the configured query now. The parameters that are added below are not
-    // secret.
+    // The configured URL's query string may contain secrets, which `options` redacts from errors.
+    // Create `options` first, because the parameters that are added below are not secret.
     let options = Options::redacting_query(&url);
     let url = match url_kind {
         UrlKind::Exact => url,

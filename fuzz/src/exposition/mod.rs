@@ -115,7 +115,7 @@ pub fn run(plan: &Plan) {
         constant_labels.clear();
         engine = start(&constant_labels);
     }
-    let engine = engine.expect("no labels");
+    let engine = engine.expect("an engine without constant labels always starts");
     let first = engine.refresh();
     let mut encoder = TextEncoder::new();
     let text = encode(&mut encoder, &first);
@@ -232,7 +232,8 @@ impl Metric {
                 for amount in self.amounts() {
                     let (trace, span) = exemplar_ids(amount.value);
                     match amount.times {
-                        // The `protobuf` target also uses this type, and checks the exemplars.
+                        // The exemplars are checked by the `protobuf` target, which also runs this
+                        // code.
                         1 => histogram.record_with_exemplar(amount.value, trace, span),
                         times => histogram.record_n(amount.value, times.into()),
                     }

@@ -18,7 +18,7 @@ pub struct Resolver {
     retained_handles: usize,
     /// The number of replaced registries whose handles are kept.
     old_registries: usize,
-    /// The most recently used registry, as an index, and metric.
+    /// The index of the most recently used registry, and the metric that was used in it.
     last_used: (usize, Metric),
 }
 
@@ -65,8 +65,8 @@ impl Resolver {
         let mut instance_index = usize::from(step.instance);
         let open = self.open_groups[worker];
         let wrap_index = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
-        // Returns the subject's metric. A subject without a metric repeats the last one, and also
-        // changes `instance_index` to that metric's registry.
+        // Returns the metric that an operation names. If it names none, this repeats the last
+        // metric, and changes `instance_index` to that metric's registry.
         let mut select_metric = |subject: Subject| {
             if let Some(metric) = subject.0 {
                 self.last_used = (instance_index, metric);

@@ -22,7 +22,7 @@ pub fn bounds_seconds() -> Vec<f64> {
 }
 
 /// The counters, the histograms and the gauge of one step, as handles or as families.
-pub type Handles<C, H, G> = ([C; 3], [H; 2], G);
+pub type StepMetrics<C, H, G> = ([C; 3], [H; 2], G);
 
 /// A metrics library with labelled series.
 pub trait Library: Sized + 'static {
@@ -126,7 +126,7 @@ impl Metrics for Nothing {
 #[derive(Debug)]
 pub struct Tachometer {
     engine: Engine,
-    families: Handles<Family<Counter, 2>, Family<Histogram, 2>, Family<Gauge, 2>>,
+    families: StepMetrics<Family<Counter, 2>, Family<Histogram, 2>, Family<Gauge, 2>>,
 }
 
 /// The message for `expect`.
@@ -138,7 +138,7 @@ fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> Family<M, 2
 }
 
 impl Library for Tachometer {
-    type Handles = Handles<Counter, Histogram, Gauge>;
+    type Handles = StepMetrics<Counter, Histogram, Gauge>;
 
     fn start() -> Self {
         let registry = Registry::new();

@@ -19,8 +19,8 @@ use crate::application::XorShift;
 use crate::report::{self, Columns, Figures};
 use crate::system::{Usage, ticks};
 pub use library::{
-    COUNTERS, GAUGE, HISTOGRAMS, Handles, LABELS, Library, Metrics, Nothing, Register, Tachometer,
-    bounds_seconds, register,
+    COUNTERS, GAUGE, HISTOGRAMS, LABELS, Library, Metrics, Nothing, Register, StepMetrics,
+    Tachometer, bounds_seconds, register,
 };
 
 /// The groups of an application, its pace, and how it finds its series.

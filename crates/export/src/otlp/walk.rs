@@ -271,6 +271,7 @@ impl<F: Format> Walk<'_, F> {
         let start = self.start_time(change, point);
         let Scratch { buckets: exponential, increase, .. } = &mut *self.scratch;
         let (count, octaves) = (increase.count(), increase.octaves());
+        // `ends` identifies the lowest and the highest bucket that received values.
         let (ends, buckets) = match current.explicit() {
             Some(explicit) => {
                 let (bounds, cumulative) = (explicit.bounds(), increase.cumulative());

@@ -55,8 +55,8 @@ impl RecordedSeries {
         }
     }
 
-    /// Returns the memory used for the stored series. Refused series are excluded, because their
-    /// number depends only on the rules.
+    /// Returns the memory that the map `entries` uses. Entries of refused series are excluded,
+    /// because their number depends only on the rules.
     pub(crate) fn heap_bytes(&self) -> usize {
         (self.entries.len() - self.refused) * LabelMap::<Entry>::ENTRY_BYTES
     }
@@ -137,8 +137,9 @@ impl Store {
         }
     }
 
-    /// Returns the ID for a newly recorded series. Returns [`REFUSED`] if its labels cannot be
-    /// stored, and `None` if the store has no capacity for it.
+    /// Returns the ID for a newly recorded series. A series with invalid labels is never stored,
+    /// and gets the placeholder ID [`REFUSED`]. Returns `None` if the store lacks capacity, in
+    /// which case the series can be tried again later.
     fn admit_recorded(&mut self, labels: &Labels) -> Option<u32> {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.find(&key) {

@@ -35,8 +35,8 @@ impl SeriesData {
     /// increases in each [`Stretch`] of rows, and in the interruptions when it was not observed.
     pub(crate) fn increase(&self, after: i64) -> u64 {
         let mut increase = 0_u64;
-        for (last, first) in self.interruptions(after) {
-            increase = increase.wrapping_add(first.value().saturating_sub(last.value()));
+        for (before, resumed) in self.interruptions(after) {
+            increase = increase.wrapping_add(resumed.value().saturating_sub(before.value()));
         }
         for stretch in self.stretches(after, i64::MAX) {
             let baseline = stretch.baseline().map_or(0, Cell::value);
@@ -50,12 +50,13 @@ impl SeriesData {
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
         let mut increase = self.cumulative_increase(after, i64::MAX, |cell| exported(cell.value()));
-        for (last, first) in self.interruptions(after) {
-            increase += (exported(first.value()) - exported(last.value())).max(0.0);
+        for (before, resumed) in self.interruptions(after) {
+            increase += (exported(resumed.value()) - exported(before.value())).max(0.0);
         }
         if self.key.definition.kind == Kind::Gauge {
             // Version 1 of the log format stored some counters as gauges. A gauge's decrease is not
-            // marked as a reset, so `increase` lacks the value before each decrease. Add it here.
+            // marked as a reset, so the sum above counts a drop from 10 to 3 as -7 instead of +3.
+            // Adding the value before each decrease corrects that.
             let mut previous = None;
             self.for_each_scalar(|time, value| {
                 let value = value.map(exported);

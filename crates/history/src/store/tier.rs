@@ -104,7 +104,7 @@ pub(crate) struct RowPosition {
 #[derive(Clone, Debug)]
 pub(crate) struct BlockRows {
     pub(crate) block: u32,
-    /// The index of the first row in the block.
+    /// The position within the block at which these rows start.
     pub(crate) index: u16,
     /// The numbers of the rows in the tier.
     pub(crate) rows: Range<u64>,
@@ -218,14 +218,14 @@ impl Tier {
     /// Closes the open block, which must have rows, and returns its number.
     pub(crate) fn close(&mut self) -> u32 {
         let (number, times) = (self.open_block(), std::mem::take(&mut self.open));
-        // The times are packed as integers, not as the bits of floats (`false`).
-        let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
+        let is_float = false;
+        let integers: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let closed = ClosedBlock {
             first: times[0],
             last: times[times.len() - 1],
             start: self.rows - times.len() as u64,
             rows: times.len(),
-            times: numbers::pack(&bits, false).into(),
+            times: numbers::pack(&integers, is_float).into(),
         };
         self.open_bytes = 0;
         self.closed_bytes += closed.bytes();

@@ -23,7 +23,8 @@ thread_local! {
     static GAUGES_AT_FORK: Cell<ManuallyDrop<Vec<(usize, u64)>>> = const { Cell::new(ManuallyDrop::new(Vec::new())) };
 }
 
-/// Lets a forked child keep the value of the gauge in a slot that was just allocated.
+/// Lets a forked child keep the value of the gauge in `slot`. Call this right after allocating the
+/// slot.
 pub fn keep_across_forks(slot: usize) {
     INHERITED.set(slot, true);
 }

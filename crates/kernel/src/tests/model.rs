@@ -61,11 +61,12 @@ fn compare_with_totals(seed: u64) {
                 let (at, n) = (random.below(8), random.next());
                 updates.push(if random.below(2) == 0 {
                     // Most values have a weight of 1. They have up to 1, 5, 9 or 50 bits.
-                    let (at, n) = (at % 3, [1, 1, 1, 3][random.below(4)]);
+                    let histogram = at % 3;
+                    let weight = [1, 1, 1, 3][random.below(4)];
                     let value = random.next() >> [63, 59, 55, 14][random.below(4)];
-                    counts[at].record_n(value, n);
-                    recent_extremes[at].widen(Extremes::new(value, value));
-                    Update::Record { slot: histograms[at], value, n }
+                    counts[histogram].record_n(value, weight);
+                    recent_extremes[histogram].widen(Extremes::new(value, value));
+                    Update::Record { slot: histograms[histogram], value, n: weight }
                 } else if at % 2 == 0 {
                     totals[at] = totals[at].wrapping_add(n);
                     Update::Add { slot: scalars[at], n }
@@ -83,7 +84,8 @@ fn compare_with_totals(seed: u64) {
             // Worker 2 is the guest, which has no journal to fill.
             let path = random.below(if worker == 2 { 5 } else { 7 });
             workers[worker].run(move || apply_by_path(path, &updates));
-            // Occasionally replace a thread, or read the journals (under 1% full) between cuts.
+            // Occasionally replace a thread, or read the journals between cuts. `poll` returns how
+            // full they were, which must be under 1%.
             match random.below(12) {
                 0 => workers[0] = Worker::new(),
                 1 => assert!(locks::cutter().poll() < 0.01),

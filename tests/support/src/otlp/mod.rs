@@ -1,4 +1,4 @@
-//! An OTLP decoder and a real collector.
+//! Receivers for OTLP: a decoder in `oracle`, and a real collector in `rotel`.
 
 pub mod oracle;
 pub mod rotel;
