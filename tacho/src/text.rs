@@ -20,14 +20,24 @@ pub fn format_integer(number: u64) -> String {
 /// Formats a duration with three significant figures: `412 µs`, `1.23 ms`, `12.5 s`.
 pub fn format_duration(duration: Duration) -> String {
     let seconds = duration.as_secs_f64();
+    // Each range ends where its values would be rounded up to 1000.
     let (value, unit) = match duration.as_nanos() {
         0..1_000 => return format!("{} ns", duration.as_nanos()),
-        1_000..1_000_000 => (seconds * 1e6, "µs"),
-        1_000_000..1_000_000_000 => (seconds * 1e3, "ms"),
+        1_000..999_500 => (seconds * 1e6, "µs"),
+        999_500..999_500_000 => (seconds * 1e3, "ms"),
         _ => (seconds, "s"),
     };
-    let decimals = if value < 10.0 { 2 } else { usize::from(value < 100.0) };
+    let decimals = decimals_for_three_figures(value);
     format!("{value:.decimals$} {unit}")
+}
+
+/// Returns the number of decimals that gives `value` three digits after rounding.
+pub fn decimals_for_three_figures(value: f64) -> usize {
+    match value.abs() {
+        ..9.995 => 2,
+        ..99.95 => 1,
+        _ => 0,
+    }
 }
 
 /// Formats a number of bytes in mebibytes, as in `12.5 MiB`.
@@ -75,6 +85,20 @@ mod tests {
             .map(|ns| format_duration(Duration::from_nanos(ns)));
         let expected = ["7 ns", "1.23 µs", "45.7 µs", "999 µs", "1.23 ms", "56.8 ms", "2.50 s"];
         assert_eq!(texts, expected);
+    }
+
+    #[test]
+    fn a_duration_that_rounds_up_moves_to_the_next_unit_or_loses_a_decimal() {
+        for (ns, expected) in [
+            (9_996, "10.0 µs"),
+            (99_960, "100 µs"),
+            (999_499, "999 µs"),
+            (999_500, "1.00 ms"),
+            (999_499_999, "999 ms"),
+            (999_500_000, "1.00 s"),
+        ] {
+            assert_eq!(format_duration(Duration::from_nanos(ns)), expected);
+        }
     }
 
     #[test]

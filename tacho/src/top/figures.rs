@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::text::format_duration;
+use crate::text::{decimals_for_three_figures, format_duration};
 
 const SI_PREFIXES: [&str; 5] = ["", "k", "M", "G", "T"];
 const BYTE_UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
@@ -54,16 +54,13 @@ fn format_signed_seconds(value: f64) -> String {
 fn format_scaled(value: f64, base: f64, units: &[&str]) -> String {
     let mut scaled = value;
     let mut unit = 0;
-    while scaled.abs() >= base && unit + 1 < units.len() {
+    // Compare the rounded value, so that 999.7 becomes `1.00k` rather than `1000`.
+    while scaled.abs().round() >= base && unit + 1 < units.len() {
         scaled /= base;
         unit += 1;
     }
-    let decimals = match scaled.abs() {
-        _ if unit == 0 && scaled.fract() == 0.0 => 0,
-        size if size < 10.0 => 2,
-        size if size < 100.0 => 1,
-        _ => 0,
-    };
+    let is_unscaled_integer = unit == 0 && scaled.fract() == 0.0;
+    let decimals = if is_unscaled_integer { 0 } else { decimals_for_three_figures(scaled) };
     // A unit of bytes follows a space (`1.50 KiB`), but a bare prefix does not (`1.50k`).
     let gap = if units[unit].len() > 1 || units[unit] == "B" { " " } else { "" };
     format!("{scaled:.decimals$}{gap}{}", units[unit])

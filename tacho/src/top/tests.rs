@@ -236,6 +236,20 @@ fn figures_have_their_unit() {
 }
 
 #[test]
+fn a_value_that_rounds_up_moves_to_the_next_unit_or_loses_a_decimal() {
+    for (value, unit, expected) in [
+        (9.996, "number", "10.0"),
+        (999.4, "number", "999"),
+        (999.5, "number", "1.00k"),
+        (-999_999.0, "per_second", "-1.00M/s"),
+        (1023.0, "bytes", "1023 B"),
+        (1_048_575.0, "bytes", "1.00 MiB"),
+    ] {
+        assert_eq!(figures::format_value(value, unit), expected);
+    }
+}
+
+#[test]
 fn a_reported_time_that_is_out_of_range_is_ignored() {
     let health = Health { generated_at: Some(1e19), ..Health::default() };
     assert!(health.now() < Duration::from_secs(100_000_000_000));
