@@ -86,13 +86,26 @@ pub fn merge(
 /// Updates `sources` to poll the `wanted` targets, without restarting unchanged ones. `active`
 /// holds the targets that are being polled, and is updated to match.
 ///
-/// A target that cannot be added is skipped, and the first such error is returned.
+/// # Errors
+///
+/// If a source cannot be created, for example because its token file is missing, nothing is
+/// changed. If a source cannot be started, all other changes are still applied, and the first such
+/// error is returned.
 pub fn sync_sources(
     sources: &Sources,
     active: &mut TargetConfigs,
     wanted: &TargetConfigs,
     with_type_check: impl Fn(Box<dyn Source>) -> TypeCheckedSource,
 ) -> anyhow::Result<()> {
+    let failure = |name: &str| format!("cannot scrape target {name}");
+    let mut new_sources = Vec::new();
+    for (name, config) in wanted {
+        if active.get(name) != Some(config) {
+            let (source, settings) = config.source(name).with_context(|| failure(name))?;
+            new_sources.push((name, source, settings));
+        }
+    }
+
     active.retain(|name, active_config| {
         let is_unchanged = wanted.get(name) == Some(active_config);
         if !is_unchanged {
@@ -100,23 +113,14 @@ pub fn sync_sources(
         }
         is_unchanged
     });
+
     let mut result = Ok(());
-    for (name, config) in wanted {
-        if active.contains_key(name) {
-            continue;
+    for (name, source, settings) in new_sources {
+        let add_result = sources.add(with_type_check(source), settings.up_metric(true));
+        if add_result.is_ok() {
+            active.insert(name.clone(), wanted[name].clone());
         }
-        let added = config
-            .source(name)
-            .and_then(|(source, poll)| sources.add(with_type_check(source), poll.up_metric(true)));
-        match added {
-            Ok(()) => {
-                active.insert(name.clone(), config.clone());
-            }
-            Err(error) => {
-                result =
-                    result.and(Err(error).with_context(|| format!("cannot scrape target {name}")));
-            }
-        }
+        result = result.and(add_result.with_context(|| failure(name)));
     }
     result
 }

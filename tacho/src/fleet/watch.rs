@@ -178,50 +178,45 @@ impl Watcher {
         let Some(file) = self.context.config_file.clone() else { return };
         // If the read fails, an editor may be replacing the file, so retry at the next tick.
         let Some(text) = read_config_text(&file) else { return };
-        let context = &mut self.context;
-        if context.config_text.as_ref() == Some(&text) {
+        if self.context.config_text.as_ref() == Some(&text) {
             return;
         }
-        context.config_text = Some(text);
-        // Only the sources are reloaded. The process-wide sections were applied at startup.
-        let loaded = Config::load_all(Some(&file)).map_err(anyhow::Error::from);
-        let result = loaded.and_then(|(config, sections)| {
-            if sections != context.process_sections {
-                context.process_sections = sections;
-                terminal::note_line(format_args!(
-                    "{}: changes to process-wide sections, such as [budget] and [queries], take \
-                     effect only after a restart",
-                    file.display()
-                ));
-            }
-            let wanted = targets::merge(&context.targets, &config, context.interval)?;
-            let recorder = &context.recorder;
-            let with_type_check = |source| recorder.with_type_check(source);
-            targets::sync_sources(
-                &self.shared.sources,
-                &mut context.active_targets,
-                &wanted,
-                with_type_check,
-            )
-        });
-        let reloads = context.recorder.reloads();
+        self.context.config_text = Some(text);
+
+        let previous_targets = self.context.active_targets.clone();
+        let result = self.apply_config(&file);
+        let outcome = if result.is_ok() { Reload::Applied } else { Reload::Refused };
+        self.context.recorder.reloads().at(outcome).inc();
+
+        let file = file.display();
+        let count = self.context.active_targets.len();
         match result {
-            Ok(()) => {
-                reloads.at(Reload::Applied).inc();
-                terminal::note_line(format_args!(
-                    "{} changed; {} targets",
-                    file.display(),
-                    context.active_targets.len()
-                ));
+            Ok(()) => terminal::note_line(format_args!("{file} changed; {count} targets")),
+            Err(error) if self.context.active_targets == previous_targets => {
+                terminal::note(format!("tacho: {file} changed, but was not applied: {error:#}"));
             }
-            Err(error) => {
-                reloads.at(Reload::Refused).inc();
-                terminal::note(format_args!(
-                    "tacho: {} changed, but was not applied: {error:#}",
-                    file.display()
-                ));
-            }
+            Err(error) => terminal::note(format!(
+                "tacho: {file} changed, but was only partly applied ({count} targets): {error:#}"
+            )),
         }
+    }
+
+    /// Loads `file` and applies its targets. All other sections are applied only at startup.
+    fn apply_config(&mut self, file: &Path) -> anyhow::Result<()> {
+        let context = &mut self.context;
+        let (config, sections) = Config::load_all(Some(file))?;
+        if sections != context.process_sections {
+            context.process_sections = sections;
+            terminal::note_line(format_args!(
+                "{}: changes to process-wide sections, such as [budget] and [queries], take \
+                 effect only after a restart",
+                file.display()
+            ));
+        }
+        let wanted = targets::merge(&context.targets, &config, context.interval)?;
+        targets::sync_sources(&self.shared.sources, &mut context.active_targets, &wanted, |source| {
+            context.recorder.with_type_check(source)
+        })
     }
 
     /// Declares the bundles for which a target has series, so that the dashboard shows their

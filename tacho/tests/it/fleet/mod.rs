@@ -5,6 +5,7 @@ mod backend;
 mod etcd;
 mod fixtures;
 mod process;
+mod reload;
 
 use std::fs;
 use std::io::{Read, Write};
