@@ -25,8 +25,7 @@ impl Stamp {
     /// Returns the nanoseconds from `earlier` to `self`, or zero if `earlier` is later.
     #[inline]
     pub fn ns_since(self, earlier: Stamp) -> u64 {
-        let [now, then] = [self, earlier].map(|stamp| tachometer::Stamp::from_bits(stamp.0));
-        now.ns_since(then)
+        tachometer::Stamp::from(self).ns_since(earlier.into())
     }
 
     /// The stamp as a number.

@@ -75,14 +75,14 @@ pub(crate) mod tests {
 
     #[test]
     fn useful_work_is_separated_from_polling() {
-        let span = Duration::from_millis(30);
+        let duration = Duration::from_millis(30);
         let (notify_done, done) = channel();
         let (release, released) = channel::<()>();
         let (total_before, useful_before) = (polling_time(), useful_polling_time());
         let thread = thread::spawn(move || {
             rustix::thread::set_name(POLLING_THREAD).unwrap();
-            useful_work(|| spin(span));
-            spin(span);
+            useful_work(|| spin(duration));
+            spin(duration);
             notify_done.send(()).unwrap();
             // Stay alive until the times have been read, because only live threads are counted.
             let _ = released.recv();
@@ -95,6 +95,6 @@ pub(crate) mod tests {
         // The thread spun for 30 ms outside `useful_work`. Expect only 20 ms, because the CPU time
         // of a running thread can be one scheduler tick out of date.
         let min_wasted = Duration::from_millis(20);
-        assert!(useful >= span && total >= useful + min_wasted, "{useful:?} of {total:?}");
+        assert!(useful >= duration && total >= useful + min_wasted, "{useful:?} of {total:?}");
     }
 }

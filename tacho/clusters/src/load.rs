@@ -63,9 +63,9 @@ struct Counters {
 }
 
 /// Adds without an atomic read-modify-write, so `cell` must have a single writer.
-fn add(cell: &AtomicU64, by: u64) {
+fn add(cell: &AtomicU64, amount: u64) {
     // Relaxed: the count publishes nothing else, and its only writer sees its own last store.
-    cell.store(cell.load(Ordering::Relaxed) + by, Ordering::Relaxed);
+    cell.store(cell.load(Ordering::Relaxed) + amount, Ordering::Relaxed);
 }
 
 /// One client's schedule and counters.
@@ -153,15 +153,14 @@ impl Load {
 
     /// Returns the totals so far, without pausing the clients.
     pub fn totals(&self) -> Totals {
-        self.all_counters.iter().fold(Totals::default(), |sum, counters| {
+        let mut totals = Totals::default();
+        for counters in self.all_counters.iter() {
             // Relaxed: see `add`.
-            let read = |cell: &AtomicU64| cell.load(Ordering::Relaxed);
-            Totals {
-                acknowledged: sum.acknowledged + read(&counters.acknowledged),
-                failed: sum.failed + read(&counters.failed),
-                retried: sum.retried + read(&counters.retried),
-            }
-        })
+            totals.acknowledged += counters.acknowledged.load(Ordering::Relaxed);
+            totals.failed += counters.failed.load(Ordering::Relaxed);
+            totals.retried += counters.retried.load(Ordering::Relaxed);
+        }
+        totals
     }
 
     /// Stops the clients, allowing a grace period for in-flight operations.

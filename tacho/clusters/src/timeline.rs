@@ -20,9 +20,9 @@ pub enum Event {
     },
     LeaderElected {
         node: u64,
-        #[serde(serialize_with = "as_seconds", rename = "seconds")]
         /// The time since the previous leader was shut down.
-        took: Duration,
+        #[serde(serialize_with = "as_seconds", rename = "seconds")]
+        downtime: Duration,
     },
     NodeRestarted {
         node: u64,
@@ -129,11 +129,11 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::LeaderKilled { node } => write!(f, "node {node}, the leader, was shut down"),
-            Self::LeaderElected { node, took } => {
+            Self::LeaderElected { node, downtime } => {
                 write!(
                     f,
                     "node {node} became the leader, {} ms after the previous one stopped",
-                    took.as_millis()
+                    downtime.as_millis()
                 )
             }
             Self::NodeRestarted { node } => write!(f, "node {node} was restarted"),
@@ -233,7 +233,7 @@ impl fmt::Display for TimedEvent {
 /// The events of a run, in order.
 #[derive(Debug)]
 pub struct Timeline {
-    started: Instant,
+    started_at: Instant,
     events: Mutex<Events>,
 }
 
@@ -246,11 +246,11 @@ struct Events {
 impl Timeline {
     /// Creates a timeline that starts now.
     pub fn begin() -> Self {
-        Self { started: Instant::now(), events: Mutex::default() }
+        Self { started_at: Instant::now(), events: Mutex::default() }
     }
 
     pub fn elapsed(&self) -> Duration {
-        self.started.elapsed()
+        self.started_at.elapsed()
     }
 
     pub fn add(&self, event: Event) {
@@ -285,10 +285,10 @@ mod tests {
 
     #[test]
     fn names_match_the_json_tags() {
-        let took = Duration::ZERO;
+        let downtime = Duration::ZERO;
         let all = [
             Event::LeaderKilled { node: 1 },
-            Event::LeaderElected { node: 1, took },
+            Event::LeaderElected { node: 1, downtime },
             Event::NodeRestarted { node: 1 },
             Event::FollowerIsolated { node: 1 },
             Event::FollowerReconnected { node: 1 },

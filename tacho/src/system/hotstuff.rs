@@ -91,7 +91,7 @@ impl System for Cluster {
 
     fn start_faults(self: &Arc<Self>, args: &HotStuffArgs, context: &RunContext) -> Tasks {
         let mut tasks = Tasks::new();
-        let wanted = [
+        let fault_flags = [
             (Fault::Stop, args.stop_replica),
             (Fault::Isolate, args.isolate_replica),
             (Fault::Byzantine, args.byzantine_replica),
@@ -99,9 +99,9 @@ impl System for Cluster {
             (Fault::SlowNetwork, args.slow_network),
             (Fault::HaltCommits, args.halt_commits),
         ];
-        for (fault, span) in wanted {
-            let Some(span) = span else { continue };
-            tasks.spawn(fault::inject(fault, self.clone(), span, context.clone()));
+        for (fault, duration) in fault_flags {
+            let Some(duration) = duration else { continue };
+            tasks.spawn(fault::inject(fault, self.clone(), duration, context.clone()));
         }
         tasks
     }
@@ -114,9 +114,9 @@ impl System for Cluster {
         let state = self.status();
         let mut text =
             format!("view {:<6}  blocks {:<7}  behind", state.view, format_integer(state.blocks));
-        for (replica, behind) in &state.behind {
-            let behind = behind.map_or("-".to_owned(), format_integer);
-            text += &format!(" {replica}:{behind}");
+        for (replica, lag) in &state.lags {
+            let lag = lag.map_or("-".to_owned(), format_integer);
+            text += &format!(" {replica}:{lag}");
         }
         text
     }

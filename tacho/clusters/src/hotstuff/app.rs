@@ -16,7 +16,7 @@ use hotstuff_rs::block_tree::accessors::app::AppBlockTreeView;
 use hotstuff_rs::types::update_sets::AppStateUpdates;
 use tachometer::Sampler;
 
-use super::config::{IDLE_BLOCK_EVERY, MAX_BLOCK_TRANSACTIONS, ReplicaId};
+use super::config::{IDLE_BLOCK_INTERVAL, MAX_BLOCK_TRANSACTIONS, ReplicaId};
 use super::ledger::Ledger;
 use super::network::Switch;
 use super::probe::{Probe, Validity};
@@ -37,7 +37,7 @@ thread_local! {
 /// How many copies of each transaction a Byzantine replica puts in its blocks. That replica
 /// proposes only one block in seven, so it takes this many copies for the duplicates to be more
 /// than half of all validated transactions.
-const COPIES: usize = 64;
+const BYZANTINE_COPIES: usize = 64;
 
 /// One replica's application.
 #[derive(Debug)]
@@ -87,17 +87,19 @@ impl App<Store> for Accounts {
         // An earlier block commits only once further blocks are built on it, but this wait does not
         // delay that commit. The block's transactions stay in the pool until they commit, so the
         // wait returns at once.
-        mempool.wait_for_transaction(Instant::now() + IDLE_BLOCK_EVERY);
+        mempool.wait_for_transaction(Instant::now() + IDLE_BLOCK_INTERVAL);
         // Skip the transactions that an ancestor block already contains.
         let is_new_to_chain = |transaction: &Transaction| {
             transaction.nonce > last_nonce(request.block_tree(), transaction.account)
         };
-        let mut chosen = mempool.choose(MAX_BLOCK_TRANSACTIONS, is_new_to_chain);
+        let mut transactions = mempool.choose(MAX_BLOCK_TRANSACTIONS, is_new_to_chain);
         if self.switch.is_byzantine(self.replica) {
-            let copies = chosen.iter().flat_map(|transaction| iter::repeat_n(*transaction, COPIES));
-            chosen = copies.take(MAX_BLOCK_TRANSACTIONS).collect();
+            let copies = transactions
+                .iter()
+                .flat_map(|transaction| iter::repeat_n(*transaction, BYZANTINE_COPIES));
+            transactions = copies.take(MAX_BLOCK_TRANSACTIONS).collect();
         }
-        let (data, data_hash) = block_data(&chosen);
+        let (data, data_hash) = block_data(&transactions);
         // The response needs no state updates. hotstuff_rs gets them from `validate_block` when the
         // leader receives its own proposal.
         ProduceBlockResponse {
@@ -123,32 +125,33 @@ impl App<Store> for Accounts {
         if block.data_hash != data_hash(&block.data) {
             return ValidateBlockResponse::Invalid;
         }
-        let block_started = self.probe.stamp();
+        let block_start = self.probe.stamp();
         // The highest nonce so far of each account in the block.
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
         for datum in block.data.iter() {
-            let validation_started = profile_as_hook(|| {
+            let validation_start = profile_as_hook(|| {
                 VALIDATION_SAMPLER.with_borrow_mut(|sampler| self.probe.stamp_sampled(sampler))
             });
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
-                self.probe.transaction_validated(Validity::Invalid, validation_started);
+                self.probe.transaction_validated(Validity::Invalid, validation_start);
                 return ValidateBlockResponse::Invalid;
             };
             let Transaction { account, nonce, .. } = transaction;
-            let last = nonces.entry(account);
-            let last = last.or_insert_with(|| last_nonce(request.block_tree(), account));
+            let highest_nonce = nonces.entry(account);
+            let highest_nonce =
+                highest_nonce.or_insert_with(|| last_nonce(request.block_tree(), account));
             // Skip a duplicate instead of rejecting the block, because a client's retry can cause
             // a duplicate.
-            let is_new = nonce > *last;
+            let is_new = nonce > *highest_nonce;
             if is_new {
-                *last = nonce;
+                *highest_nonce = nonce;
                 updates.insert(account_key(account).to_vec(), account_state(&transaction));
             }
             let validity = if is_new { Validity::Valid } else { Validity::Invalid };
-            self.probe.transaction_validated(validity, validation_started);
+            self.probe.transaction_validated(validity, validation_start);
         }
-        self.probe.block_applied(block_started);
+        self.probe.block_applied(block_start);
         let app_state_updates = (!nonces.is_empty()).then_some(updates);
         ValidateBlockResponse::Valid { app_state_updates, validator_set_updates: None }
     }

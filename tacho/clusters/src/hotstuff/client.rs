@@ -12,12 +12,12 @@ use tokio::time::Instant;
 use super::config::{REPLICAS, ReplicaId};
 use super::mempool::Confirmations;
 use super::network::Switch;
-use super::replica::Slot;
+use super::replica::ReplicaState;
 use super::transaction::{Transaction, Value};
 use crate::load::TimedOut;
 
 /// A transaction fails if it is not confirmed within this time.
-const DEADLINE: Duration = Duration::from_secs(15);
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The timeout of one attempt. It allows for the two seconds that the cluster loses each time it
 /// waits for a replica that is down.
@@ -28,7 +28,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// A committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Confirmed {
+pub struct Receipt {
     pub nonce: u64,
     /// The number of failed attempts.
     pub retries: u64,
@@ -38,7 +38,7 @@ pub struct Confirmed {
 #[derive(Debug)]
 pub struct Client {
     /// The state of each replica, indexed by its ID minus one.
-    slots: Arc<[Slot]>,
+    replicas: Arc<[ReplicaState]>,
     /// The network that connects the replicas.
     switch: Arc<Switch>,
     /// Notifies the client when its transaction is confirmed.
@@ -48,11 +48,11 @@ pub struct Client {
 
 impl Client {
     pub(crate) fn new(
-        slots: Arc<[Slot]>,
+        replicas: Arc<[ReplicaState]>,
         switch: Arc<Switch>,
         confirmations: Arc<Confirmations>,
     ) -> Self {
-        Self { slots, switch, confirmations, last_nonce: 0 }
+        Self { replicas, switch, confirmations, last_nonce: 0 }
     }
 
     /// Returns the replica that serves the account's queries and records its latency.
@@ -61,13 +61,13 @@ impl Client {
     }
 
     /// Sets `account` to `value`, and waits for the commit. No other client may use the account.
-    pub async fn put(&mut self, account: u64, value: Value) -> Result<Confirmed, TimedOut> {
+    pub async fn put(&mut self, account: u64, value: Value) -> Result<Receipt, TimedOut> {
         self.last_nonce += 1;
         let nonce = self.last_nonce;
-        let home = &self.slots[Self::home_replica(account) as usize - 1];
+        let home = &self.replicas[Self::home_replica(account) as usize - 1];
         let submitted_at = home.probe().stamp();
         let transaction = Transaction { account, nonce, value, submitted_at };
-        let deadline = Instant::now() + DEADLINE;
+        let deadline = Instant::now() + TRANSACTION_TIMEOUT;
         let mut retries = 0;
         loop {
             let confirmation = self.confirmations.add_waiter(account, nonce);
@@ -75,14 +75,14 @@ impl Client {
             if self.offer(transaction, is_retry) {
                 if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, confirmation).await {
                     home.probe().transaction_confirmed(submitted_at);
-                    return Ok(Confirmed { nonce, retries });
+                    return Ok(Receipt { nonce, retries });
                 }
             } else {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
             if Instant::now() >= deadline {
                 self.confirmations.remove_waiter(account);
-                return Err(TimedOut { timeout: DEADLINE, retries });
+                return Err(TimedOut { timeout: TRANSACTION_TIMEOUT, retries });
             }
             retries += 1;
         }
@@ -90,7 +90,7 @@ impl Client {
 
     /// Returns the last nonce and the value of `account` on its home replica.
     pub fn get(&self, account: u64) -> Option<(u64, Value)> {
-        self.slots[Self::home_replica(account) as usize - 1].account(account)
+        self.replicas[Self::home_replica(account) as usize - 1].account(account)
     }
 
     /// Submits `transaction` to all running replicas, and returns whether any accepted it. On a
@@ -98,7 +98,7 @@ impl Client {
     fn offer(&self, transaction: Transaction, is_retry: bool) -> bool {
         let mut is_accepted = false;
         for id in self.switch.running() {
-            let mempool = self.slots[id as usize - 1].ledger().mempool();
+            let mempool = self.replicas[id as usize - 1].ledger().mempool();
             is_accepted |= if is_retry {
                 mempool.offer_retry(transaction)
             } else {

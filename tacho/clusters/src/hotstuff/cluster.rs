@@ -12,11 +12,11 @@ use tokio::time::MissedTickBehavior;
 
 use super::client::Client;
 use super::config::{ClusterConfig, Members, REPLICAS, ReplicaId};
-use super::ledger::Agreement;
+use super::ledger::CommittedBlocks;
 use super::mempool::Confirmations;
 use super::network::Switch;
 use super::probe::Probe;
-use super::replica::{Progress, Slot, run_blocking};
+use super::replica::{Progress, ReplicaState, run_blocking};
 use super::store::Store;
 
 /// The timeout for the first commit.
@@ -37,8 +37,8 @@ pub struct Cluster {
     switch: Arc<Switch>,
     /// The state of each replica, indexed by its ID minus one. The state persists while the replica
     /// is stopped.
-    slots: Arc<[Slot]>,
-    /// Indexed like `slots`.
+    replicas: Arc<[ReplicaState]>,
+    /// Indexed like `replicas`.
     threads: Mutex<Vec<Threads>>,
     /// Notifies clients when their transactions are confirmed.
     confirmations: Arc<Confirmations>,
@@ -47,7 +47,7 @@ pub struct Cluster {
 
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("slots", &self.slots).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("slots", &self.replicas).finish_non_exhaustive()
     }
 }
 
@@ -59,7 +59,7 @@ pub struct ClusterStatus {
     /// The highest number of blocks that any replica has committed.
     pub blocks: u64,
     /// Each replica's lag in blocks, or `None` if it is stopped.
-    pub behind: Vec<(ReplicaId, Option<u64>)>,
+    pub lags: Vec<(ReplicaId, Option<u64>)>,
 }
 
 impl Cluster {
@@ -72,16 +72,22 @@ impl Cluster {
         let probes: Result<Vec<Probe>, _> = (1..=REPLICAS).map(probe).collect();
         let probes = probes.context("the replicas' metrics cannot be registered")?;
         let switch = Arc::new(Switch::new(Members::new(), &probes));
-        let (confirmations, agreement) =
-            (Arc::<Confirmations>::default(), Arc::<Agreement>::default());
-        let slot = |(id, probe)| {
-            Slot::new(id, switch.clone(), confirmations.clone(), agreement.clone(), probe)
+        let confirmations = Arc::<Confirmations>::default();
+        let committed_blocks = Arc::<CommittedBlocks>::default();
+        let replica = |(id, probe)| {
+            ReplicaState::new(
+                id,
+                switch.clone(),
+                confirmations.clone(),
+                committed_blocks.clone(),
+                probe,
+            )
         };
-        let slots: Arc<[Slot]> = (1..).zip(probes).map(slot).collect();
+        let replicas: Arc<[ReplicaState]> = (1..).zip(probes).map(replica).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
         let gauge_task =
-            config.metrics.is_some().then(|| tokio::spawn(update_gauges(slots.clone())));
-        let cluster = Self { switch, slots, threads, confirmations, gauge_task };
+            config.metrics.is_some().then(|| tokio::spawn(update_gauges(replicas.clone())));
+        let cluster = Self { switch, replicas, threads, confirmations, gauge_task };
         if let Err(error) = cluster.initialize().await {
             // Report the initialization error, even if the shutdown fails too.
             let _ = cluster.shutdown().await;
@@ -94,10 +100,11 @@ impl Cluster {
         for id in 1..=REPLICAS {
             self.restart(id).await?;
         }
-        let has_committed =
-            |slot: &Slot| slot.progress().is_ok_and(|progress| progress.committed_height.is_some());
+        let has_committed = |replica: &ReplicaState| {
+            replica.progress().is_ok_and(|progress| progress.committed_height.is_some())
+        };
         let first_commit = tokio::time::timeout(START_TIMEOUT, async {
-            while !self.slots.iter().all(has_committed) {
+            while !self.replicas.iter().all(has_committed) {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
@@ -108,14 +115,14 @@ impl Cluster {
     }
 
     /// Returns a replica's state, even if it is stopped.
-    pub fn replica(&self, id: ReplicaId) -> anyhow::Result<&Slot> {
+    pub fn replica(&self, id: ReplicaId) -> anyhow::Result<&ReplicaState> {
         let position = usize::try_from(id).ok().and_then(|id| id.checked_sub(1));
-        let slot = position.and_then(|position| self.slots.get(position));
-        slot.with_context(|| format!("there is no replica {id}"))
+        let replica = position.and_then(|position| self.replicas.get(position));
+        replica.with_context(|| format!("there is no replica {id}"))
     }
 
     pub fn client(&self) -> Client {
-        Client::new(self.slots.clone(), self.switch.clone(), self.confirmations.clone())
+        Client::new(self.replicas.clone(), self.switch.clone(), self.confirmations.clone())
     }
 
     /// Returns the network that connects the replicas.
@@ -125,8 +132,8 @@ impl Cluster {
 
     /// Pauses or resumes recording. tachometer's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
-        for slot in self.slots.iter() {
-            slot.probe().set_paused(is_paused);
+        for replica in self.replicas.iter() {
+            replica.probe().set_paused(is_paused);
         }
     }
 
@@ -137,8 +144,8 @@ impl Cluster {
         let replica = threads[id as usize - 1].take();
         let replica = replica.with_context(|| format!("replica {id} is not running"))?;
         self.switch.disconnect(id);
-        let slots = self.slots.clone();
-        run_blocking(move || slots[id as usize - 1].stop(replica)).await?
+        let replicas = self.replicas.clone();
+        run_blocking(move || replicas[id as usize - 1].stop(replica)).await?
     }
 
     /// Starts replica `id` from its stored state.
@@ -149,8 +156,8 @@ impl Cluster {
         if replica.is_some() {
             bail!("replica {id} is already running");
         }
-        let slots = self.slots.clone();
-        *replica = Some(run_blocking(move || slots[id as usize - 1].start()).await?);
+        let replicas = self.replicas.clone();
+        *replica = Some(run_blocking(move || replicas[id as usize - 1].start()).await?);
         Ok(())
     }
 
@@ -162,18 +169,18 @@ impl Cluster {
     /// Returns the cluster's state for the status line.
     pub fn status(&self) -> ClusterStatus {
         let running: Vec<ReplicaId> = self.switch.running().collect();
-        let replicas: Vec<(ReplicaId, Progress)> =
-            (1..).zip(self.slots.iter().map(|slot| slot.progress().unwrap_or_default())).collect();
-        let blocks = |progress: &Progress| progress.committed_height.map_or(0, |height| height + 1);
-        let highest = replicas.iter().map(|(_, progress)| blocks(progress)).max().unwrap_or(0);
-        let behind = |(id, progress): &(ReplicaId, Progress)| {
-            (*id, running.contains(id).then(|| highest - blocks(progress)))
-        };
-        ClusterStatus {
-            view: replicas.iter().map(|(_, progress)| progress.view).max().unwrap_or(0),
-            blocks: highest,
-            behind: replicas.iter().map(behind).collect(),
+        let progress: Vec<Progress> =
+            self.replicas.iter().map(|replica| replica.progress().unwrap_or_default()).collect();
+        let block_count =
+            |progress: &Progress| progress.committed_height.map_or(0, |height| height + 1);
+        let view = progress.iter().map(|progress| progress.view).max().unwrap_or(0);
+        let blocks = progress.iter().map(block_count).max().unwrap_or(0);
+        let mut lags = Vec::new();
+        for (id, progress) in (1..).zip(&progress) {
+            let lag = blocks - block_count(progress);
+            lags.push((id, running.contains(&id).then_some(lag)));
         }
+        ClusterStatus { view, blocks, lags }
     }
 
     /// Returns an error if a replica has stopped unexpectedly.
@@ -192,34 +199,34 @@ impl Cluster {
         // A replica checks whether it should stop only when it receives a message or its view times
         // out. To avoid waiting for timeouts, stop all replicas at once, while they still exchange
         // messages, and disconnect them afterwards.
-        let mut stopping = JoinSet::new();
+        let mut stop_tasks = JoinSet::new();
         for (position, running) in self.threads.into_inner().into_iter().enumerate() {
             if let Some(replica) = running {
-                let slots = self.slots.clone();
-                stopping.spawn_blocking(move || slots[position].stop(replica));
+                let replicas = self.replicas.clone();
+                stop_tasks.spawn_blocking(move || replicas[position].stop(replica));
             }
         }
-        let result = stopping.join_all().await.into_iter().collect();
+        let result = stop_tasks.join_all().await.into_iter().collect();
         for id in 1..=REPLICAS {
             self.switch.disconnect(id);
         }
         if let Some(task) = &self.gauge_task {
             task.abort();
         }
-        for slot in self.slots.iter() {
-            slot.update_gauges();
+        for replica in self.replicas.iter() {
+            replica.update_gauges();
         }
         result
     }
 }
 
-async fn update_gauges(slots: Arc<[Slot]>) {
+async fn update_gauges(replicas: Arc<[ReplicaState]>) {
     let mut ticks = tokio::time::interval(GAUGE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        for slot in slots.iter() {
-            slot.update_gauges();
+        for replica in replicas.iter() {
+            replica.update_gauges();
         }
     }
 }

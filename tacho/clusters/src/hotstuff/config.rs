@@ -46,7 +46,7 @@ const EPOCH_VIEWS: u32 = 1;
 
 /// The interval at which a replica advertises its block height, so that a lagging replica can
 /// choose a peer to fetch the missing blocks from.
-const ADVERTISE_EVERY: Duration = Duration::from_millis(250);
+const ADVERTISE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A replica requests blocks after this time without a new certificate.
 const SYNC_AFTER: Duration = Duration::from_secs(2);
@@ -61,10 +61,10 @@ pub const MAX_BLOCK_TRANSACTIONS: usize = 1_024;
 pub const MEMPOOL_CAPACITY: usize = 16_384;
 
 /// How long a leader without transactions waits for one before it proposes an empty block.
-pub const IDLE_BLOCK_EVERY: Duration = Duration::from_millis(20);
+pub const IDLE_BLOCK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The number of committed blocks that a replica keeps for lagging peers. Older ones are pruned.
-pub const BLOCKS_KEPT: u64 = 10_000;
+pub const RETAINED_BLOCKS: u64 = 10_000;
 
 /// The reported storage capacity. It is not enforced.
 pub const STORAGE_BYTES: u64 = 256 << 20;
@@ -73,7 +73,7 @@ pub const STORAGE_BYTES: u64 = 256 << 20;
 /// missed. The assertion below checks this for a rate of one block per 10 ms.
 pub const MAX_DOWNTIME: Duration = Duration::from_secs(60);
 
-const _: () = assert!(MAX_DOWNTIME.as_millis() / 10 < BLOCKS_KEPT as u128);
+const _: () = assert!(MAX_DOWNTIME.as_millis() / 10 < RETAINED_BLOCKS as u128);
 
 /// The configuration of a cluster.
 #[derive(Clone, Debug)]
@@ -111,8 +111,8 @@ impl Members {
 
     /// Returns the replica that owns `key`, or `None` if it is unknown.
     pub fn id(&self, key: &VerifyingKey) -> Option<ReplicaId> {
-        let found = self.keys.iter().position(|candidate| candidate.verifying_key() == *key);
-        found.map(|position| position as ReplicaId + 1)
+        let index = self.keys.iter().position(|candidate| candidate.verifying_key() == *key)?;
+        Some(index as ReplicaId + 1)
     }
 
     /// Returns the initial state: no data, and all members as validators.
@@ -134,7 +134,7 @@ impl Members {
             .me(self.signing_key(id))
             .chain_id(ChainID::new(1))
             .block_sync_request_limit(MAX_SYNC_BLOCKS)
-            .block_sync_server_advertise_time(ADVERTISE_EVERY)
+            .block_sync_server_advertise_time(ADVERTISE_INTERVAL)
             .block_sync_response_timeout(Duration::from_secs(1))
             .block_sync_blacklist_expiry_time(Duration::from_secs(2))
             .block_sync_trigger_min_view_difference(16)

@@ -55,20 +55,26 @@ pub struct Observer {
 struct ViewState {
     view: u64,
     entered_at: Option<SystemTime>,
-    /// The view of the last certificate that ended a view, and whether it was a timeout
+    /// The view that the last advance-view message ended, if that message had a timeout
     /// certificate.
-    ended_by: Option<(u64, bool)>,
+    abandoned_view: Option<u64>,
     /// When the message that ended the view arrived.
     ended_at: Option<SystemTime>,
     /// When the current view first timed out on this replica.
     timed_out_at: Option<SystemTime>,
     /// The start of the current run of consecutive failed views.
     failing_since: Option<SystemTime>,
-    /// The view, block and arrival time of the last proposal.
-    last_proposal: Option<(u64, CryptoHash, SystemTime)>,
+    last_proposal: Option<ReceivedProposal>,
     vote_received_at: Option<SystemTime>,
     timeout_vote_received_at: Option<SystemTime>,
     sync_requested_at: Option<SystemTime>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ReceivedProposal {
+    view: u64,
+    block: CryptoHash,
+    received_at: SystemTime,
 }
 
 /// Returns the time from `then` to `now`, or `None` if `then` is unknown or the clock was set back.
@@ -102,15 +108,12 @@ impl Observer {
         self.probe.view_entered(view);
         let previous_view = views.view;
         let is_first = views.entered_at.is_none();
-        let by_timeout_certificate = match views.ended_by {
-            Some((ended_view, is_timeout)) if ended_view + 1 == view => is_timeout,
-            _ => false,
-        };
+        let has_timeout_certificate = views.abandoned_view.is_some_and(|ended| ended + 1 == view);
         let change = if is_first {
             None
         } else if view > previous_view + 1 {
             Some(ViewChange::Sync)
-        } else if !by_timeout_certificate {
+        } else if !has_timeout_certificate {
             None
         } else if views.timed_out_at.is_some() {
             Some(ViewChange::Timeout)
@@ -133,16 +136,17 @@ impl Observer {
 
     fn advance_view_received(&self, event: &ReceiveAdvanceViewEvent) {
         let certificate = &event.advance_view.progress_certificate;
-        let by_timeout_certificate =
+        let has_timeout_certificate =
             matches!(certificate, ProgressCertificate::TimeoutCertificate(_));
         let mut views = self.views.lock();
-        views.ended_by = Some((certificate.view().int(), by_timeout_certificate));
+        views.abandoned_view = has_timeout_certificate.then_some(certificate.view().int());
         views.ended_at = Some(event.timestamp);
     }
 
     fn proposed(&self, event: &ProposeEvent) {
         let views = self.views.lock();
-        let entered_at = views.entered_at.filter(|_| views.view == event.proposal.view.int());
+        let entered_at =
+            if views.view == event.proposal.view.int() { views.entered_at } else { None };
         self.probe.block_proposed(since(entered_at, event.timestamp));
         self.ledger.on_proposed(event.proposal.block.hash, event.timestamp);
     }
@@ -150,9 +154,13 @@ impl Observer {
     fn proposal_received(&self, event: &ReceiveProposalEvent) {
         let mut views = self.views.lock();
         let proposal = &event.proposal;
-        views.last_proposal = Some((proposal.view.int(), proposal.block.hash, event.timestamp));
-        if let Some(took) = since(views.failing_since.take(), event.timestamp) {
-            self.probe.view_change_finished(took);
+        views.last_proposal = Some(ReceivedProposal {
+            view: proposal.view.int(),
+            block: proposal.block.hash,
+            received_at: event.timestamp,
+        });
+        if let Some(duration) = since(views.failing_since.take(), event.timestamp) {
+            self.probe.view_change_finished(duration);
         }
     }
 
@@ -163,9 +171,9 @@ impl Observer {
         views.vote_received_at = Some(event.timestamp);
         self.probe.vote_received(validator, vote_phase(vote.phase));
         // A vote can only be checked if this replica saw the view's proposal.
-        if let Some((view, block, _)) = views.last_proposal
-            && view == vote.view.int()
-            && block != vote.block
+        if let Some(proposal) = views.last_proposal
+            && proposal.view == vote.view.int()
+            && proposal.block != vote.block
         {
             self.probe.misbehaved(validator, ByzantineBehavior::InvalidVote);
         }
@@ -174,12 +182,9 @@ impl Observer {
     fn voted(&self, event: &PhaseVoteEvent) {
         self.probe.vote_sent(vote_phase(event.vote.phase));
         let last_proposal = self.views.lock().last_proposal;
-        let proposal = last_proposal.filter(|(view, ..)| *view == event.vote.view.int());
-        self.record_processing_time(
-            MessageKind::Proposal,
-            proposal.map(|(_, _, received_at)| received_at),
-            event.timestamp,
-        );
+        let proposal = last_proposal.filter(|proposal| proposal.view == event.vote.view.int());
+        let received_at = proposal.map(|proposal| proposal.received_at);
+        self.record_processing_time(MessageKind::Proposal, received_at, event.timestamp);
     }
 
     /// Records the processing time of a message that arrived at `received_at`.
@@ -189,15 +194,15 @@ impl Observer {
         received_at: Option<SystemTime>,
         now: SystemTime,
     ) {
-        if let Some(took) = since(received_at, now) {
-            self.probe.message_processed(kind, took);
+        if let Some(duration) = since(received_at, now) {
+            self.probe.message_processed(kind, duration);
         }
     }
 
     fn certificate_collected(&self, event: &CollectPCEvent) {
-        if let Some(took) = since(self.views.lock().vote_received_at.take(), event.timestamp) {
-            self.probe.vote_processed(took);
-            self.probe.message_processed(MessageKind::Vote, took);
+        if let Some(duration) = since(self.views.lock().vote_received_at.take(), event.timestamp) {
+            self.probe.vote_processed(duration);
+            self.probe.message_processed(MessageKind::Vote, duration);
         }
     }
 

@@ -91,15 +91,15 @@ impl Fault {
     }
 }
 
-/// Alternately starts and ends `fault`, once every `span`. When the run is over, this ends an
+/// Alternately starts and ends `fault`, once every `period`. When the run is over, this ends an
 /// active fault, except that it does not restart a stopped replica.
 pub async fn inject(
     fault: Fault,
     cluster: Arc<Cluster>,
-    span: Duration,
+    period: Duration,
     context: RunContext,
 ) -> anyhow::Result<()> {
-    let mut ticker = context.ticker(span);
+    let mut ticker = context.ticker(period);
     let mut is_on = false;
     while ticker.wait_for_tick().await {
         is_on = !is_on;

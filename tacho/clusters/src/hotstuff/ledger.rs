@@ -10,7 +10,7 @@ use hotstuff_rs::types::block::Block;
 use hotstuff_rs::types::data_types::CryptoHash;
 use parking_lot::Mutex;
 
-use super::config::{BLOCKS_KEPT, ReplicaId};
+use super::config::{RETAINED_BLOCKS, ReplicaId};
 use super::mempool::{Confirmations, Mempool};
 use super::probe::{CacheResult, Commit, Probe, SafetyViolation};
 use super::store::Store;
@@ -25,17 +25,17 @@ const MAX_TRACKED_PROPOSALS: usize = 64;
 /// The committed block at each height, as reported by the first replica to commit it. All replicas
 /// share this record, so that conflicting commits are detected.
 #[derive(Debug, Default)]
-pub struct Agreement(Mutex<BTreeMap<u64, CryptoHash>>);
+pub struct CommittedBlocks(Mutex<BTreeMap<u64, CryptoHash>>);
 
-impl Agreement {
+impl CommittedBlocks {
     /// Records a commit, and returns whether it matches the other replicas' block at `height`.
     pub fn record_and_compare(&self, height: u64, block: CryptoHash) -> bool {
         let mut blocks = self.0.lock();
-        let agreed = *blocks.entry(height).or_insert(block) == block;
-        while blocks.len() as u64 > BLOCKS_KEPT {
+        let is_same = *blocks.entry(height).or_insert(block) == block;
+        while blocks.len() as u64 > RETAINED_BLOCKS {
             blocks.pop_first();
         }
-        agreed
+        is_same
     }
 }
 
@@ -64,7 +64,7 @@ pub struct Ledger {
     mempool: Mempool,
     /// Notifies clients when their transactions are confirmed.
     confirmations: Arc<Confirmations>,
-    agreement: Arc<Agreement>,
+    committed_blocks: Arc<CommittedBlocks>,
     blocks: Mutex<BlockCache>,
     store: Store,
     probe: Probe,
@@ -74,12 +74,12 @@ impl Ledger {
     pub fn new(
         replica: ReplicaId,
         confirmations: Arc<Confirmations>,
-        agreement: Arc<Agreement>,
+        committed_blocks: Arc<CommittedBlocks>,
         store: Store,
         probe: Probe,
     ) -> Self {
         let (mempool, blocks) = (Mempool::default(), Mutex::default());
-        Self { replica, mempool, confirmations, agreement, blocks, store, probe }
+        Self { replica, mempool, confirmations, committed_blocks, blocks, store, probe }
     }
 
     pub fn mempool(&self) -> &Mempool {
@@ -94,21 +94,22 @@ impl Ledger {
     }
 
     /// Records when this replica proposed `block`, so that the time to its commit can be measured.
-    pub fn on_proposed(&self, block: CryptoHash, at: SystemTime) {
+    pub fn on_proposed(&self, block: CryptoHash, timestamp: SystemTime) {
         let mut blocks = self.blocks.lock();
         blocks.proposals.truncate(MAX_TRACKED_PROPOSALS - 1);
-        blocks.proposals.push_front((block, at));
+        blocks.proposals.push_front((block, timestamp));
     }
 
     /// Caches `block`, which hotstuff_rs has just inserted into its block tree.
-    pub fn on_inserted(&self, block: &Block, at: SystemTime) {
+    pub fn on_inserted(&self, block: &Block, timestamp: SystemTime) {
         let transactions = transactions(block);
         let mut blocks = self.blocks.lock();
         let hash = block.hash.bytes();
         blocks.transaction_count += transactions.len();
         blocks.order.push_back(hash);
-        let cached = CachedBlock { height: block.height.int(), inserted_at: at, transactions };
-        if let Some(replaced) = blocks.by_hash.insert(hash, cached) {
+        let cached_block =
+            CachedBlock { height: block.height.int(), inserted_at: timestamp, transactions };
+        if let Some(replaced) = blocks.by_hash.insert(hash, cached_block) {
             blocks.transaction_count -= replaced.transactions.len();
         }
         while blocks.order.len() > MAX_CACHED_BLOCKS {
@@ -121,23 +122,28 @@ impl Ledger {
 
     /// Processes the commit of `block`: records its metrics, removes its transactions from the
     /// mempool, and reports them to the waiting clients.
-    pub fn on_committed(&self, block: CryptoHash, at: SystemTime) {
+    pub fn on_committed(&self, block: CryptoHash, timestamp: SystemTime) {
         let mut blocks = self.blocks.lock();
-        let cached = blocks.by_hash.remove(&block.bytes());
-        blocks.transaction_count -= cached.as_ref().map_or(0, |cached| cached.transactions.len());
+        let cached_block = blocks.by_hash.remove(&block.bytes());
+        blocks.transaction_count -=
+            cached_block.as_ref().map_or(0, |cached_block| cached_block.transactions.len());
         let proposal = blocks.proposals.iter().find(|(hash, _)| *hash == block);
-        let since = |then: SystemTime| at.duration_since(then).ok();
+        let since = |then: SystemTime| timestamp.duration_since(then).ok();
         let since_proposed = proposal.and_then(|(_, then)| since(*then));
         drop(blocks);
-        let cache_result = if cached.is_some() { CacheResult::Hit } else { CacheResult::Miss };
+
+        let cache_result =
+            if cached_block.is_some() { CacheResult::Hit } else { CacheResult::Miss };
         self.probe.cache_lookup(cache_result);
-        let since_inserted = cached.as_ref().and_then(|cached| since(cached.inserted_at));
-        let found = cached.map(|cached| (cached.height, cached.transactions));
-        let Some((height, transactions)) = found.or_else(|| self.read_from_store(&block)) else {
+        let since_inserted =
+            cached_block.as_ref().and_then(|cached_block| since(cached_block.inserted_at));
+        let contents =
+            cached_block.map(|cached_block| (cached_block.height, cached_block.transactions));
+        let Some((height, transactions)) = contents.or_else(|| self.read_from_store(&block)) else {
             return;
         };
 
-        if !self.agreement.record_and_compare(height, block) {
+        if !self.committed_blocks.record_and_compare(height, block) {
             self.probe.safety_violated(SafetyViolation::ConflictingCommit);
         }
         let transactions = &transactions[..];
@@ -175,7 +181,7 @@ fn transactions(block: &Block) -> Arc<[Transaction]> {
 mod tests {
     use hotstuff_rs::hotstuff::types::PhaseCertificate;
     use hotstuff_rs::types::data_types::BlockHeight;
-    use tachometer::{Engine, ManualClock, Registry};
+    use tachometer::Registry;
 
     use super::*;
     use crate::clock::Stamp;
@@ -191,17 +197,12 @@ mod tests {
     #[test]
     fn conflicting_commits_count_as_safety_violations() {
         let registry = Registry::new();
-        let clock = ManualClock::at(std::time::Duration::ZERO);
-        let engine = Engine::builder()
-            .registry(&registry)
-            .manual(&clock)
-            .start()
-            .expect("the engine starts");
-        let agreement = Arc::new(Agreement::default());
+        let engine = test_support::manual_engine(&registry);
+        let committed_blocks = Arc::new(CommittedBlocks::default());
         let ledger = |replica| {
             let probe = Probe::register(&registry, replica).expect("the metrics register");
             let store = Store::new(probe.clone());
-            Ledger::new(replica, Arc::default(), agreement.clone(), store, probe)
+            Ledger::new(replica, Arc::default(), committed_blocks.clone(), store, probe)
         };
         let (one, two) = (ledger(1), ledger(2));
         let now = SystemTime::now();

@@ -23,7 +23,7 @@ async fn put_until_stopped(mut client: Client, mut worker: Worker) {
         // Make each value unique by combining the account with the number of earlier transactions.
         let value = (u128::from(account) << 64 | u128::from(completed)).to_le_bytes();
         let result = client.put(account, value).await;
-        worker.count_outcome(result.map(|confirmed| confirmed.retries));
+        worker.count_outcome(result.map(|receipt| receipt.retries));
         completed += 1;
         if completed % QUERY_EVERY == 1 {
             client.get(account);

@@ -14,19 +14,19 @@ use super::transaction::Transaction;
 /// waits for each confirmation.
 #[derive(Debug, Default)]
 pub struct Mempool {
-    waiting: Mutex<VecDeque<Transaction>>,
+    queue: Mutex<VecDeque<Transaction>>,
     not_empty: Condvar,
 }
 
 impl Mempool {
     /// Adds `transaction`. Returns `false` if the pool is full.
     pub fn offer(&self, transaction: Transaction) -> bool {
-        let mut waiting = self.waiting.lock();
-        if waiting.len() >= MEMPOOL_CAPACITY {
+        let mut queue = self.queue.lock();
+        if queue.len() >= MEMPOOL_CAPACITY {
             return false;
         }
-        waiting.push_back(transaction);
-        drop(waiting);
+        queue.push_back(transaction);
+        drop(queue);
         self.not_empty.notify_one();
         true
     }
@@ -36,26 +36,25 @@ impl Mempool {
         let is_same = |other: &Transaction| {
             (other.account, other.nonce) == (transaction.account, transaction.nonce)
         };
-        let is_pending = self.waiting.lock().iter().any(is_same);
+        let is_pending = self.queue.lock().iter().any(is_same);
         is_pending || self.offer(transaction)
     }
 
     /// Waits until the pool is not empty, or until `deadline`.
     pub fn wait_for_transaction(&self, deadline: Instant) {
-        let mut waiting = self.waiting.lock();
-        while waiting.is_empty() && !self.not_empty.wait_until(&mut waiting, deadline).timed_out() {
-        }
+        let mut queue = self.queue.lock();
+        self.not_empty.wait_while_until(&mut queue, |queue| queue.is_empty(), deadline);
     }
 
-    /// Returns up to `limit` transactions that `is_wanted` accepts, oldest first. The transactions
+    /// Returns up to `limit` transactions that `predicate` accepts, oldest first. The transactions
     /// stay in the pool until they commit, so they are proposed again if their block is abandoned.
     pub fn choose(
         &self,
         limit: usize,
-        mut is_wanted: impl FnMut(&Transaction) -> bool,
+        mut predicate: impl FnMut(&Transaction) -> bool,
     ) -> Vec<Transaction> {
-        let waiting = self.waiting.lock();
-        waiting.iter().filter(|transaction| is_wanted(transaction)).take(limit).copied().collect()
+        let queue = self.queue.lock();
+        queue.iter().filter(|transaction| predicate(transaction)).take(limit).copied().collect()
     }
 
     /// Removes the `committed` transactions, and earlier ones of the same accounts.
@@ -65,16 +64,16 @@ impl Mempool {
         let is_uncommitted = |pending: &Transaction| {
             nonces.get(&pending.account).is_none_or(|nonce| pending.nonce > *nonce)
         };
-        self.waiting.lock().retain(is_uncommitted);
+        self.queue.lock().retain(is_uncommitted);
     }
 
     /// Discards all transactions, as a replica does when it stops.
     pub fn clear(&self) {
-        self.waiting.lock().clear();
+        self.queue.lock().clear();
     }
 
     pub fn len(&self) -> usize {
-        self.waiting.lock().len()
+        self.queue.lock().len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -112,15 +111,15 @@ impl Confirmations {
     /// Records that `replica` has committed `transactions`, and notifies the clients whose
     /// transactions are now confirmed.
     pub fn report_commit(&self, replica: ReplicaId, transactions: &[Transaction]) {
-        let mut waiting = self.0.lock();
+        let mut waiters = self.0.lock();
         for transaction in transactions {
-            let Some(client) = waiting.get_mut(&transaction.account) else { continue };
+            let Some(client) = waiters.get_mut(&transaction.account) else { continue };
             if client.nonce != transaction.nonce {
                 continue;
             }
             client.confirmed_by |= 1 << replica;
             if client.confirmed_by.count_ones() as usize > MAX_FAULTY
-                && let Some(client) = waiting.remove(&transaction.account)
+                && let Some(client) = waiters.remove(&transaction.account)
             {
                 // The client may have timed out.
                 let _ = client.confirmation.send(());

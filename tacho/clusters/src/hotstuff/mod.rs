@@ -4,8 +4,8 @@
 //! The path of a transaction:
 //!
 //! ```text
-//! client ─► mempool of each replica ─► app ──► hotstuff_rs ──► network ─► hotstuff_rs ─► app ─► store
-//!   ▲                                 (leader)                (switch)    (all)
+//! client ─► mempool of each replica ─► app ──► hotstuff_rs ──► network ─► hotstuff_rs ─► app
+//!   ▲                                 (leader)                (switch)    (all)          └─► store
 //!   └─ confirmations, from 2 replicas ◄── ledger ◄── events ◄──┘
 //! ```
 //!

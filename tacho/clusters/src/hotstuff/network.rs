@@ -27,7 +27,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::config::{Members, REPLICAS, ReplicaId};
 use super::priority;
-use super::probe::{ConnectionError, Disconnection, MessageKind, Probe};
+use super::probe::{Connection, ConnectionError, Disconnection, MessageKind, Probe};
 use crate::clock::Stamp;
 
 /// How long [`Endpoint::recv`] waits for a message. A replica's shutdown can be delayed by as much.
@@ -39,7 +39,7 @@ struct Envelope {
     kind: MessageKind,
     sent_at: Stamp,
     /// The earliest delivery time, if the network is slow.
-    due: Option<Instant>,
+    delivery_time: Option<Instant>,
     bytes: Arc<[u8]>,
 }
 
@@ -97,9 +97,8 @@ impl Switch {
         local.inbox_len.store(0, Ordering::Relaxed);
         *local.inbox.write() = Some(sender);
         for peer in self.running().filter(|peer| *peer != id) {
-            // The connection is inbound for the peer, and outbound for `id`.
-            self.port(peer).probe.peer_connected(true);
-            local.probe.peer_connected(false);
+            self.port(peer).probe.peer_connected(Connection::Inbound);
+            local.probe.peer_connected(Connection::Outbound);
         }
         self.update_peer_gauges();
         Endpoint { id, switch: self.clone(), inbox: Arc::new(Mutex::new(inbox)) }
@@ -168,7 +167,7 @@ impl Switch {
     }
 
     /// Returns the delivery time of a message that is sent now, if there is a delay.
-    fn due(&self) -> Option<Instant> {
+    fn delivery_time(&self) -> Option<Instant> {
         // Relaxed: see `set_isolated`.
         let delay_ms = self.delay_ms.load(Ordering::Relaxed);
         (delay_ms > 0).then(|| Instant::now() + Duration::from_millis(delay_ms))
@@ -176,15 +175,16 @@ impl Switch {
 
     /// Returns whether two running replicas can reach each other.
     fn can_reach(&self, a: ReplicaId, b: ReplicaId) -> bool {
-        let isolated = |id| self.port(id).is_isolated.load(Ordering::Relaxed);
-        a == b || !(isolated(a) || isolated(b))
+        let is_isolated = |id| self.port(id).is_isolated.load(Ordering::Relaxed);
+        a == b || !(is_isolated(a) || is_isolated(b))
     }
 
     /// Returns whether a message of this kind is delivered between two running replicas.
     fn can_deliver(&self, from: ReplicaId, to: ReplicaId, kind: MessageKind) -> bool {
         let is_muted = |id| self.port(id).is_muted.load(Ordering::Relaxed);
         let is_vote = matches!(kind, MessageKind::Vote | MessageKind::NewView);
-        from == to || self.can_reach(from, to) && !is_muted(from) && !(is_vote && is_muted(to))
+        let is_dropped = is_muted(from) || (is_vote && is_muted(to));
+        from == to || (self.can_reach(from, to) && !is_dropped)
     }
 
     /// Updates each running replica's gauges of reachable and partitioned peers.
@@ -282,8 +282,9 @@ impl Endpoint {
         // A message to the replica itself bypasses the network, and has no metrics.
         let is_loopback = to == self.id;
         let sent_at = if is_loopback { Stamp::NONE } else { probe.stamp() };
-        let due = if is_loopback { None } else { self.switch.due() };
-        let envelope = Envelope { origin: self.id, kind, sent_at, due, bytes: bytes.clone() };
+        let delivery_time = if is_loopback { None } else { self.switch.delivery_time() };
+        let envelope =
+            Envelope { origin: self.id, kind, sent_at, delivery_time, bytes: bytes.clone() };
         let on_send = || {
             if !is_loopback {
                 probe.message_sent(to, kind, bytes.len());
@@ -323,11 +324,11 @@ impl Network for Endpoint {
     }
 
     fn recv(&mut self) -> Option<(VerifyingKey, Message)> {
-        let Envelope { origin, kind, sent_at, due, bytes } =
+        let Envelope { origin, kind, sent_at, delivery_time, bytes } =
             self.inbox.lock().recv_timeout(RECEIVE_TIMEOUT).ok()?;
-        if let Some(due) = due {
+        if let Some(delivery_time) = delivery_time {
             // All messages have the same latency, so sleeping does not delay later ones.
-            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            std::thread::sleep(delivery_time.saturating_duration_since(Instant::now()));
         }
         // Relaxed: see `Switch::deliver`.
         self.switch.port(self.id).inbox_len.fetch_sub(1, Ordering::Relaxed);

@@ -11,17 +11,17 @@ use hotstuff_rs::replica::Replica;
 use super::app::Accounts;
 use super::config::{ReplicaId, STORAGE_BYTES};
 use super::events::Observer;
-use super::ledger::{Agreement, Ledger};
+use super::ledger::{CommittedBlocks, Ledger};
 use super::mempool::Confirmations;
 use super::network::Switch;
-use super::probe::{Observation, Probe};
+use super::probe::{GaugeValues, Probe};
 use super::store::Store;
 use super::transaction::{Value, account_key, read_account};
 use crate::profiler::enter_hook;
 
 /// The parts of a replica that survive a restart.
 #[derive(Debug)]
-pub struct Slot {
+pub struct ReplicaState {
     id: ReplicaId,
     /// The network that connects the replicas.
     switch: Arc<Switch>,
@@ -44,19 +44,19 @@ pub struct Progress {
     pub certified_view: u64,
 }
 
-impl Slot {
+impl ReplicaState {
     /// Creates a stopped replica with the genesis state.
     pub fn new(
         id: ReplicaId,
         switch: Arc<Switch>,
         confirmations: Arc<Confirmations>,
-        agreement: Arc<Agreement>,
+        committed_blocks: Arc<CommittedBlocks>,
         probe: Probe,
     ) -> Self {
         let store = Store::new(probe.clone());
         let (state, validators) = switch.members().genesis();
         Replica::initialize(store.clone(), state, validators);
-        let ledger = Ledger::new(id, confirmations, agreement, store.clone(), probe.clone());
+        let ledger = Ledger::new(id, confirmations, committed_blocks, store.clone(), probe.clone());
         Self { id, switch, store, ledger: Arc::new(ledger), probe, is_running: Arc::default() }
     }
 
@@ -87,9 +87,9 @@ impl Slot {
     /// ends or the replica receives a message.
     pub fn stop(&self, replica: Replica<Store>) -> anyhow::Result<()> {
         // Dropping a replica joins its threads, and panics if one of them has panicked.
-        let stopped = panic::catch_unwind(AssertUnwindSafe(|| drop(replica)));
+        let result = panic::catch_unwind(AssertUnwindSafe(|| drop(replica)));
         self.ledger.clear();
-        if stopped.is_err() {
+        if result.is_err() {
             bail!("replica {} had stopped unexpectedly", self.id);
         }
         Ok(())
@@ -125,10 +125,10 @@ impl Slot {
 
     /// Returns an account's last committed nonce and value.
     pub fn account(&self, account: u64) -> Option<(u64, Value)> {
-        let started = self.probe.stamp();
+        let started_at = self.probe.stamp();
         let tree = BlockTreeCamera::new(self.store.clone());
         let state = tree.snapshot().committed_app_state(&account_key(account));
-        self.probe.state_queried(started);
+        self.probe.state_queried(started_at);
         read_account(&state?)
     }
 
@@ -142,7 +142,7 @@ impl Slot {
     pub fn update_gauges(&self) {
         let _section = enter_hook();
         if self.probe.is_recording() {
-            self.probe.set_sampled_gauges(&Observation {
+            self.probe.set_sampled_gauges(&GaugeValues {
                 size: self.store.size(),
                 cache_bytes: self.ledger.cache_bytes(),
                 inbox_len: self.switch.inbox_len(self.id),

@@ -2,7 +2,7 @@
 //! counted, and a sample is timed.
 //!
 //! Like a disk, the store survives a restart of its replica. hotstuff_rs leaves pruning to the
-//! store, so committing the block at height `h` removes the block at `h - BLOCKS_KEPT`.
+//! store, so committing the block at height `h` removes the block at `h - RETAINED_BLOCKS`.
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;
@@ -15,7 +15,7 @@ use hotstuff_rs::types::data_types::{CryptoHash, Data};
 use parking_lot::{RwLock, RwLockReadGuard};
 use tachometer::Sampler;
 
-use super::config::BLOCKS_KEPT;
+use super::config::RETAINED_BLOCKS;
 use super::probe::{KeyType, Probe};
 use crate::clock::Stamp;
 use crate::profiler::profile_as_hook;
@@ -70,11 +70,11 @@ impl Entries {
     }
 
     fn get(&self, probe: &Probe, key: &[u8]) -> Option<Vec<u8>> {
-        let started =
+        let started_at =
             profile_as_hook(|| READ_SAMPLER.with_borrow_mut(|sampler| probe.read_started(sampler)));
         let value = self.map.get(key).cloned();
-        if started != Stamp::NONE {
-            profile_as_hook(|| probe.timed_read_finished(key_type(key), started));
+        if started_at != Stamp::NONE {
+            profile_as_hook(|| probe.timed_read_finished(key_type(key), started_at));
         }
         value
     }
@@ -95,16 +95,16 @@ impl Entries {
         let fields =
             [keys::BLOCK_HEIGHT, keys::BLOCK_JUSTIFY, keys::BLOCK_DATA_HASH, keys::BLOCK_DATA_LEN];
         let children_key = keys::concat(&keys::BLOCK_TO_CHILDREN, &hash);
-        let removed: Vec<Vec<u8>> = fields
+        let block_keys: Vec<Vec<u8>> = fields
             .iter()
             .map(|field| field_key(field))
             .chain(data_keys)
             .chain([children_key, height_key])
             .collect();
-        for key in &removed {
+        for key in &block_keys {
             self.remove(key);
         }
-        removed.len() as u64
+        block_keys.len() as u64
     }
 }
 
@@ -142,32 +142,34 @@ impl KVStore for Store {
 
     fn write(&mut self, batch: Batch) {
         let operations = batch.0.len() as u64;
-        let started = self.probe.stamp();
-        let (mut set, mut deleted) = (0, 0);
+        let started_at = self.probe.stamp();
+        let (mut written_keys, mut deleted_keys) = (0, 0);
         let mut entries = self.entries.write();
         for (key, value) in batch.0 {
             let Some(value) = value else {
                 entries.remove(&key);
-                deleted += 1;
+                deleted_keys += 1;
                 continue;
             };
             let committed_height = committed_height(&key);
-            let timed = profile_as_hook(|| {
-                let started =
+            let timed_write = profile_as_hook(|| {
+                let started_at =
                     WRITE_SAMPLER.with_borrow_mut(|sampler| self.probe.stamp_sampled(sampler));
-                (started != Stamp::NONE).then(|| (key_type(&key), started))
+                (started_at != Stamp::NONE).then(|| (key_type(&key), started_at))
             });
             entries.insert(key, value);
-            if let Some((kind, started)) = timed {
-                self.probe.timed_write_finished(kind, started);
+            if let Some((kind, started_at)) = timed_write {
+                self.probe.timed_write_finished(kind, started_at);
             }
-            set += 1;
-            if let Some(old) = committed_height.and_then(|height| height.checked_sub(BLOCKS_KEPT)) {
-                deleted += entries.remove_block(old);
+            written_keys += 1;
+            if let Some(pruned_height) =
+                committed_height.and_then(|height| height.checked_sub(RETAINED_BLOCKS))
+            {
+                deleted_keys += entries.remove_block(pruned_height);
             }
         }
         drop(entries);
-        self.probe.batch_written(operations, set, deleted, started);
+        self.probe.batch_written(operations, written_keys, deleted_keys, started_at);
     }
 
     fn clear(&mut self) {
@@ -175,9 +177,9 @@ impl KVStore for Store {
     }
 
     fn snapshot<'b>(&'b self) -> Snapshot<'b> {
-        let started = self.probe.stamp();
+        let started_at = self.probe.stamp();
         let entries = self.entries.read();
-        self.probe.snapshot_taken(started);
+        self.probe.snapshot_taken(started_at);
         Snapshot { entries, probe: &self.probe }
     }
 }
@@ -302,10 +304,10 @@ mod tests {
         let mut store = Store::new(Probe::default());
         commit(&mut store, 0, &[b"one", b"two"]);
         let block_bytes = store.size().bytes;
-        commit(&mut store, BLOCKS_KEPT - 1, &[b"one", b"two"]);
+        commit(&mut store, RETAINED_BLOCKS - 1, &[b"one", b"two"]);
         assert_eq!(store.size().bytes, 2 * block_bytes);
         // This commit adds one block and prunes the block at height 0.
-        commit(&mut store, BLOCKS_KEPT, &[b"one", b"two"]);
+        commit(&mut store, RETAINED_BLOCKS, &[b"one", b"two"]);
         assert_eq!(store.size().bytes, 2 * block_bytes);
     }
 

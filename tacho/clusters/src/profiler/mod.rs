@@ -1,6 +1,6 @@
 //! A sampling profiler that measures the share of CPU time spent in instrumentation hooks.
 //!
-//! A *hook* is code that the application runs only to record metrics. A hook takes about as long as
+//! A hook is code that the application runs only to record metrics. A hook takes about as long as
 //! a clock read, so timing it would mostly measure the clock. Instead, each hook sets a
 //! thread-local flag with [`enter_hook`]. While a [`Profiler`] runs, each scheduler tick interrupts
 //! the running threads, and a signal handler counts how often the flag is set and how often it is
@@ -102,7 +102,7 @@ pub(crate) fn count_clock_read() {
 pin_project_lite::pin_project! {
     /// The future that [`attribute`] returns.
     #[derive(Debug)]
-    pub struct Attributed<F> {
+    pub struct AttributedFuture<F> {
         #[pin]
         future: F,
         in_hook: bool,
@@ -112,11 +112,11 @@ pin_project_lite::pin_project! {
 /// Attributes each poll of `future` to the hooks if `in_hook` is set, and otherwise to the
 /// application.
 #[inline]
-pub fn attribute<F: Future>(in_hook: bool, future: F) -> Attributed<F> {
-    Attributed { future, in_hook }
+pub fn attribute<F: Future>(in_hook: bool, future: F) -> AttributedFuture<F> {
+    AttributedFuture { future, in_hook }
 }
 
-impl<F: Future> Future for Attributed<F> {
+impl<F: Future> Future for AttributedFuture<F> {
     type Output = F::Output;
 
     #[inline]
@@ -231,14 +231,16 @@ pub(crate) mod tests {
         const SAMPLES: u64 = 400;
         test_support::own_process(|| {
             let profiler = Profiler::start().unwrap();
-            let (start, mut hook_time, mut reads) = (thread_time(), Duration::ZERO, 0_u64);
+            let start = thread_time();
+            let mut hook_time = Duration::ZERO;
+            let mut reads = 0_u64;
             while profiler.counts().samples < SAMPLES {
                 // Vary the span from 20 to 120 µs, so that the loop cannot synchronize with the
                 // scheduler's tick.
                 let span = Duration::from_micros(20 + reads * 37 % 101);
-                let entered = thread_time();
+                let entered_at = thread_time();
                 profile_as_hook(|| spin(span));
-                hook_time += thread_time() - entered;
+                hook_time += thread_time() - entered_at;
                 spin(3 * span);
                 // Sleeping inside a hook takes no CPU time, so it must not be sampled.
                 if reads.is_multiple_of(100) {

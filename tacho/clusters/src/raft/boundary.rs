@@ -1,7 +1,7 @@
 //! Marks where the openraft adapter's code begins and ends, for the [profiler](crate::profiler).
 //!
 //! The adapter records metrics by wrapping a node's log, state machine and network. The profiler
-//! splits CPU time between the *hooks* (the code that records metrics) and the application. Each
+//! splits CPU time between the hooks (the code that records metrics) and the application. Each
 //! component is therefore nested as `hook(adapter(application(component)))`, so that only the
 //! adapter's own time is attributed to the hooks.
 //!

@@ -21,7 +21,7 @@ use crate::load::TimedOut;
 use crate::profiler::{enter_hook, profile_as_hook};
 
 /// A write fails if it is not acknowledged within this time.
-const DEADLINE: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The minimum time before an attempt times out. The maximum is twice as long; see
 /// [`Client::attempt`].
@@ -32,7 +32,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// A write that was acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct Acknowledgement {
     /// The number of commands that the state machine has applied, up to and including this one.
     pub revision: u64,
     /// The number of failed attempts.
@@ -107,7 +107,7 @@ impl Client {
     }
 
     /// Stores `value` under `key`, and waits until the write is committed and applied.
-    pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, TimedOut> {
+    pub async fn put(&mut self, key: u64, value: Value) -> Result<Acknowledgement, TimedOut> {
         let is_timed = profile_as_hook(|| self.timing.selects_next());
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
@@ -121,18 +121,18 @@ impl Client {
                 {
                     leader.probe.write_finished(first_proposed_at);
                 }
-                return Ok(Written { revision, retries });
+                return Ok(Acknowledgement { revision, retries });
             }
             self.leader = None;
-            if *deadline.get_or_insert_with(|| Instant::now() + DEADLINE) <= Instant::now() {
-                return Err(TimedOut { timeout: DEADLINE, retries });
+            if *deadline.get_or_insert_with(|| Instant::now() + WRITE_TIMEOUT) <= Instant::now() {
+                return Err(TimedOut { timeout: WRITE_TIMEOUT, retries });
             }
             retries += 1;
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// Sends the write to the current leader, and returns its [revision](Written::revision).
+    /// Sends the write to the current leader, and returns its [`Acknowledgement::revision`].
     /// Returns `None` if there is no leader, or if the write is rejected or times out.
     ///
     /// All writes share one timer, so that a write needs no timer operation or clock read. An

@@ -55,23 +55,25 @@ impl Cluster {
             LogKind::Disk => Some(temporary_folder(config.parent_folder.as_deref())?),
             LogKind::Memory => None,
         };
-        let slot = |id| {
+
+        let mut slots = BTreeMap::new();
+        for id in 1..=NODES {
             let storage = match &folder {
                 Some(folder) => Storage::Disk { folder: node_folder(folder.path(), id) },
                 None => Storage::in_memory(),
             };
             let probe = match &config.metrics {
                 Some(registry) => {
-                    NodeProbe::register(registry, &config.group_name(), id, config.sample_every)?
+                    NodeProbe::register(registry, &config.group_name(), id, config.sample_every)
+                        .context("the nodes' metrics cannot be registered")?
                 }
                 None => NodeProbe::off(),
             };
-            Ok((id, Slot { storage, probe, node: None }))
-        };
-        let slots = (1..=NODES).map(slot).collect::<Result<_, tachometer::Error>>();
-        let slots = Mutex::new(slots.context("the nodes' metrics cannot be registered")?);
+            slots.insert(id, Slot { storage, probe, node: None });
+        }
+
         let router = Arc::new(Router::new(NODES).with_follower_delay(config.follower_delay));
-        let cluster = Self { config: Arc::new(config), router, slots, folder };
+        let cluster = Self { config: Arc::new(config), router, slots: Mutex::new(slots), folder };
         if let Err(error) = cluster.initialize().await {
             // Report the initialization error, even if the shutdown fails too.
             let _ = cluster.shutdown().await;
@@ -110,8 +112,7 @@ impl Cluster {
 
     /// Pauses or resumes recording metrics for entries and RPCs. tachometer's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
-        let running = (1..=NODES).filter_map(|id| self.router.endpoint(id));
-        for endpoint in running {
+        for endpoint in (1..=NODES).filter_map(|id| self.router.endpoint(id)) {
             endpoint.probe.hooks.pause(is_paused);
         }
     }
@@ -123,7 +124,7 @@ impl Cluster {
 
     /// Waits until a running node is the leader.
     pub async fn wait_for_leader(&self, timeout: Duration) -> anyhow::Result<NodeId> {
-        let found = tokio::time::timeout(timeout, async {
+        let election = tokio::time::timeout(timeout, async {
             loop {
                 if let Some(leader) = self.leader() {
                     return leader;
@@ -131,7 +132,7 @@ impl Cluster {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-        found.await.with_context(|| format!("no leader was elected within {timeout:?}"))
+        election.await.with_context(|| format!("no leader was elected within {timeout:?}"))
     }
 
     /// Disconnects node `id` and then shuts it down.
@@ -200,9 +201,10 @@ impl Cluster {
             let matched = replication?.get(id)?.map_or(0, |matched| matched.index);
             Some(last_index.saturating_sub(matched))
         };
-        let followers = slots.iter().filter(|(id, _)| **id != leader);
-        let followers =
-            followers.map(|(id, slot)| (*id, slot.node.as_ref().and_then(|_| lag(id)))).collect();
+        let mut followers = Vec::new();
+        for (id, slot) in slots.iter().filter(|(id, _)| **id != leader) {
+            followers.push((*id, if slot.node.is_some() { lag(id) } else { None }));
+        }
         ClusterStatus { leader: leader_metrics.map(|_| leader), term, followers }
     }
 
@@ -220,27 +222,27 @@ impl Cluster {
     /// Like [`shutdown`](Self::shutdown), but also unregisters the group's series.
     pub async fn remove(mut self) -> anyhow::Result<()> {
         let probes: Vec<_> = self.slots.get_mut().values().map(|slot| slot.probe.clone()).collect();
-        let result = self.shutdown().await;
+        let stop_result = self.shutdown().await;
         for probe in probes {
             probe.unregister();
         }
-        result
+        stop_result
     }
 
     /// Stops all nodes and deletes their data, even if a node fails to stop.
     pub async fn shutdown(self) -> anyhow::Result<()> {
-        let mut stopped = Ok(());
+        let mut result = Ok(());
         for (id, slot) in self.slots.into_inner() {
             if let Some(node) = slot.node {
-                let result = node.stop().await;
-                stopped = stopped.and(result.with_context(|| format!("node {id} did not stop")));
+                let stop_result = node.stop().await;
+                result = result.and(stop_result.with_context(|| format!("node {id} did not stop")));
             }
         }
         if let Some(folder) = self.folder {
             let path = folder.path().to_path_buf();
             folder.close().with_context(|| format!("{} cannot be removed", path.display()))?;
         }
-        stopped
+        result
     }
 }
 

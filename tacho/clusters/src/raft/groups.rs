@@ -34,7 +34,7 @@ const MAX_GROUPS_WITH_METRICS: u64 =
     (MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS) / (NODES * HISTOGRAMS_PER_NODE);
 
 /// The interval at which a group is replaced.
-const REPLACE_EVERY: Duration = Duration::from_secs(2);
+const REPLACE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The number of groups that can use the configured heartbeat interval. More groups use a multiple
 /// of that interval, so that heartbeats leave CPU time for writes: 21 to 40 groups use twice the
@@ -106,6 +106,7 @@ impl Groups {
              at most {MAX_HISTOGRAMS}; use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
             count * NODES * HISTOGRAMS_PER_NODE
         );
+
         let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
         config.heartbeat = (config.heartbeat * slowdown).min(MAX_HEARTBEAT);
         config.snapshot_after_entries =
@@ -113,6 +114,7 @@ impl Groups {
         if config.log == LogKind::Disk {
             allow_more_open_files();
         }
+
         let state = Mutex::new(State { next_group: count, ..State::default() });
         let groups = Self { config, active_groups: ActiveGroups::default(), state };
         let starts = (0..count).map(|group| {
@@ -152,16 +154,16 @@ impl Groups {
         let mut state = self.state.lock().await;
         // Start the group before applying the active faults to it, because its first election needs
         // a quorum.
-        let created = Arc::new(self.start_group(state.next_group).await?);
+        let new_group = Arc::new(self.start_group(state.next_group).await?);
         state.next_group += 1;
-        self.active_groups.0.write().push_back(created.clone());
+        self.active_groups.0.write().push_back(new_group.clone());
         for node in &state.isolated_nodes {
-            created.set_isolated(*node, true);
+            new_group.set_isolated(*node, true);
         }
         for node in &state.stopped_nodes {
-            created.kill(*node).await?;
+            new_group.kill(*node).await?;
         }
-        timeline.add(Event::GroupCreated { group: created.config().group_name() });
+        timeline.add(Event::GroupCreated { group: new_group.config().group_name() });
 
         let oldest =
             self.active_groups.0.write().remove(1).context("there is no group to remove")?;
@@ -237,7 +239,7 @@ impl Nodes for Groups {
 
 /// Replaces one group at a regular interval until the run ends.
 pub async fn replace_groups(groups: Arc<Groups>, context: RunContext) -> anyhow::Result<()> {
-    let mut ticker = context.ticker(REPLACE_EVERY);
+    let mut ticker = context.ticker(REPLACE_INTERVAL);
     while ticker.wait_for_tick().await {
         groups.replace_one(&context.timeline).await?;
     }
@@ -263,9 +265,8 @@ where
     let mut waiting = tasks.into_iter();
     let mut running: JoinSet<_> = waiting.by_ref().take(CONCURRENCY).collect();
     let mut result = Ok(());
-    while let Some(finished) = running.join_next().await {
-        result =
-            result.and(finished.context("a task of a group panicked").and_then(|result| result));
+    while let Some(task_result) = running.join_next().await {
+        result = result.and(task_result.context("a task of a group panicked").flatten());
         if let Some(next) = waiting.next() {
             running.spawn(next);
         }

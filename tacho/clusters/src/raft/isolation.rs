@@ -11,18 +11,18 @@ use crate::timeline::Event;
 /// The minimum duration of a partition. Shorter outages are normal in a network.
 pub const MIN_DURATION: Duration = Duration::from_secs(1);
 
-/// Alternately disconnects and reconnects a follower, once every `span`. Leaves all nodes connected
-/// when the run ends.
+/// Alternately disconnects and reconnects a follower, once every `period`. Leaves all nodes
+/// connected when the run ends.
 pub async fn isolate_followers(
     cluster: Arc<impl Nodes>,
-    span: Duration,
+    period: Duration,
     context: RunContext,
 ) -> anyhow::Result<()> {
     let timeline = &context.timeline;
-    let mut ticker = context.ticker(span);
-    let mut isolated = None;
+    let mut ticker = context.ticker(period);
+    let mut isolated_node = None;
     while ticker.wait_for_tick().await {
-        isolated = match isolated {
+        isolated_node = match isolated_node {
             Some(node) => {
                 cluster.isolate(node, false).await;
                 timeline.add(Event::FollowerReconnected { node });
@@ -38,7 +38,7 @@ pub async fn isolate_followers(
             }
         };
     }
-    if let Some(node) = isolated {
+    if let Some(node) = isolated_node {
         cluster.isolate(node, false).await;
     }
     Ok(())

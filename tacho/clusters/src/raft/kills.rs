@@ -30,17 +30,17 @@ pub async fn kill_leaders(
 
 /// Kills the leader, waits for a new one, and restarts the old one.
 pub async fn kill_leader(cluster: &impl Nodes, timeline: &Timeline) -> anyhow::Result<()> {
-    let killed = cluster.elected_leader().await?;
-    let started = Instant::now();
-    cluster.kill(killed).await?;
-    timeline.add(Event::LeaderKilled { node: killed });
+    let old_leader = cluster.elected_leader().await?;
+    let killed_at = Instant::now();
+    cluster.kill(old_leader).await?;
+    timeline.add(Event::LeaderKilled { node: old_leader });
 
-    let leader = cluster.elected_leader().await?;
-    let took = started.elapsed();
-    timeline.add(Event::LeaderElected { node: leader, took });
+    let new_leader = cluster.elected_leader().await?;
+    let downtime = killed_at.elapsed();
+    timeline.add(Event::LeaderElected { node: new_leader, downtime });
 
-    tokio::time::sleep_until(started + DOWNTIME).await;
-    cluster.restart(killed).await?;
-    timeline.add(Event::NodeRestarted { node: killed });
+    tokio::time::sleep_until(killed_at + DOWNTIME).await;
+    cluster.restart(old_leader).await?;
+    timeline.add(Event::NodeRestarted { node: old_leader });
     Ok(())
 }

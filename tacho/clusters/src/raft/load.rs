@@ -22,7 +22,7 @@ async fn write_until_stopped(mut client: Client, mut worker: Worker) {
     while !worker.is_stopped() {
         worker.wait_until_due().await;
         let result = client.put((index + writes * clients) % KEYS, value(index, writes)).await;
-        worker.count_outcome(result.map(|written| written.retries));
+        worker.count_outcome(result.map(|ack| ack.retries));
         writes += 1;
     }
 }
@@ -47,7 +47,7 @@ async fn write_to_each_group(active_groups: ActiveGroups, mut worker: Worker) {
         let group = active_groups.nth(index * active_groups.count() as u64 / clients + writes);
         client.switch_to(group.router());
         let result = client.put((index + writes * clients) % key_count, value(index, writes)).await;
-        worker.count_outcome(result.map(|written| written.retries));
+        worker.count_outcome(result.map(|ack| ack.retries));
         writes += 1;
     }
 }

@@ -106,30 +106,19 @@ impl RaftNetwork<Types> for Link {
         option: RPCOption,
     ) -> Result<SnapshotResponse<NodeId>, StreamingError<Types, Fatal<NodeId>>> {
         let timeout = option.hard_ttl();
-        let sent = tokio::time::timeout(timeout, self.send_snapshot(vote, snapshot));
+        let transfer = async {
+            let result = self.endpoint()?.raft.install_full_snapshot(vote, snapshot).await;
+            result.map_err(|error| StreamingError::RemoteError(RemoteError::new(self.peer, error)))
+        };
+        let action = RPCTypes::InstallSnapshot;
+        let timed_out = |_| Timeout { action, id: self.local.node, target: self.peer, timeout };
         tokio::select! {
-            sent = sent => sent.unwrap_or_else(|_| Err(self.timed_out(timeout))),
+            result = tokio::time::timeout(timeout, transfer) => result.map_err(timed_out)?,
             closed = cancel => Err(StreamingError::Closed(closed)),
         }
     }
 
     fn backoff(&self) -> Backoff {
         Backoff::new(std::iter::repeat(BACKOFF))
-    }
-}
-
-impl Link {
-    async fn send_snapshot(
-        &self,
-        vote: Vote,
-        snapshot: Snapshot,
-    ) -> Result<SnapshotResponse<NodeId>, StreamingError<Types, Fatal<NodeId>>> {
-        let result = self.endpoint()?.raft.install_full_snapshot(vote, snapshot).await;
-        result.map_err(|error| StreamingError::RemoteError(RemoteError::new(self.peer, error)))
-    }
-
-    fn timed_out(&self, timeout: Duration) -> StreamingError<Types, Fatal<NodeId>> {
-        let (id, target) = (self.local.node, self.peer);
-        Timeout { action: RPCTypes::InstallSnapshot, id, target, timeout }.into()
     }
 }

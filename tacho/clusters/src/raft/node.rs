@@ -11,15 +11,15 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use parking_lot::Mutex;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 use super::boundary::{application, hook};
-use super::compaction::Compaction;
+use super::compaction::limit_log_size;
 use super::config::{ClusterConfig, LogKind};
 use super::log::{Entries, LogHandle, OpenLog, RecoveryError};
 use super::network::Network;
 use super::probe::{NodeProbe, SnapshotTrigger};
-use super::proposals::Lanes;
+use super::proposals::start_batchers;
 use super::router::{Endpoint, Router};
 use super::snapshots::Snapshots;
 use super::stalls::NextStall;
@@ -58,7 +58,7 @@ pub struct Node {
     log: LogHandle,
     state: StateHandle,
     /// The tasks that batch proposals.
-    lanes: Lanes,
+    batchers: JoinSet<()>,
     /// The task that requests a snapshot when the log grows too large.
     compaction: JoinHandle<()>,
 }
@@ -89,13 +89,16 @@ impl Node {
             let log =
                 log.attach(router.clone(), hooks.append_timer()).with_stalls(next_stall.clone());
             let machine = StateMachine::restored(snapshots)?.with_stalls(next_stall.clone());
-            let (log_handle, state) = (log.handle(), machine.handle());
+            let log_handle = log.handle();
+            let state = machine.handle();
             let network = Network { node: id, router: router.clone() };
             let settings = config.to_openraft()?;
+
             // `application` and `hook` only mark, for the profiler, where the adapter's code begins
             // and ends.
-            let (network, log, machine) =
-                (application(network), application(log), application(machine));
+            let network = application(network);
+            let log = application(log);
+            let machine = application(machine);
             let raft = if hooks.metrics().is_some() {
                 let log = match config.log {
                     LogKind::Memory => hooks.log(log),
@@ -113,19 +116,18 @@ impl Node {
             // Let the adapter track openraft's own metrics of this node.
             let raft = hooks.follow(raft);
 
-            let (proposals, lanes) = Lanes::start(&raft, &router);
-            let compaction = Compaction { config, raft: raft.clone(), log: log_handle.clone() };
-            let compaction = tokio::spawn(compaction.run());
+            let (proposals, batchers) = start_batchers(&raft, &router);
+            let compaction = tokio::spawn(limit_log_size(config, raft.clone(), log_handle.clone()));
             router.connect(Endpoint { node: id, raft: raft.clone(), proposals, probe, next_stall });
-            Ok(Self { id, raft, router, log: log_handle, state, lanes, compaction })
+            Ok(Self { id, raft, router, log: log_handle, state, batchers, compaction })
         })
     }
 
     /// Disconnects the node, and stops all its tasks and threads.
-    pub async fn stop(self) -> io::Result<()> {
+    pub async fn stop(mut self) -> io::Result<()> {
         self.router.disconnect(self.id);
         self.raft.shutdown().await.map_err(io::Error::other)?;
-        self.lanes.stop().await;
+        self.batchers.shutdown().await;
         self.compaction.abort();
         // The task was either aborted, or its panic has already been reported.
         let _ = self.compaction.await;

@@ -1,5 +1,5 @@
 //! The operations that inject faults into nodes, whether the nodes run one Raft group or many. A
-//! node runs one *replica* of each group.
+//! node runs one replica of each group.
 
 use super::cluster::Cluster;
 use super::config::NODES;

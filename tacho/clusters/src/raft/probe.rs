@@ -1,4 +1,4 @@
-//! A node's *probe*, which records its metrics. The probe consists of tachometer's openraft adapter
+//! A node's probe, which records its metrics. The probe consists of tachometer's openraft adapter
 //! and a histogram of client latency, which the adapter does not measure.
 //!
 //! A disabled probe costs one branch. It returns [`Stamp::NONE`] without reading the clock.
@@ -51,8 +51,8 @@ impl Contents<Types> for Commands {
     #[inline]
     fn proposed_at(&self, entry: &Entry, commit: &Commit<'_>) {
         let weight = self.sample_every.get().into();
-        let stamped = commands_of(entry).iter().map(|command| command.proposed_at);
-        for stamp in stamped.filter(|stamp| *stamp != Stamp::NONE) {
+        let stamps = commands_of(entry).iter().map(|command| command.proposed_at);
+        for stamp in stamps.filter(|stamp| *stamp != Stamp::NONE) {
             commit.proposed_at(stamp.into(), weight);
         }
     }
@@ -75,7 +75,7 @@ pub struct NodeProbe {
     pub hooks: Probe<Types, Commands>,
     /// The histogram of the time from a write's first proposal to its response, and the number of
     /// times to record each latency (`sample_every`).
-    writes: Option<(Histogram, u64)>,
+    write_latency: Option<(Histogram, u64)>,
     /// The scoped registry that holds all series of this replica.
     scope: Option<Registry>,
 }
@@ -93,18 +93,18 @@ impl NodeProbe {
         let replica = node.to_string();
         let registry = registry.scope([("group", group), ("replica", &replica)])?;
         let help = "A client's write, from its first proposal to its response.";
-        let writes = registry.metric("tacho_write_duration_seconds", help);
+        let write_latency = registry.metric("tacho_write_duration_seconds", help);
         let weight = sample_every.get().into();
         Ok(Self {
             hooks: Probe::with_contents(&registry, node, Commands { sample_every })?,
-            writes: Some((writes.unit(Unit::Nanoseconds).histogram()?, weight)),
+            write_latency: Some((write_latency.unit(Unit::Nanoseconds).histogram()?, weight)),
             scope: Some(registry),
         })
     }
 
     /// Creates a probe that records nothing.
     pub fn off() -> Self {
-        Self { hooks: Probe::off(), writes: None, scope: None }
+        Self { hooks: Probe::off(), write_latency: None, scope: None }
     }
 
     /// Unregisters all series of this replica.
@@ -129,8 +129,8 @@ impl NodeProbe {
     /// Records the latency of a timestamped write, including its retries.
     #[inline]
     pub fn write_finished(&self, first_proposed_at: Stamp) {
-        if let Some((writes, weight)) = &self.writes {
-            writes.record_n(Stamp::now().ns_since(first_proposed_at), *weight);
+        if let Some((write_latency, weight)) = &self.write_latency {
+            write_latency.record_n(Stamp::now().ns_since(first_proposed_at), *weight);
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Batches the proposals of many clients into log entries.
 //!
-//! A node has one queue of proposals and several tasks, called lanes. A lane drains the queue,
-//! proposes the commands as one entry, waits for the entry to be applied, and answers the clients.
-//! Proposals accumulate while all lanes are waiting, so a busier log gets larger batches. The queue
-//! needs no limit, because each client has one write in flight.
+//! A node has one queue of proposals and several batcher tasks. A batcher drains the queue,
+//! proposes the commands as one entry, waits for the entry to be applied, and responds to the
+//! clients. Proposals accumulate while all batchers are waiting, so a busier log gets larger
+//! batches. The queue needs no limit, because each client has one write in flight.
 //!
-//! Two lanes keep the leader's log busy while the followers write. More lanes would make batches
+//! Two batchers keep the leader's log busy while the followers write. More would make the batches
 //! smaller. That would lower the throughput of a log on disk, which can sync only a fixed number of
 //! batches per second.
 
@@ -21,7 +21,7 @@ use super::types::{Command, Raft};
 use crate::profiler::attribute;
 
 /// The number of entries that a node proposes concurrently.
-const LANES: usize = 2;
+const BATCHERS: usize = 2;
 
 /// Why a proposal was not acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,36 +58,20 @@ impl ProposalSender {
 
 type Queue = Arc<Mutex<mpsc::UnboundedReceiver<Proposal>>>;
 
-/// A node's lanes.
-#[derive(Debug)]
-pub struct Lanes {
-    tasks: JoinSet<()>,
+/// Starts the tasks that propose to `raft`. Aborting them drops the pending proposals.
+pub fn start_batchers(raft: &Raft, router: &Arc<Router>) -> (ProposalSender, JoinSet<()>) {
+    let (sender, receiver) = mpsc::unbounded_channel();
+    let queue: Queue = Arc::new(Mutex::new(receiver));
+    let mut tasks = JoinSet::new();
+    for _ in 0..BATCHERS {
+        tasks.spawn(run_batcher(raft.clone(), queue.clone(), router.clone()));
+    }
+    (ProposalSender(sender), tasks)
 }
 
-impl Lanes {
-    /// Starts the lanes that propose to `raft`.
-    pub fn start(raft: &Raft, router: &Arc<Router>) -> (ProposalSender, Self) {
-        let (sender, receiver) = mpsc::unbounded_channel();
-        let queue: Queue = Arc::new(Mutex::new(receiver));
-        let mut tasks = JoinSet::new();
-        for _ in 0..LANES {
-            tasks.spawn(run_lane(raft.clone(), queue.clone(), router.clone()));
-        }
-        (ProposalSender(sender), Self { tasks })
-    }
-
-    /// Stops the lanes and drops the pending proposals.
-    pub async fn stop(mut self) {
-        self.tasks.shutdown().await;
-    }
-}
-
-async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
+async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>) {
     let mut pending = Vec::with_capacity(MAX_COMMANDS_PER_ENTRY);
-    loop {
-        if !take_pending(&queue, &mut pending).await {
-            return;
-        }
+    while take_pending(&queue, &mut pending).await {
         if let Some(delay) = router.proposal_delay() {
             tokio::time::sleep(delay).await;
         }
@@ -100,7 +84,7 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
                 Err(ProposalError::NotLeader)
             }
-            // Lanes never propose membership changes, so any other error means that the node has
+            // Batchers never propose membership changes, so any other error means that the node has
             // stopped.
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(_)))
             | Err(RaftError::Fatal(_)) => Err(ProposalError::Stopped),
@@ -121,8 +105,8 @@ async fn take_pending(queue: &Queue, pending: &mut Vec<Proposal>) -> bool {
     if queue.recv_many(pending, MAX_COMMANDS_PER_ENTRY).await == 0 {
         return false;
     }
-    // The other lane may have just responded to its clients. Yield, so that their next writes can
-    // join this batch.
+    // The other batcher may have just responded to its clients. Yield, so that their next writes
+    // can join this batch.
     tokio::task::yield_now().await;
     while pending.len() < MAX_COMMANDS_PER_ENTRY
         && let Ok(proposal) = queue.try_recv()

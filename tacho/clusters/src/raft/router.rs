@@ -92,7 +92,7 @@ impl Router {
     /// Returns the delay of an append request from `leader` to `follower`, if there is one.
     pub fn append_delay(&self, leader: NodeId, follower: NodeId) -> Option<Duration> {
         let nodes = self.ports.len() as NodeId - 1;
-        self.follower_delay.filter(|_| follower == leader % nodes + 1)
+        if follower == leader % nodes + 1 { self.follower_delay } else { None }
     }
 
     pub fn connect(&self, endpoint: Endpoint) {

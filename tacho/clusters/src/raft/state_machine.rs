@@ -82,7 +82,7 @@ fn apply_batch(state: &mut State, batch: &Batch) -> u64 {
 }
 
 impl RaftStateMachine<Types> for StateMachine {
-    type SnapshotBuilder = Builder;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
         Ok(self.handle.with(|state| (state.applied, state.membership.clone())))
@@ -111,8 +111,8 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok(revisions)
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder { state: self.handle.with(State::clone), snapshots: self.snapshots.clone() }
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        SnapshotBuilder { state: self.handle.with(State::clone), snapshots: self.snapshots.clone() }
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
@@ -142,27 +142,28 @@ impl RaftStateMachine<Types> for StateMachine {
 
 /// Builds one snapshot from a copy of the state.
 #[derive(Debug)]
-pub struct Builder {
+pub struct SnapshotBuilder {
     state: State,
     snapshots: Arc<Snapshots>,
 }
 
-impl RaftSnapshotBuilder<Types> for Builder {
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let state = std::mem::take(&mut self.state);
         let snapshots = self.snapshots.clone();
-        let built = run_blocking(move || {
-            let stored = StoredSnapshot { meta: meta_of(&state), state: encode(&state)?.into() };
+        let build_task = run_blocking(move || {
+            let stored =
+                StoredSnapshot { meta: snapshot_meta(&state), state: encode(&state)?.into() };
             snapshots.save(stored.clone())?;
             Ok(stored)
         });
         let to_storage_error = |error| StorageIOError::write_snapshot(None, AnyError::new(&error));
-        let stored = built.await.map_err(to_storage_error)?;
+        let stored = build_task.await.map_err(to_storage_error)?;
         Ok(stored.to_snapshot())
     }
 }
 
-fn meta_of(state: &State) -> SnapshotMeta {
+fn snapshot_meta(state: &State) -> SnapshotMeta {
     SnapshotMeta {
         last_log_id: state.applied,
         last_membership: state.membership.clone(),
@@ -177,8 +178,7 @@ fn encode(state: &State) -> io::Result<Vec<u8>> {
 /// Decodes a snapshot's state. The last applied entry and the membership are taken from `meta`.
 fn decode(meta: &SnapshotMeta, bytes: &[u8]) -> io::Result<State> {
     let state: State = postcard::from_bytes(bytes).map_err(io::Error::other)?;
-    let (applied, membership) = (meta.last_log_id, meta.last_membership.clone());
-    Ok(State { applied, membership, ..state })
+    Ok(State { applied: meta.last_log_id, membership: meta.last_membership.clone(), ..state })
 }
 
 /// Runs blocking or CPU-intensive work outside the runtime's worker threads.

@@ -15,7 +15,7 @@ use super::probe::Commands;
 use crate::clock::Stamp;
 
 openraft::declare_raft_types!(
-    /// Each entry holds one batch. Applying a batch returns the *revision* of its first command:
+    /// Each entry holds one batch. Applying a batch returns the revision of its first command:
     /// the number of commands applied up to and including that command.
     pub Types: D = Batch, R = u64, NodeId = u64, Node = ()
 );

@@ -135,7 +135,7 @@ fn a_slow_network_delays_messages_without_loss() {
     // The histogram's values are in nanoseconds.
     assert!(latency.expect("a latency histogram").min() >= Some(40_000_000));
     network.switch.set_delay(Duration::ZERO);
-    assert!(network.switch.due().is_none());
+    assert!(network.switch.delivery_time().is_none());
 }
 
 #[test]

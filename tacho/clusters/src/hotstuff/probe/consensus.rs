@@ -1,13 +1,12 @@
 //! The hooks for blocks, views (rounds of the protocol), votes and client confirmations.
 //!
-//! A *hook* is a method that the replica calls to record an event in its metrics. Each hook's
-//! documentation describes the event.
+//! The documentation of each hook describes the event that it records.
 
 use std::time::Duration;
 
 use tachometer::group;
 
-use super::{ByzantineBehavior, Probe, SafetyViolation, ViewChange, VotePhase, elapsed_ns, ns};
+use super::{ByzantineBehavior, Probe, SafetyViolation, ViewChange, VotePhase, elapsed_ns, to_ns};
 use crate::clock::Stamp;
 use crate::hotstuff::config::ReplicaId;
 use crate::hotstuff::transaction::Transaction;
@@ -26,14 +25,14 @@ pub struct Commit<'a> {
 }
 
 impl Probe {
-    /// This replica proposed a block. `took` is the time since it entered the view.
-    pub fn block_proposed(&self, took: Option<Duration>) {
+    /// This replica proposed a block. `duration` is the time since it entered the view.
+    pub fn block_proposed(&self, duration: Option<Duration>) {
         let _section = enter_hook();
         let Some(handles) = self.active_handles() else { return };
         let group = group();
         group.add(&handles.metrics.consensus.blocks_proposed, 1);
-        if let Some(took) = took {
-            group.record(&handles.metrics.consensus.block_proposal_duration, ns(took));
+        if let Some(duration) = duration {
+            group.record(&handles.metrics.consensus.block_proposal_duration, to_ns(duration));
         }
     }
 
@@ -41,23 +40,24 @@ impl Probe {
     pub fn block_committed(&self, commit: &Commit<'_>) {
         let _section = enter_hook();
         let Some(handles) = self.active_handles() else { return };
-        let (consensus, performance) = (&handles.metrics.consensus, &handles.metrics.performance);
+        let consensus = &handles.metrics.consensus;
+        let performance = &handles.metrics.performance;
         consensus.committed_height.set(commit.height as f64);
         let now = Stamp::now();
         let group = group();
         group.add(&consensus.blocks_committed, 1);
         group.record(&consensus.block_transactions, commit.transactions.len() as u64);
         group.add(&performance.transactions_committed, commit.transactions.len() as u64);
-        if let Some(since) = commit.since_inserted {
-            group.record(&consensus.block_commit_duration, ns(since));
+        if let Some(duration) = commit.since_inserted {
+            group.record(&consensus.block_commit_duration, to_ns(duration));
         }
-        if let Some(since) = commit.since_proposed {
-            group.record(&performance.block_finalization_duration, ns(since));
+        if let Some(duration) = commit.since_proposed {
+            group.record(&performance.block_finalization_duration, to_ns(duration));
         }
         for transaction in commit.transactions {
             if transaction.submitted_at != Stamp::NONE {
-                let took = now.ns_since(transaction.submitted_at);
-                group.record(&performance.transaction_confirmation_duration, took);
+                let duration_ns = now.ns_since(transaction.submitted_at);
+                group.record(&performance.transaction_confirmation_duration, duration_ns);
             }
         }
     }
@@ -85,12 +85,12 @@ impl Probe {
         }
     }
 
-    /// A proposal arrived after one or more failed views. `took` is the time since the first of
+    /// A proposal arrived after one or more failed views. `duration` is the time since the first of
     /// those views failed.
-    pub fn view_change_finished(&self, took: Duration) {
+    pub fn view_change_finished(&self, duration: Duration) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {
-            handles.metrics.consensus.view_change_duration.record(ns(took));
+            handles.metrics.consensus.view_change_duration.record(to_ns(duration));
         }
     }
 
@@ -117,10 +117,10 @@ impl Probe {
     }
 
     /// A vote was checked and counted.
-    pub fn vote_processed(&self, took: Duration) {
+    pub fn vote_processed(&self, duration: Duration) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {
-            handles.metrics.consensus.vote_processing_duration.record(ns(took));
+            handles.metrics.consensus.vote_processing_duration.record(to_ns(duration));
         }
     }
 
@@ -144,9 +144,9 @@ impl Probe {
     pub fn transaction_confirmed(&self, submitted_at: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles()
-            && let Some(took) = elapsed_ns(submitted_at)
+            && let Some(duration_ns) = elapsed_ns(submitted_at)
         {
-            handles.metrics.performance.end_to_end_duration.record(took);
+            handles.metrics.performance.end_to_end_duration.record(duration_ns);
         }
     }
 }

@@ -39,7 +39,7 @@ pub struct Probe {
 
 /// The periodically sampled state of a replica.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Observation {
+pub struct GaugeValues {
     /// The size of the replica's store.
     pub size: Size,
     /// The size of the replica's cache of uncommitted blocks.
@@ -48,13 +48,13 @@ pub struct Observation {
     pub inbox_len: usize,
 }
 
-/// Returns the nanoseconds since `started`, or `None` if the operation is not timed.
+/// Returns the nanoseconds since `started_at`, or `None` if the operation is not timed.
 #[inline]
-fn elapsed_ns(started: Stamp) -> Option<u64> {
-    (started != Stamp::NONE).then(|| Stamp::now().ns_since(started))
+fn elapsed_ns(started_at: Stamp) -> Option<u64> {
+    (started_at != Stamp::NONE).then(|| Stamp::now().ns_since(started_at))
 }
 
-fn ns(duration: Duration) -> u64 {
+fn to_ns(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
@@ -105,14 +105,14 @@ impl Probe {
     }
 
     /// Sets the gauges that are sampled periodically.
-    pub fn set_sampled_gauges(&self, observation: &Observation) {
+    pub fn set_sampled_gauges(&self, values: &GaugeValues) {
         let Some(handles) = self.active_handles() else { return };
         let metrics = &handles.metrics;
-        metrics.storage.storage_size.set(observation.size.bytes as f64);
-        metrics.storage.cache_size.set(observation.cache_bytes as f64);
-        metrics.state.state_size.set(observation.size.state_bytes as f64);
-        metrics.state.accounts.set(observation.size.accounts as f64);
-        metrics.network.message_queue_length.set(observation.inbox_len as f64);
+        metrics.storage.storage_size.set(values.size.bytes as f64);
+        metrics.storage.cache_size.set(values.cache_bytes as f64);
+        metrics.state.state_size.set(values.size.state_bytes as f64);
+        metrics.state.accounts.set(values.size.accounts as f64);
+        metrics.network.message_queue_length.set(values.inbox_len as f64);
     }
 
     /// Sets the storage capacity.
@@ -139,9 +139,9 @@ mod tests {
             (certificates.unwrap_or(0), batches.map_or(0, |batches| batches.count()))
         };
         // Record through clones, to check that they share the probe's state.
-        let record = |started| {
+        let record = |started_at| {
             probe.clone().higher_certificate_seen();
-            probe.clone().batch_written(1, 1, 0, started);
+            probe.clone().batch_written(1, 1, 0, started_at);
         };
         record(probe.stamp());
         assert_eq!(certificates_and_batches(), (1, 1));

@@ -1,23 +1,21 @@
 //! The hooks for connections and messages.
 //!
-//! A *hook* is a method that the replica calls to record an event in its metrics. Each hook's
-//! documentation describes the event.
+//! The documentation of each hook describes the event that it records.
 
 use std::time::Duration;
 
 use tachometer::group;
 
-use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, ns};
+use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, to_ns};
 use crate::clock::Stamp;
 use crate::hotstuff::config::ReplicaId;
 use crate::profiler::enter_hook;
 
 impl Probe {
     /// A connection was opened, either by the peer or by this replica.
-    pub fn peer_connected(&self, by_peer: bool) {
+    pub fn peer_connected(&self, direction: Connection) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {
-            let direction = if by_peer { Connection::Inbound } else { Connection::Outbound };
             handles.metrics.network.peer_connections.at(direction).inc();
         }
     }
@@ -99,10 +97,10 @@ impl Probe {
     }
 
     /// A message was handled.
-    pub fn message_processed(&self, kind: MessageKind, took: Duration) {
+    pub fn message_processed(&self, kind: MessageKind, duration: Duration) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {
-            handles.metrics.network.message_processing_duration.at(kind).record(ns(took));
+            handles.metrics.network.message_processing_duration.at(kind).record(to_ns(duration));
         }
     }
 }

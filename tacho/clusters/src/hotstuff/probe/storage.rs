@@ -1,7 +1,6 @@
 //! The hooks for the store and for the application's state.
 //!
-//! A *hook* is a method that the replica calls to record an event in its metrics. A `started`
-//! argument is the time at which the operation began, or [`Stamp::NONE`] if it is not timed.
+//! A `started_at` argument is [`Stamp::NONE`] if the operation is not timed.
 
 use tachometer::{Sampler, group};
 
@@ -24,39 +23,51 @@ impl Probe {
     /// A timed read finished. Only one read in [`READ_SAMPLE_EVERY`] is timed, so the duration is
     /// recorded that many times.
     #[cold]
-    pub fn timed_read_finished(&self, key: KeyType, started: Stamp) {
-        if let Some(took) = elapsed_ns(started)
+    pub fn timed_read_finished(&self, key: KeyType, started_at: Stamp) {
+        if let Some(duration_ns) = elapsed_ns(started_at)
             && let Some(handles) = self.active_handles()
         {
             let histogram = handles.metrics.storage.storage_read_duration.at(key);
-            histogram.record_n(took, READ_SAMPLE_EVERY.get().into());
+            histogram.record_n(duration_ns, READ_SAMPLE_EVERY.get().into());
         }
     }
 
     /// A timed write of a key finished. Only one write in [`WRITE_SAMPLE_EVERY`] is timed, so the
     /// duration is recorded that many times. `batch_written` counts the writes.
     #[cold]
-    pub fn timed_write_finished(&self, key: KeyType, started: Stamp) {
+    pub fn timed_write_finished(&self, key: KeyType, started_at: Stamp) {
         let _section = enter_hook();
-        if let Some(took) = elapsed_ns(started)
+        if let Some(duration_ns) = elapsed_ns(started_at)
             && let Some(handles) = self.active_handles()
         {
             let histogram = handles.metrics.storage.storage_write_duration.at(key);
-            histogram.record_n(took, WRITE_SAMPLE_EVERY.get().into());
+            histogram.record_n(duration_ns, WRITE_SAMPLE_EVERY.get().into());
         }
     }
 
-    /// A batch with `operations` changes was written. `set` and `deleted` are the numbers of keys
-    /// that it set and deleted. `deleted` includes the keys of pruned blocks.
-    pub fn batch_written(&self, operations: u64, set: u64, deleted: u64, started: Stamp) {
+    /// A batch with `operations` changes was written. `deleted_keys` includes the keys of pruned
+    /// blocks.
+    pub fn batch_written(
+        &self,
+        operations: u64,
+        written_keys: u64,
+        deleted_keys: u64,
+        started_at: Stamp,
+    ) {
         let _section = enter_hook();
         let Some(handles) = self.active_handles() else { return };
-        let Some(took) = elapsed_ns(started) else { return };
+        let Some(duration_ns) = elapsed_ns(started_at) else { return };
         let storage = &handles.metrics.storage;
         let group = group();
-        group.add(storage.storage_operations.at((StorageOperation::Write, Outcome::Ok)), set);
-        group.add(storage.storage_operations.at((StorageOperation::Delete, Outcome::Ok)), deleted);
-        group.record(&storage.storage_batch_duration, took);
+        group.add(
+            storage.storage_operations.at((StorageOperation::Write, Outcome::Ok)),
+            written_keys,
+        );
+        group.add(
+            storage.storage_operations.at((StorageOperation::Delete, Outcome::Ok)),
+            deleted_keys,
+        );
+        group.record(&storage.storage_batch_duration, duration_ns);
         group.record(&storage.storage_batch_operations, operations);
     }
 
@@ -69,50 +80,50 @@ impl Probe {
     }
 
     /// A block's transactions were executed.
-    pub fn block_applied(&self, started: Stamp) {
+    pub fn block_applied(&self, started_at: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles()
-            && let Some(took) = elapsed_ns(started)
+            && let Some(duration_ns) = elapsed_ns(started_at)
         {
             let group = group();
             group.add(&handles.metrics.state.state_transitions, 1);
-            group.record(&handles.metrics.state.state_transition_duration, took);
+            group.record(&handles.metrics.state.state_transition_duration, duration_ns);
         }
     }
 
     /// A transaction was validated. One in [`VALIDATION_SAMPLE_EVERY`] is timed.
-    pub fn transaction_validated(&self, validity: Validity, started: Stamp) {
+    pub fn transaction_validated(&self, validity: Validity, started_at: Stamp) {
         let _section = enter_hook();
         let Some(handles) = self.active_handles() else { return };
         let state = &handles.metrics.state;
         state.transaction_validations.at(validity).inc();
-        if let Some(took) = elapsed_ns(started) {
+        if let Some(duration_ns) = elapsed_ns(started_at) {
             let weight = VALIDATION_SAMPLE_EVERY.get().into();
-            state.transaction_validation_duration.record_n(took, weight);
+            state.transaction_validation_duration.record_n(duration_ns, weight);
         }
     }
 
     /// A client queried an account.
-    pub fn state_queried(&self, started: Stamp) {
+    pub fn state_queried(&self, started_at: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles()
-            && let Some(took) = elapsed_ns(started)
+            && let Some(duration_ns) = elapsed_ns(started_at)
         {
             let group = group();
             group.add(&handles.metrics.state.state_queries, 1);
-            group.record(&handles.metrics.state.state_query_duration, took);
+            group.record(&handles.metrics.state.state_query_duration, duration_ns);
         }
     }
 
     /// A snapshot of the store was taken.
-    pub fn snapshot_taken(&self, started: Stamp) {
+    pub fn snapshot_taken(&self, started_at: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles()
-            && let Some(took) = elapsed_ns(started)
+            && let Some(duration_ns) = elapsed_ns(started_at)
         {
             let group = group();
             group.add(&handles.metrics.state.state_snapshots, 1);
-            group.record(&handles.metrics.state.state_snapshot_duration, took);
+            group.record(&handles.metrics.state.state_snapshot_duration, duration_ns);
         }
     }
 }

@@ -3,29 +3,19 @@
 use std::collections::VecDeque;
 use std::ops::{Bound, RangeBounds};
 
-use super::super::types::{Entry, LogId, Vote, payload_bytes};
+use crate::raft::types::{Entry, LogId, Vote, payload_bytes};
 
 /// A log's vote, and the consecutive entries that follow the last purged entry. An entry is
-/// *purged* from the front of the log once a snapshot covers it.
+/// purged from the front of the log once a snapshot covers it.
 #[derive(Debug, Default)]
 pub struct Entries {
     list: VecDeque<Entry>,
     bytes: u64,
-    purged: Option<LogId>,
+    last_purged: Option<LogId>,
     vote: Option<Vote>,
 }
 
 impl Entries {
-    /// Rebuilds a log from the recovered records.
-    pub(super) fn restored(
-        list: VecDeque<Entry>,
-        purged: Option<LogId>,
-        vote: Option<Vote>,
-    ) -> Self {
-        let bytes = list.iter().map(payload_bytes).sum();
-        Self { list, bytes, purged, vote }
-    }
-
     pub fn vote(&self) -> Option<Vote> {
         self.vote
     }
@@ -34,14 +24,17 @@ impl Entries {
         self.vote = Some(vote);
     }
 
-    /// The last entry that was purged.
+    pub(super) fn first_index(&self) -> Option<u64> {
+        self.list.front().map(|entry| entry.log_id.index)
+    }
+
     pub fn last_purged(&self) -> Option<LogId> {
-        self.purged
+        self.last_purged
     }
 
     /// The last entry, or the last purged one if the log is empty.
     pub fn last(&self) -> Option<LogId> {
-        self.list.back().map(|entry| entry.log_id).or(self.purged)
+        self.list.back().map(|entry| entry.log_id).or(self.last_purged)
     }
 
     pub fn len(&self) -> usize {
@@ -58,13 +51,13 @@ impl Entries {
     }
 
     pub fn entry(&self, index: u64) -> Option<&Entry> {
-        let first = self.list.front()?.log_id.index;
+        let first = self.first_index()?;
         self.list.get(usize::try_from(index.checked_sub(first)?).ok()?)
     }
 
     /// Returns the existing entries whose index is in `range`.
     pub fn range(&self, range: impl RangeBounds<u64>) -> Vec<Entry> {
-        let Some(first) = self.list.front().map(|entry| entry.log_id.index) else {
+        let Some(first) = self.first_index() else {
             return Vec::new();
         };
         let start = match range.start_bound() {
@@ -104,13 +97,13 @@ impl Entries {
         }
     }
 
-    /// Removes the entries up to and including `upto` and returns how many there were.
-    pub fn purge(&mut self, upto: LogId) -> u64 {
+    /// Removes the entries up to and including `up_to` and returns how many there were.
+    pub fn purge(&mut self, up_to: LogId) -> u64 {
         let old_len = self.list.len();
-        while let Some(first) = self.list.pop_front_if(|first| first.log_id.index <= upto.index) {
+        while let Some(first) = self.list.pop_front_if(|first| first.log_id.index <= up_to.index) {
             self.bytes -= payload_bytes(&first);
         }
-        self.purged = self.purged.max(Some(upto));
+        self.last_purged = self.last_purged.max(Some(up_to));
         (old_len - self.list.len()) as u64
     }
 }

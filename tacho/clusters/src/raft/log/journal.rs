@@ -1,4 +1,4 @@
-//! The journal, which stores the changes to a Raft log as records in a sequence of *segment* files.
+//! The journal, which stores the changes to a Raft log as records in a sequence of segment files.
 //!
 //! Records are appended to the last segment. When [`Journal::commit`] returns, the records added
 //! before it are on disk, in order.
@@ -13,9 +13,9 @@ use std::{fs, io};
 
 use tachometer_records::LogFile;
 
-use super::super::types::{Entry, LogId, Vote};
 use super::record::{self, RecordRef};
 use super::segment;
+use crate::raft::types::{Entry, LogId, Vote};
 
 /// A new segment is started when the last one reaches this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
@@ -33,35 +33,35 @@ pub struct SegmentInfo {
 pub struct Journal {
     folder: PathBuf,
     /// The segments before the active one, oldest first.
-    closed: VecDeque<SegmentInfo>,
-    active: LogFile,
+    closed_segments: VecDeque<SegmentInfo>,
+    active_file: LogFile,
     active_segment: SegmentInfo,
     /// The encoded records that the next commit writes.
-    pending: Vec<u8>,
+    pending_records: Vec<u8>,
     needs_sync: bool,
     vote: Option<Vote>,
-    purged: Option<LogId>,
+    last_purged: Option<LogId>,
 }
 
 impl Journal {
-    /// Starts segment `number`, which follows the segments in `closed`.
+    /// Starts segment `number`, which follows the segments in `closed_segments`.
     pub fn create(
         folder: PathBuf,
-        closed: VecDeque<SegmentInfo>,
+        closed_segments: VecDeque<SegmentInfo>,
         number: u64,
         vote: Option<Vote>,
-        purged: Option<LogId>,
+        last_purged: Option<LogId>,
     ) -> io::Result<Self> {
-        let active = create_segment(&folder, number, vote, purged)?;
+        let active_file = create_segment(&folder, number, vote, last_purged)?;
         Ok(Self {
             folder,
-            closed,
-            active,
+            closed_segments,
+            active_file,
             active_segment: SegmentInfo { number, last_index: None },
-            pending: Vec::new(),
+            pending_records: Vec::new(),
             needs_sync: false,
             vote,
-            purged,
+            last_purged,
         })
     }
 
@@ -88,48 +88,48 @@ impl Journal {
 
     /// Records a purge. This needs no sync unless it deletes a segment, because entries that
     /// reappear after a crash are purged again.
-    pub fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.purged = self.purged.max(Some(upto));
-        self.add(RecordRef::Purge(upto))
+    pub fn purge(&mut self, up_to: LogId) -> io::Result<()> {
+        self.last_purged = self.last_purged.max(Some(up_to));
+        self.add(RecordRef::Purge(up_to))
     }
 
     /// Writes the records added since the last commit, and syncs them if necessary.
     pub fn commit(&mut self) -> io::Result<()> {
-        self.active.append(&self.pending)?;
-        self.pending.clear();
+        self.active_file.append(&self.pending_records)?;
+        self.pending_records.clear();
         if self.needs_sync {
-            self.active.sync()?;
+            self.active_file.sync()?;
             self.needs_sync = false;
         }
-        if self.active.length() >= SEGMENT_BYTES {
+        if self.active_file.length() >= SEGMENT_BYTES {
             self.roll()?;
         }
         self.remove_purged()
     }
 
     fn add(&mut self, record: RecordRef<'_>) -> io::Result<()> {
-        record::encode(record, &mut self.pending).map_err(io::Error::other)
+        record::encode(record, &mut self.pending_records).map_err(io::Error::other)
     }
 
     /// Closes the active segment and starts the next one.
     fn roll(&mut self) -> io::Result<()> {
-        self.active.sync()?;
+        self.active_file.sync()?;
         let number = self.active_segment.number + 1;
-        let active = create_segment(&self.folder, number, self.vote, self.purged)?;
-        self.closed.push_back(self.active_segment);
-        self.active = active;
+        let active_file = create_segment(&self.folder, number, self.vote, self.last_purged)?;
+        self.closed_segments.push_back(self.active_segment);
+        self.active_file = active_file;
         self.active_segment = SegmentInfo { number, last_index: None };
         Ok(())
     }
 
     /// Deletes the oldest segments whose entries are all purged.
     fn remove_purged(&mut self) -> io::Result<()> {
-        let Some(purged) = self.purged else { return Ok(()) };
-        let is_purged = |segment: &mut SegmentInfo| segment.last_index <= Some(purged.index);
-        while let Some(segment) = self.closed.pop_front_if(is_purged) {
+        let Some(last_purged) = self.last_purged else { return Ok(()) };
+        let is_purged = |segment: &mut SegmentInfo| segment.last_index <= Some(last_purged.index);
+        while let Some(segment) = self.closed_segments.pop_front_if(is_purged) {
             // Sync the purge record first. If a power failure lost that record after the segment
             // was deleted, recovery would report the segment's entries as missing.
-            self.active.sync()?;
+            self.active_file.sync()?;
             fs::remove_file(segment::path(&self.folder, segment.number))?;
         }
         Ok(())
@@ -141,10 +141,11 @@ fn create_segment(
     folder: &Path,
     number: u64,
     vote: Option<Vote>,
-    purged: Option<LogId>,
+    last_purged: Option<LogId>,
 ) -> io::Result<LogFile> {
     let mut header = Vec::new();
-    record::encode(RecordRef::State { vote, purged }, &mut header).map_err(io::Error::other)?;
+    record::encode(RecordRef::State { vote, last_purged }, &mut header)
+        .map_err(io::Error::other)?;
     let mut file = LogFile::create(&segment::path(folder, number), &header)?;
     file.sync()?;
     Ok(file)
@@ -173,11 +174,11 @@ mod tests {
         journal.purge(log_id(0)).unwrap();
         journal.commit().unwrap();
         assert_eq!(segment::list(folder).unwrap(), [1, 2]);
-        assert!(!journal.active.is_synced());
+        assert!(!journal.active_file.is_synced());
 
         journal.purge(log_id(1)).unwrap();
         journal.commit().unwrap();
         assert_eq!(segment::list(folder).unwrap(), [2]);
-        assert!(journal.active.is_synced());
+        assert!(journal.active_file.is_synced());
     }
 }

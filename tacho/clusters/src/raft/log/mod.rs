@@ -1,5 +1,5 @@
 //! Implements openraft's log storage. The entries are kept in memory. With `--log disk`, all
-//! changes are also written to a *journal*, a sequence of append-only files.
+//! changes are also written to a journal, a sequence of append-only files.
 //!
 //! Reads are served from memory, which holds all entries that are not purged. A log on disk also
 //! sends every change to the node's writer thread, and acknowledges the change once it is synced.
@@ -150,8 +150,8 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         if let Some(writer) = &self.writer {
-            let saved = writer.save_vote(*vote).await;
-            saved.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)))?;
+            let result = writer.save_vote(*vote).await;
+            result.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)))?;
         }
         self.reader.entries.lock().set_vote(*vote);
         self.report_leader(vote);
@@ -166,7 +166,11 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(vote)
     }
 
-    async fn append<I>(&mut self, entries: I, done: LogFlushed<Types>) -> Result<(), StorageError>
+    async fn append<I>(
+        &mut self,
+        entries: I,
+        callback: LogFlushed<Types>,
+    ) -> Result<(), StorageError>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -176,13 +180,13 @@ impl RaftLogStorage<Types> for LogStore {
             None => {
                 self.next_stall.wait_if_set(Stall::Disk).await;
                 self.reader.entries.lock().append(entries);
-                done.log_io_completed(Ok(()));
+                callback.log_io_completed(Ok(()));
             }
             Some(writer) => {
                 let appending = profile_as_hook(|| self.timer.start());
                 self.next_stall.wait_if_set(Stall::Disk).await;
                 self.reader.entries.lock().append(entries.clone());
-                writer.append(entries, appending, done);
+                writer.append(entries, appending, callback);
             }
         }
         Ok(())
@@ -196,10 +200,10 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(())
     }
 
-    async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
-        self.reader.entries.lock().purge(upto);
+    async fn purge(&mut self, up_to: LogId) -> Result<(), StorageError> {
+        self.reader.entries.lock().purge(up_to);
         if let Some(writer) = &self.writer {
-            writer.purge(upto).await.map_err(write_failed)?;
+            writer.purge(up_to).await.map_err(write_failed)?;
         }
         Ok(())
     }

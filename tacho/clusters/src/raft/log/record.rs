@@ -1,13 +1,13 @@
 //! The records in which changes to a Raft log are stored on disk.
 //!
 //! Each record is encoded with postcard, and framed by [`tachometer_records`] with its length and
-//! checksum. The records are appended to a sequence of files, called *segments*.
+//! checksum. The records are appended to a sequence of files, called segments.
 
 use postcard::Error as CodecError;
 use serde::{Deserialize, Serialize};
 use tachometer_records::Checksum;
 
-use super::super::types::{Entry, LogId, Vote};
+use crate::raft::types::{Entry, LogId, Vote};
 
 /// One change to the log. Replaying all changes in order gives the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -16,7 +16,7 @@ pub enum Record {
     /// segments can be deleted.
     State {
         vote: Option<Vote>,
-        purged: Option<LogId>,
+        last_purged: Option<LogId>,
     },
     Entry(Entry),
     Vote(Vote),
@@ -29,7 +29,7 @@ pub enum Record {
 /// A borrowed [`Record`] for writing, with the same encoding.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub enum RecordRef<'a> {
-    State { vote: Option<Vote>, purged: Option<LogId> },
+    State { vote: Option<Vote>, last_purged: Option<LogId> },
     Entry(&'a Entry),
     Vote(Vote),
     Truncate(u64),
@@ -38,7 +38,7 @@ pub enum RecordRef<'a> {
 
 /// The maximum size of a record in bytes. A longer record counts as corrupt. A full batch of
 /// commands needs less than 16 KiB.
-const PAYLOAD_LIMIT: usize = 1 << 20;
+const MAX_RECORD_BYTES: usize = 1 << 20;
 
 /// Encodes `record` and appends it to `buffer`.
 pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecError> {
@@ -49,7 +49,7 @@ pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecEr
 /// corrupt, or that `visit` rejects. Returns the offset after the last accepted record.
 pub fn decode(segment: &[u8], mut visit: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
     let range = 0..segment.len() as u64;
-    tachometer_records::scan(segment, range, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
+    tachometer_records::scan(segment, range, Checksum::Payload, MAX_RECORD_BYTES, |payload| {
         visit(postcard::from_bytes(payload).map_err(|_| "the record is invalid")?)
     })
     .end
@@ -59,9 +59,9 @@ pub fn decode(segment: &[u8], mut visit: impl FnMut(Record) -> Result<(), &'stat
 pub(super) mod tests {
     use openraft::{CommittedLeaderId, EntryPayload};
 
-    use super::super::super::types::Command;
     use super::*;
     use crate::clock::Stamp;
+    use crate::raft::types::Command;
 
     pub fn log_id(term: u64, index: u64) -> LogId {
         LogId::new(CommittedLeaderId::new(term, 1), index)
@@ -78,7 +78,8 @@ pub(super) mod tests {
     /// Encodes one record of each kind.
     fn encoded(entry: &Entry) -> Vec<u8> {
         let mut bytes = Vec::new();
-        encode(RecordRef::State { vote: Some(Vote::new(3, 2)), purged: None }, &mut bytes).unwrap();
+        encode(RecordRef::State { vote: Some(Vote::new(3, 2)), last_purged: None }, &mut bytes)
+            .unwrap();
         encode(RecordRef::Entry(entry), &mut bytes).unwrap();
         encode(RecordRef::Truncate(7), &mut bytes).unwrap();
         encode(RecordRef::Vote(Vote::new_committed(4, 1)), &mut bytes).unwrap();
@@ -100,7 +101,7 @@ pub(super) mod tests {
     #[test]
     fn the_encoding_is_stable() {
         let mut bytes = Vec::new();
-        encode(RecordRef::State { vote: None, purged: None }, &mut bytes).unwrap();
+        encode(RecordRef::State { vote: None, last_purged: None }, &mut bytes).unwrap();
         encode(RecordRef::Truncate(7), &mut bytes).unwrap();
         // Each record is a 4-byte length, a 4-byte CRC-32, the variant's index and its fields.
         let state = b"\x03\0\0\0\x12\xd9\x41\xff\0\0\0";
@@ -113,7 +114,7 @@ pub(super) mod tests {
         let entry = entry(3, 7, 5);
         let bytes = encoded(&entry);
         let expected = [
-            Record::State { vote: Some(Vote::new(3, 2)), purged: None },
+            Record::State { vote: Some(Vote::new(3, 2)), last_purged: None },
             Record::Entry(entry),
             Record::Truncate(7),
             Record::Vote(Vote::new_committed(4, 1)),

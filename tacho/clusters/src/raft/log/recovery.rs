@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 
 use tachometer_records::LogFile;
 
-use super::super::types::{Entry, LogId, Vote};
 use super::entries::Entries;
 use super::journal::{Journal, SegmentInfo};
 use super::record::{self, Record};
@@ -70,12 +69,12 @@ impl std::error::Error for RecoveryError {
 pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
     fs::create_dir_all(folder)?;
     let numbers = segment::list(folder)?;
-    let mut replay = Replay::default();
-    let mut closed = VecDeque::new();
+    let mut entries = Entries::default();
+    let mut closed_segments = VecDeque::new();
     for &number in &numbers {
         let path = segment::path(folder, number);
         let bytes = fs::read(&path)?;
-        let (intact_bytes, last_index) = replay.apply_segment(&path, &bytes)?;
+        let (intact_bytes, last_index) = replay_segment(&mut entries, &path, &bytes)?;
         if intact_bytes < bytes.len() as u64 {
             if Some(&number) != numbers.last() {
                 return Err(RecoveryError::Damaged {
@@ -86,79 +85,72 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
             let file = OpenOptions::new().write(true).open(&path)?;
             LogFile::open(file, intact_bytes)?.sync()?;
         }
-        closed.push_back(SegmentInfo { number, last_index });
+        closed_segments.push_back(SegmentInfo { number, last_index });
     }
+
+    // No entries may be missing between the last purged entry and the first replayed one.
+    let last_purged = entries.last_purged();
+    if let Some(index) = entries.first_index()
+        && index != last_purged.map_or(0, |id| id.index + 1)
+    {
+        return Err(RecoveryError::Hole { segment: folder.to_path_buf(), index });
+    }
+
     let next_number = numbers.last().map_or(1, |last| last + 1);
-    let Replay { list, vote, purged } = replay.finish(folder)?;
-    let journal = Journal::create(folder.to_path_buf(), closed, next_number, vote, purged)?;
-    Ok((Entries::restored(list, purged, vote), journal))
+    let journal = Journal::create(
+        folder.to_path_buf(),
+        closed_segments,
+        next_number,
+        entries.vote(),
+        last_purged,
+    )?;
+    Ok((entries, journal))
 }
 
-/// The log's state after the records replayed so far.
-#[derive(Default)]
-struct Replay {
-    list: VecDeque<Entry>,
-    vote: Option<Vote>,
-    purged: Option<LogId>,
+/// Applies a segment's records to `entries`. Returns the length of the segment's intact part, and
+/// its highest entry index.
+fn replay_segment(
+    entries: &mut Entries,
+    path: &Path,
+    bytes: &[u8],
+) -> Result<(u64, Option<u64>), RecoveryError> {
+    let mut last_index = None;
+    let mut index_after_hole = None;
+    let intact_bytes = record::decode(bytes, |record| {
+        if let Record::Entry(entry) = &record {
+            let index = entry.log_id.index;
+            last_index = last_index.max(Some(index));
+            // The first entry can have any index, because earlier segments may have been deleted.
+            // `open` checks that index against the last purged entry.
+            if !entries.is_empty() && entries.last().is_some_and(|last| last.index + 1 != index) {
+                index_after_hole = Some(index);
+                return Err("entries are missing before this one");
+            }
+        }
+        apply(entries, record);
+        Ok(())
+    });
+    match index_after_hole {
+        Some(index) => Err(RecoveryError::Hole { segment: path.to_path_buf(), index }),
+        None => Ok((intact_bytes, last_index)),
+    }
 }
 
-impl Replay {
-    /// Replays a segment. Returns the length of its intact part, and its highest entry index.
-    fn apply_segment(
-        &mut self,
-        path: &Path,
-        bytes: &[u8],
-    ) -> Result<(u64, Option<u64>), RecoveryError> {
-        let (mut last_index, mut hole) = (None, None);
-        let intact_bytes = record::decode(bytes, |record| {
-            if let Record::Entry(entry) = &record {
-                let index = entry.log_id.index;
-                last_index = last_index.max(Some(index));
-                // The first entry can have any index, because earlier segments may have been
-                // deleted. `finish` checks that index against the last purged entry.
-                if self.list.back().is_some_and(|last| last.log_id.index + 1 != index) {
-                    hole = Some(index);
-                    return Err("entries are missing before this one");
-                }
+fn apply(entries: &mut Entries, record: Record) {
+    match record {
+        Record::State { vote, last_purged } => {
+            if let Some(vote) = vote {
+                entries.set_vote(vote);
             }
-            self.apply(record);
-            Ok(())
-        });
-        match hole {
-            Some(index) => Err(RecoveryError::Hole { segment: path.to_path_buf(), index }),
-            None => Ok((intact_bytes, last_index)),
+            if let Some(up_to) = last_purged {
+                entries.purge(up_to);
+            }
         }
-    }
-
-    fn apply(&mut self, record: Record) {
-        match record {
-            Record::State { vote, purged } => {
-                self.vote = vote.or(self.vote);
-                self.purge(purged);
-            }
-            Record::Entry(entry) => self.list.push_back(entry),
-            Record::Vote(vote) => self.vote = Some(vote),
-            Record::Truncate(from) => {
-                while self.list.pop_back_if(|last| last.log_id.index >= from).is_some() {}
-            }
-            Record::Purge(upto) => self.purge(Some(upto)),
-        }
-    }
-
-    fn purge(&mut self, upto: Option<LogId>) {
-        self.purged = self.purged.max(upto);
-        let Some(purged) = self.purged else { return };
-        while self.list.pop_front_if(|first| first.log_id.index <= purged.index).is_some() {}
-    }
-
-    /// Checks that no entries are missing between the last purged entry and the first replayed one.
-    fn finish(self, folder: &Path) -> Result<Self, RecoveryError> {
-        let expected = self.purged.map_or(0, |purged| purged.index + 1);
-        match self.list.front().map(|first| first.log_id.index) {
-            Some(index) if index != expected => {
-                Err(RecoveryError::Hole { segment: folder.to_path_buf(), index })
-            }
-            _ => Ok(self),
+        Record::Entry(entry) => entries.append([entry]),
+        Record::Vote(vote) => entries.set_vote(vote),
+        Record::Truncate(from) => entries.truncate(from),
+        Record::Purge(up_to) => {
+            entries.purge(up_to);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The *segments* of a Raft log: the files in a node's directory that store the log. They are
+//! The segments of a Raft log: the files in a node's directory that store the log. They are
 //! numbered in the order of writing, and named like `00000001.log`.
 
 use std::fs;

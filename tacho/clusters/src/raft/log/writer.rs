@@ -14,12 +14,12 @@ use parking_lot::Mutex;
 use tachometer::facade::openraft::Appending;
 use tokio::sync::oneshot;
 
-use super::super::types::{Entry, LogId, Types, Vote};
 use super::journal::Journal;
 use crate::profiler::profile_as_hook;
+use crate::raft::types::{Entry, LogId, Types, Vote};
 
 /// The maximum number of jobs in one commit. openraft never has more than a few pending.
-const JOBS_PER_COMMIT: usize = 64;
+const MAX_JOBS_PER_COMMIT: usize = 64;
 
 enum Change {
     Append(Vec<Entry>),
@@ -28,7 +28,7 @@ enum Change {
     Purge(LogId),
 }
 
-/// Whom to notify when a change has been written, or has failed.
+/// Receives the result of writing a change.
 #[allow(
     clippy::large_enum_variant,
     reason = "nearly all waiters are appends, and boxing would allocate for each"
@@ -42,15 +42,15 @@ enum Waiter {
 impl Waiter {
     fn notify(self, result: io::Result<()>) {
         match self {
-            Self::Append(appending, done) => {
+            Self::Append(appending, callback) => {
                 if result.is_ok() {
                     profile_as_hook(|| appending.durable());
                 }
-                done.log_io_completed(result);
+                callback.log_io_completed(result);
             }
             // The receiver is dropped when the node shuts down.
-            Self::Other(done) => {
-                let _ = done.send(result);
+            Self::Other(sender) => {
+                let _ = sender.send(result);
             }
         }
     }
@@ -89,9 +89,9 @@ impl Writer {
         }
     }
 
-    /// Appends `entries`, and notifies `done` when they are durable.
-    pub fn append(&self, entries: Vec<Entry>, appending: Appending, done: LogFlushed<Types>) {
-        self.submit((Change::Append(entries), Waiter::Append(appending, done)));
+    /// Appends `entries`, and notifies `callback` when they are durable.
+    pub fn append(&self, entries: Vec<Entry>, appending: Appending, callback: LogFlushed<Types>) {
+        self.submit((Change::Append(entries), Waiter::Append(appending, callback)));
     }
 
     pub async fn save_vote(&self, vote: Vote) -> io::Result<()> {
@@ -102,8 +102,8 @@ impl Writer {
         self.submit_and_wait(Change::Truncate(from)).await
     }
 
-    pub async fn purge(&self, upto: LogId) -> io::Result<()> {
-        self.submit_and_wait(Change::Purge(upto)).await
+    pub async fn purge(&self, up_to: LogId) -> io::Result<()> {
+        self.submit_and_wait(Change::Purge(up_to)).await
     }
 
     async fn submit_and_wait(&self, change: Change) -> io::Result<()> {
@@ -138,9 +138,8 @@ fn write_until_closed(mut journal: Journal, jobs: &Receiver<Job>) {
     let mut error_message: Option<String> = None;
     while let Ok(first) = jobs.recv() {
         let mut result = Ok(());
-        for (change, waiter) in
-            std::iter::once(first).chain(jobs.try_iter().take(JOBS_PER_COMMIT - 1))
-        {
+        let batch = std::iter::once(first).chain(jobs.try_iter()).take(MAX_JOBS_PER_COMMIT);
+        for (change, waiter) in batch {
             waiters.push(waiter);
             if error_message.is_none() && result.is_ok() {
                 result = add_to_journal(&mut journal, change);
@@ -164,6 +163,6 @@ fn add_to_journal(journal: &mut Journal, change: Change) -> io::Result<()> {
         Change::Append(entries) => journal.append(&entries),
         Change::SaveVote(vote) => journal.save_vote(vote),
         Change::Truncate(from) => journal.truncate(from),
-        Change::Purge(upto) => journal.purge(upto),
+        Change::Purge(up_to) => journal.purge(up_to),
     }
 }
