@@ -120,15 +120,11 @@ pub fn url(text: &str) -> Result<String, String> {
     // below.
     let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
     let url = if is_word { text.to_owned() } else { with_scheme(text)? };
-    Backend::new(&*url)
-        .map(|_| url.clone())
-        .map_err(|error| match error {
-            tachometer::Error::InvalidSetting { reason, .. } => reason,
-            // Other errors concern the machine rather than the URL, so leave them for the first
-            // request to report. An empty reason makes the `or_else` below accept the URL.
-            _ => String::new(),
-        })
-        .or_else(|reason| if reason.is_empty() { Ok(url) } else { Err(reason) })
+    match Backend::new(&*url) {
+        Err(tachometer::Error::InvalidSetting { reason, .. }) => Err(reason),
+        // Other errors concern the machine rather than the URL, so the first request reports them.
+        _ => Ok(url),
+    }
 }
 
 /// Parses a duration of at least a millisecond, the resolution of the query API.

@@ -34,10 +34,11 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], but lets the monitor reload the files while the process runs, if possible.
+/// Applies the `--rules` flag. Returns rules that replace the configured rules, or `None` if the
+/// monitor should load its rules from `config`.
 ///
-/// In that case, this replaces the rules and alert thresholds of `config` with `paths`, and returns
-/// `None`. The monitor then loads the files itself.
+/// If possible, `paths` replace the rule files and alert thresholds in `config`, because the
+/// monitor then reloads the files when they change.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -65,7 +66,7 @@ pub struct Alerts(Mutex<Buffer>);
 struct Buffer {
     events: Vec<Event>,
     /// The rules that read a missing metric, by name.
-    missing: BTreeMap<String, MissingMetric>,
+    missing_metrics: BTreeMap<String, MissingMetric>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -86,20 +87,21 @@ impl RuleObserver for Alerts {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules) {
         let mut buffer = self.0.lock();
         let changes = evaluation.transitions.iter().filter_map(to_change).map(Event::Alert);
-        let mut missing = BTreeMap::new();
+        let mut missing_metrics = BTreeMap::new();
         let mut warnings = Vec::new();
         // There is one note for each rule that reads a missing metric.
         for (_group, rule, note) in rules.notes() {
             let newly_missing = MissingMetric { since_ms: now_ms, is_reported: false };
-            let previous = buffer.missing.get(rule).copied().unwrap_or(newly_missing);
+            let previous = buffer.missing_metrics.get(rule).copied().unwrap_or(newly_missing);
             let is_due = now_ms - previous.since_ms >= MISSING_METRIC_GRACE_MS;
-            missing.insert(rule.to_owned(), MissingMetric { is_reported: is_due, ..previous });
+            missing_metrics
+                .insert(rule.to_owned(), MissingMetric { is_reported: is_due, ..previous });
             if is_due && !previous.is_reported {
                 let (rule, note) = (rule.to_owned(), note.to_owned());
                 warnings.push(Event::RuleMetricMissing { rule, note });
             }
         }
-        buffer.missing = missing;
+        buffer.missing_metrics = missing_metrics;
         let capacity = MAX_EVENTS.saturating_sub(buffer.events.len());
         buffer.events.extend(changes.chain(warnings).take(capacity));
     }
@@ -183,7 +185,8 @@ mod tests {
         }
         let file = "groups: [{name: g, rules: [{alert: Odd, expr: nope > 5}]}]";
         let file = RuleFile::parse("f", file).unwrap();
-        let (mut rules, alerts) = (Rules::new([file], RuleSettings::default()), Alerts::default());
+        let mut rules = Rules::new([file], RuleSettings::default());
+        let alerts = Alerts::default();
         let mut reported = Vec::new();
         for second in 0..40 {
             let evaluation = rules.evaluate(second * 1_000, &EmptySource);

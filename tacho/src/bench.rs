@@ -7,13 +7,12 @@
 
 use std::cell::RefCell;
 use std::fmt;
-use std::time::Duration;
 
 use anyhow::{Context, bail};
-use clap::Args;
+use clap::{Args, Parser as _};
 use serde::{Serialize, Serializer};
 
-use crate::cli::RaftArgs;
+use crate::cli::Cli;
 use crate::compare::{self, Build, Comparison, Cost};
 use crate::raft::cluster::Cluster;
 use crate::run;
@@ -62,19 +61,19 @@ fn serialize_with_met_flag<S: Serializer>(rows: &[Row], serializer: S) -> Result
 pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     let mut rows = Vec::new();
     let all_names = RefCell::new(Vec::new());
-    let wanted = |name: &str| {
+    let is_selected = |name: &str| {
         all_names.borrow_mut().push(name.to_owned());
         name.contains(&args.only)
     };
     // Run the Raft comparison first. Otherwise its snapshots would also read the series and the
     // per-thread storage that the other benchmarks leave behind.
     //
-    // `|` does not short-circuit, so `wanted` adds both names to `all_names`.
-    let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
-    let raft_rows = if is_raft_wanted { Some(compare_raft(args.rounds)?) } else { None };
-    paths::run(args.rounds, &wanted, &mut rows);
-    cut::run(args.rounds, &wanted, &mut rows).context("cannot measure snapshots")?;
-    text::run(args.rounds, &wanted, &mut rows).context("cannot measure scrapes")?;
+    // `|` does not short-circuit, so `is_selected` adds both names to `all_names`.
+    let is_raft_selected = is_selected("raft_compare") | is_selected("raft_compare_no_probe");
+    let raft_rows = if is_raft_selected { Some(compare_raft(args.rounds)?) } else { None };
+    paths::run(args.rounds, &is_selected, &mut rows);
+    cut::run(args.rounds, &is_selected, &mut rows).context("cannot measure snapshots")?;
+    text::run(args.rounds, &is_selected, &mut rows).context("cannot measure scrapes")?;
     rows.extend(raft_rows.into_iter().flatten().filter(|row| row.path.contains(&args.only)));
     if rows.is_empty() {
         bail!(
@@ -83,14 +82,16 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
             all_names.take().join(", ")
         );
     }
-    Ok(Report { machine: Machine::here(), build: Build::CURRENT, rounds: args.rounds, rows })
+    Ok(Report { machine: Machine::current(), build: Build::CURRENT, rounds: args.rounds, rows })
 }
 
 /// Compares an in-memory Raft cluster under 256 clients with both baselines of `--compare`: the
 /// same cluster with its probe (its instrumentation) paused, and a cluster with no probe. The
 /// ratios are of throughput, so higher is better.
 fn compare_raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
-    let args = RaftArgs::comparison(256, rounds, Duration::from_secs(1));
+    let command = "tacho --compare --clients 256 --for 1s --log memory --listen off --workers 2";
+    let mut args = Cli::try_parse_from(command.split(' '))?.raft;
+    args.run.rounds = Some(rounds);
     let runtime = run::runtime(args.run.workers)?;
     let Comparison { paused, no_probe, .. } =
         runtime.block_on(compare::compare::<Cluster>(&args))?;
@@ -156,7 +157,7 @@ mod tests {
             row("timer_plain", 1.6, 1.3),
             row("raft_compare_no_probe", 0.9, 0.99),
         ];
-        let report = Report { machine: Machine::here(), build: Build::CURRENT, rounds: 1, rows };
+        let report = Report { machine: Machine::current(), build: Build::CURRENT, rounds: 1, rows };
 
         let table = report.to_string();
         // Skip the machine, the build and the column names. The last line is the total.

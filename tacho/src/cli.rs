@@ -149,27 +149,6 @@ pub struct RunArgs {
     pub workers: u16,
 }
 
-impl RunArgs {
-    /// Returns the flags for `--compare` with `rounds` rounds. Each trial (one timed run within a
-    /// round) lasts `trial_duration`.
-    pub fn comparison(clients: usize, rounds: u32, trial_duration: Duration) -> Self {
-        Self {
-            clients,
-            rate: None,
-            duration: Some(trial_duration),
-            listen: Some(Listen::Off),
-            config: None,
-            rules: Vec::new(),
-            no_metrics: false,
-            compare: true,
-            rounds: Some(rounds),
-            overhead: false,
-            json: false,
-            workers: 2,
-        }
-    }
-}
-
 #[derive(Clone, Debug, Args)]
 pub struct RaftArgs {
     #[command(flatten)]
@@ -218,23 +197,6 @@ pub struct RaftArgs {
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     #[arg(conflicts_with_all = ["compare", "overhead"])]
     pub snapshot_every: Option<Duration>,
-}
-
-impl RaftArgs {
-    /// Returns the flags for comparing an in-memory cluster with and without metrics.
-    pub fn comparison(clients: usize, rounds: u32, trial_duration: Duration) -> Self {
-        Self {
-            run: RunArgs::comparison(clients, rounds, trial_duration),
-            groups: 1,
-            log: LogKind::Memory,
-            folder: None,
-            kill_leader_every: None,
-            isolate_follower: None,
-            slow_follower: None,
-            stall: None,
-            snapshot_every: None,
-        }
-    }
 }
 
 #[derive(Clone, Debug, Args)]
@@ -308,22 +270,22 @@ fn kill_interval(text: &str) -> Result<Duration, String> {
 }
 
 fn isolation_duration(text: &str) -> Result<Duration, String> {
-    let span = duration(text)?;
-    if span < isolation::MIN_DURATION {
+    let value = duration(text)?;
+    if value < isolation::MIN_DURATION {
         let shortest = humantime::format_duration(isolation::MIN_DURATION);
         return Err(format!("isolation must last at least {shortest}"));
     }
-    Ok(span)
+    Ok(value)
 }
 
 fn fault_duration(text: &str) -> Result<Duration, String> {
-    let span = duration(text)?;
-    if !(fault::MIN_DURATION..=fault::MAX_DURATION).contains(&span) {
-        let [least, most] =
-            [fault::MIN_DURATION, fault::MAX_DURATION].map(humantime::format_duration);
-        return Err(format!("the fault must last from {least} to {most}"));
+    let value = duration(text)?;
+    if !(fault::MIN_DURATION..=fault::MAX_DURATION).contains(&value) {
+        let min = humantime::format_duration(fault::MIN_DURATION);
+        let max = humantime::format_duration(fault::MAX_DURATION);
+        return Err(format!("the fault must last from {min} to {max}"));
     }
-    Ok(span)
+    Ok(value)
 }
 
 #[cfg(test)]

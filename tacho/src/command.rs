@@ -32,8 +32,7 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
         Command::Artifact(command) => terminal::print(&artifact::run(command)?),
         Command::Config(ConfigCommand::Example) => terminal::print(EXAMPLE),
         Command::Config(ConfigCommand::Check { file }) => {
-            let checked = Config::check_file(file);
-            let (_, description) = checked
+            let (_, description) = Config::check_file(file)
                 .map_err(|error| anyhow!("{}", query::annotate_file_errors(&error.to_string())))?;
             terminal::print(&format!("{} is valid\n{description}", file.display()))
         }
@@ -45,7 +44,7 @@ fn soak(args: &SoakArgs) -> anyhow::Result<()> {
     let report = run::runtime(args.workers)?.block_on(soak::run(args))?;
     print(&report, args.json)?;
     match &report.status {
-        Verdict::Failed(_) => bail!("the soak failed: {}", report.error().unwrap_or_default()),
+        Verdict::Failed => bail!("the soak failed: {}", report.error_message()),
         Verdict::Passed | Verdict::Stopped => Ok(()),
     }
 }
@@ -65,9 +64,6 @@ fn run_system<S: System>(args: &S::Args) -> anyhow::Result<()> {
 
 /// Prints `result` as JSON if `json` is set, and otherwise as text.
 fn print(result: &(impl Display + Serialize), json: bool) -> anyhow::Result<()> {
-    terminal::print(&if json {
-        serde_json::to_string_pretty(result)? + "\n"
-    } else {
-        result.to_string()
-    })
+    let text = if json { serde_json::to_string_pretty(result)? + "\n" } else { result.to_string() };
+    terminal::print(&text)
 }

@@ -1,5 +1,4 @@
-//! `tacho generate`: writes Grafana and Prometheus files for the built-in *bundles*, which are
-//! ready-made sets of metrics with their panels and rules.
+//! `tacho generate`: writes Grafana and Prometheus files for the built-in [`Bundle`]s.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -70,24 +69,23 @@ pub struct PrometheusFiles {
 pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     match command {
         GenerateCommand::Grafana(files) => {
-            let dashboards = generate::grafana(&files.selected_bundles()?);
-            let texts = dashboards.iter().map(|dashboard| -> anyhow::Result<(String, String)> {
-                Ok((
-                    dashboard.file_name(),
-                    serde_json::to_string_pretty(&dashboard.to_json())? + "\n",
-                ))
-            });
-            write_all(&files.out, texts.collect::<anyhow::Result<_>>()?)
+            let mut texts = Vec::new();
+            for dashboard in generate::grafana(&files.selected_bundles()?) {
+                let json = serde_json::to_string_pretty(&dashboard.to_json())?;
+                texts.push((dashboard.file_name(), json + "\n"));
+            }
+            write_all(&files.out, texts)
         }
         GenerateCommand::Rules(RuleFiles { files, interval }) => {
             write_all(&files.out, rule_files(&files.selected_bundles()?, *interval, "")?)
         }
         GenerateCommand::Prometheus(PrometheusFiles { files, targets, interval, honor_labels }) => {
             let mut texts = rule_files(&files.selected_bundles()?, *interval, "rules/")?;
-            let scrape =
+            let mut scrape =
                 Scrape::new(targets.clone()).interval(*interval).honor_labels(*honor_labels);
-            let scrape =
-                texts.iter().fold(scrape, |scrape, (path, _)| scrape.rule_file(path.clone()));
+            for (path, _) in &texts {
+                scrape = scrape.rule_file(path.clone());
+            }
             texts.push(("prometheus.yml".to_owned(), scrape.to_yaml()?));
             write_all(&files.out, texts)
         }
@@ -107,28 +105,24 @@ fn rule_files(
 impl Files {
     /// Returns the bundles that `--bundle` selects, or all bundles if the flag was not given.
     fn selected_bundles(&self) -> anyhow::Result<Vec<Bundle>> {
-        let all = catalogue::declarations();
-        let has_prefix =
-            |bundle: &Bundle, name: &str| bundle.id().starts_with(&name.to_ascii_lowercase());
-        if let Some(unknown) =
-            self.bundles.iter().find(|name| !all.iter().any(|bundle| has_prefix(bundle, name)))
-        {
-            let known: Vec<_> = all.iter().map(Bundle::id).collect();
-            bail!("unknown bundle {unknown:?}; the bundles are {}", known.join(", "));
-        }
+        let mut bundles = catalogue::declarations();
         if self.bundles.is_empty() {
             // No application uses every bundle, so absent metrics must not raise alerts.
-            return Ok(all.into_iter().map(Bundle::where_present).collect());
+            return Ok(bundles.into_iter().map(Bundle::where_present).collect());
         }
-        let is_selected = |bundle: &Bundle| {
-            // An exact name selects only that bundle, even if it is a prefix of others.
-            let is_exact = |name: &String| all.iter().any(|other| other.id() == *name);
-            let selects = |name: &String| {
-                if is_exact(name) { bundle.id() == *name } else { has_prefix(bundle, name) }
-            };
-            self.bundles.iter().any(selects)
+
+        let ids: Vec<String> = bundles.iter().map(Bundle::id).collect();
+        // An exact name selects only that bundle, even if it is a prefix of others.
+        let selects = |name: &String, id: &str| {
+            if ids.contains(name) { id == name } else { id.starts_with(&name.to_ascii_lowercase()) }
         };
-        Ok(all.iter().filter(|bundle| is_selected(bundle)).cloned().collect())
+        for name in &self.bundles {
+            if !ids.iter().any(|id| selects(name, id)) {
+                bail!("unknown bundle {name:?}; the bundles are {}", ids.join(", "));
+            }
+        }
+        bundles.retain(|bundle| self.bundles.iter().any(|name| selects(name, &bundle.id())));
+        Ok(bundles)
     }
 }
 

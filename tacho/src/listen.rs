@@ -23,8 +23,8 @@ impl FromStr for Listen {
         }
         let listener = ListenerConfig { address: text.to_owned(), ..ListenerConfig::default() };
         let config = Config { listener, ..Config::default() };
-        let checked = config.check().map(|()| Self::At(text.to_owned()));
-        checked.map_err(|error| format!("{}; or `off` to serve nothing", error.reason))
+        config.check().map_err(|error| format!("{}; or `off` to serve nothing", error.reason))?;
+        Ok(Self::At(text.to_owned()))
     }
 }
 

@@ -25,7 +25,7 @@ pub struct Monitor {
     metrics_location: Option<String>,
     /// `None` if the dashboard is not served.
     dashboard_location: Option<String>,
-    started: Instant,
+    started_at: Instant,
 }
 
 /// The results of a run, from the engine's last snapshot.
@@ -67,12 +67,13 @@ impl Monitor {
         let built_in_rules = || Ok(built_in_rules()?.into_iter().map(adapt_to_interval).collect());
         let mut inner = settings::start(builder, config, shared.clone(), rules, built_in_rules)?;
         listen::serve(&mut inner, |builder| builder)?;
+
         let Config { listener: settings, history, .. } = inner.config();
         let location = |path| inner.listener().map(|listener| settings.location(listener, path));
         let metrics_location = location("/metrics");
-        let dashboard_location = location("/")
-            .filter(|_| settings.page && (history.enabled || history.backend.is_some()));
-        Ok(Self { inner, alerts, metrics_location, dashboard_location, started: Instant::now() })
+        let has_dashboard = settings.page && (history.enabled || history.backend.is_some());
+        let dashboard_location = if has_dashboard { location("/") } else { None };
+        Ok(Self { inner, alerts, metrics_location, dashboard_location, started_at: Instant::now() })
     }
 
     /// Returns the registry for the nodes' metrics.
@@ -107,7 +108,7 @@ impl Monitor {
 
     /// Stops the engine and summarizes the histograms in `rows`. Recording must have finished.
     pub fn finish(self, rows: &[RowSpec]) -> Measurements {
-        let usage = EngineUsage { cpu_time: engine_time(), wall: self.started.elapsed() };
+        let usage = EngineUsage { cpu_time: engine_time(), wall_time: self.started_at.elapsed() };
         let inner = self.inner;
         inner.stop();
         let last_snapshot = inner.engine().stop();
@@ -132,5 +133,5 @@ pub struct EngineUsage {
     /// Their CPU time, if the operating system reports it.
     pub cpu_time: Option<Duration>,
     /// How long they ran.
-    pub wall: Duration,
+    pub wall_time: Duration,
 }

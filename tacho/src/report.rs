@@ -18,31 +18,31 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 pub type RowSpec = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
 /// Returns the non-empty distributions of a run, merged across replicas.
-pub fn distributions(last: &Snapshot, rows: &[RowSpec]) -> Vec<Distribution> {
+pub fn distributions(snapshot: &Snapshot, rows: &[RowSpec]) -> Vec<Distribution> {
     rows.iter()
-        .filter_map(|(title, name, labels)| distribution(last, title, name, labels))
+        .filter_map(|(title, name, labels)| distribution(snapshot, title, name, labels))
         .collect()
 }
 
 /// Returns one distribution, or `None` if it has no values.
 pub fn distribution(
-    last: &Snapshot,
+    snapshot: &Snapshot,
     title: &str,
     name: &str,
     labels: &[(&str, &str)],
 ) -> Option<Distribution> {
-    let found = last.histogram_with(name, labels).ok()?;
-    let quantile = |q| found.quantile(q);
+    let histogram = snapshot.histogram_with(name, labels).ok()?;
+    let quantile = |q| histogram.quantile(q);
     Some(Distribution {
         name: title.to_owned(),
         one_in: NonZeroU32::MIN,
-        unit: found.unit(),
-        count: found.count(),
+        unit: histogram.unit(),
+        count: histogram.count(),
         p50: quantile(0.5)?,
         p90: quantile(0.9)?,
         p99: quantile(0.99)?,
         p999: quantile(0.999)?,
-        max: found.max()?,
+        max: histogram.max()?,
     })
 }
 
@@ -52,23 +52,24 @@ pub fn p99(earlier: &Snapshot, later: &Snapshot, histogram: &str) -> Option<Dura
 }
 
 /// Summarizes the engine's self-monitoring metrics.
-pub fn facts(last: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
-    let counter = |name: &str| format_integer(last.counter(name).unwrap_or(0));
-    let gauge = |name: &str| last.gauge(name).unwrap_or(0.0) as u64;
+pub fn facts(snapshot: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
+    let counter = |name: &str| format_integer(snapshot.counter(name).unwrap_or(0));
+    let gauge = |name: &str| snapshot.gauge(name).unwrap_or(0.0) as u64;
     let p99 = |name: &str| {
-        let found = last.histogram(name).ok().and_then(|found| found.quantile_duration(0.99));
-        found.map_or("none".to_owned(), format_duration)
+        let histogram =
+            snapshot.histogram(name).ok().and_then(|histogram| histogram.quantile_duration(0.99));
+        histogram.map_or("none".to_owned(), format_duration)
     };
     // A cut is the step that reads the shards (each thread's storage) for a snapshot, and a
     // generation is one snapshot.
     let mut facts = vec![
-        ("values in histograms", format_integer(count_histogram_values(last))),
-        ("series", format_integer(last.len() as u64)),
+        ("values in histograms", format_integer(count_histogram_values(snapshot))),
+        ("series", format_integer(snapshot.len() as u64)),
         ("cuts", counter("tachometer_generations_total")),
         ("incomplete cuts", counter("tachometer_incomplete_cuts_total")),
         ("cut wait, p99", p99("tachometer_cut_wait_seconds")),
         ("generation, p99", p99("tachometer_generation_seconds")),
-        ("processor time", cpu_share(last, usage)),
+        ("processor time", cpu_share(snapshot, usage)),
         ("shards", format_integer(gauge("tachometer_shards"))),
         ("address space reserved", format_mebibytes(gauge("tachometer_arena_bytes"))),
         ("overflow records", counter("tachometer_overflow_records_total")),
@@ -81,13 +82,15 @@ pub fn facts(last: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
 
 /// Summarizes the size of the history and the number of rule evaluations.
 pub fn history_facts(history: &History, rules: &RuleManager) -> [Fact; 2] {
-    let (bytes, series) =
-        (format_mebibytes(history.bytes() as u64), format_integer(history.series() as u64));
-    let (evaluations, failures) = rules.read(|rules| {
-        let statuses = rules.status().flat_map(|(_, _, rules)| rules);
-        statuses.fold((0, 0), |(total, failed), rule| {
-            (total + rule.evaluations, failed + rule.failures)
-        })
+    let bytes = format_mebibytes(history.bytes() as u64);
+    let series = format_integer(history.series() as u64);
+    let mut evaluations = 0;
+    let mut failures = 0;
+    rules.read(|rules| {
+        for status in rules.status().flat_map(|(_, _, statuses)| statuses) {
+            evaluations += status.evaluations;
+            failures += status.failures;
+        }
     });
     let rule_counts =
         format!("{} evaluations, {} failed", format_integer(evaluations), format_integer(failures));
@@ -124,25 +127,25 @@ fn format_deliveries(sent: u64, dropped: u64, waiting: usize) -> String {
 }
 
 /// Counts the values in all histograms of the run.
-fn count_histogram_values(last: &Snapshot) -> u64 {
+fn count_histogram_values(snapshot: &Snapshot) -> u64 {
     let count = |value| match value {
         Value::Histogram(histogram) => histogram.count(),
         _ => 0,
     };
-    last.series().map(|series| count(series.value)).sum()
+    snapshot.series().map(|series| count(series.value)).sum()
 }
 
 /// Formats the share of one core that the engine and its components used. Without CPU times from
 /// the operating system, only the time spent taking snapshots is known.
-fn cpu_share(last: &Snapshot, usage: EngineUsage) -> String {
+fn cpu_share(snapshot: &Snapshot, usage: EngineUsage) -> String {
     let (seconds, scope) = match usage.cpu_time {
         Some(time) => (time.as_secs_f64(), ""),
         None => {
-            let found = last.histogram("tachometer_generation_seconds");
-            (found.map_or(0.0, |found| found.sum_exported()), ", snapshots only")
+            let histogram = snapshot.histogram("tachometer_generation_seconds");
+            (histogram.map_or(0.0, |histogram| histogram.sum_exported()), ", snapshots only")
         }
     };
-    format!("{:.3} % of one core{scope}", 100.0 * seconds / usage.wall.as_secs_f64())
+    format!("{:.3} % of one core{scope}", 100.0 * seconds / usage.wall_time.as_secs_f64())
 }
 
 /// Formats a value in a readable form for its unit.

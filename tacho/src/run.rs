@@ -14,11 +14,11 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
 use crate::alerts;
-use crate::live::{Reading, StatusPrinter};
 use crate::load::{Load, Totals};
 use crate::monitor::Monitor;
 use crate::report;
 use crate::settings;
+use crate::status_line::{Reading, StatusPrinter, format_line};
 use crate::summary::Summary;
 use crate::system::{Flags, RunContext, System, Tasks};
 use crate::terminal;
@@ -43,22 +43,20 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     // without metrics needs no monitor.
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
-    let start = || {
-        Monitor::start_configured(
-            &config,
-            &shared,
-            flags.listen.clone(),
-            rules,
-            S::DESCRIPTOR.built_in_rules,
-        )
+    let monitor = if has_metrics {
+        let listen = flags.listen.clone();
+        let built_in_rules = S::DESCRIPTOR.built_in_rules;
+        Some(Monitor::start_configured(&config, &shared, listen, rules, built_in_rules)?)
+    } else {
+        None
     };
-    let monitor = has_metrics.then(start).transpose()?;
     if let Some(location) = monitor.as_ref().and_then(Monitor::dashboard_location) {
-        terminal::note_line(format_args!("dashboard at {location}"));
+        terminal::log_line(format_args!("dashboard at {location}"));
     }
     if let Some(location) = monitor.as_ref().and_then(Monitor::metrics_location) {
-        terminal::note_line(format_args!("metrics at {location}"));
+        terminal::log_line(format_args!("metrics at {location}"));
     }
+
     let registry = monitor.as_ref().map(Monitor::registry);
     let system = Arc::new(S::start(args, registry, config.recording.sample_every).await?);
     let timeline = Arc::new(Timeline::begin());
@@ -80,24 +78,24 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
         let operation = S::DESCRIPTOR.operation;
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
     }
+
     collect_alerts(monitor.as_ref(), &timeline);
-    let mut measured =
+    let mut measurements =
         monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.summary_rows)).unwrap_or_default();
     // Record the sampling rate in each row whose latency is timed for only some operations.
     let sampled = S::sampled_latencies(config.recording.sample_every);
-    for row in &mut measured.distributions {
+    for row in &mut measurements.distributions {
         if let Some(latency) = sampled.iter().find(|latency| latency.row == Some(row.name.as_str()))
         {
             row.one_in = latency.one_in;
         }
     }
-    let (events, events_not_kept) = (timeline.events_from(0), timeline.dropped());
     Ok(Summary {
         metrics: has_metrics,
-        distributions: measured.distributions,
-        engine: measured.engine,
-        events,
-        events_not_kept,
+        distributions: measurements.distributions,
+        engine: measurements.engine,
+        events: timeline.events_from(0),
+        dropped_events: timeline.dropped(),
         ..Summary::new(args.setup(), duration, totals)
     })
 }
@@ -121,7 +119,7 @@ async fn watch_run<S: System>(
     ticks.tick().await;
     let result = loop {
         tokio::select! {
-            ended = &mut end => break ended.map(drop),
+            stop_reason = &mut end => break stop_reason.map(drop),
             Some(task) = tasks.join_next() => break task_result(task),
             _ = ticks.tick() => {
                 if let Err(error) = system.check().await {
@@ -137,8 +135,8 @@ async fn watch_run<S: System>(
 
 /// Moves new alert events to the timeline.
 fn collect_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
-    let events = monitor.map(|monitor| monitor.alerts().take_events()).unwrap_or_default();
-    for event in events {
+    let Some(monitor) = monitor else { return };
+    for event in monitor.alerts().take_events() {
         timeline.add(event);
     }
 }
@@ -184,16 +182,16 @@ impl<'a> StatusLine<'a> {
         let (totals, elapsed) = (load.totals(), timeline.elapsed());
         collect_alerts(self.monitor, timeline);
         let events = timeline.events_from(self.printed_events);
-        let done = totals.acknowledged - self.totals.acknowledged;
+        let newly_acknowledged = totals.acknowledged - self.totals.acknowledged;
         let reading = Reading {
             elapsed,
-            per_second: rate(done, elapsed - self.elapsed),
+            per_second: rate(newly_acknowledged, elapsed - self.elapsed),
             p99: self.update_p99(S::DESCRIPTOR.latency_histogram),
             cluster_state: system.cluster_state().await,
             retried: totals.retried - self.totals.retried,
             failed: totals.failed - self.totals.failed,
         };
-        printer.show(&S::DESCRIPTOR, &events, &reading);
+        printer.show(&events, &format_line(&S::DESCRIPTOR, &reading));
         self.printed_events += events.len();
         self.totals = totals;
         self.elapsed = elapsed;

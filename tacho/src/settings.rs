@@ -26,7 +26,7 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
     // For a service named `tachometer`, Kubernetes sets variables that look like settings.
     let services = service_variables();
     if !services.is_empty() {
-        terminal::note_line(format_args!(
+        terminal::log_line(format_args!(
             "ignored as Kubernetes service variables: {}",
             services.join(", ")
         ));
@@ -70,7 +70,7 @@ fn check_backend(history: &HistoryConfig) -> anyhow::Result<()> {
         history.backend_time_limit.map_or(PROBE_TIMEOUT, |limit| limit.0.min(PROBE_TIMEOUT));
     let with_timeout = HistoryConfig { backend_time_limit: Some(Span(timeout)), ..history.clone() };
     if let Some(Err(error)) = with_timeout.backend()?.map(|backend| backend.instant("1", None)) {
-        terminal::note_line(format_args!("queries are not available yet: {error}"));
+        terminal::log_line(format_args!("queries are not available yet: {error}"));
     }
     Ok(())
 }

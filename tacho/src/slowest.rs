@@ -71,18 +71,20 @@ struct Stage {
 ///
 /// Fails with advice if the process does not respond or rejects the request.
 pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
-    let (url, backend) = (&args.url, args.access.backend(&args.url)?);
-    let failed = |error| access::explain_error(url, &error);
-    let end_ms = args.at.map_or_else(|| query::fetch_data_end_ms(&backend), Ok).map_err(failed)?;
+    let url = &args.url;
+    let backend = args.access.backend(url)?;
+    let explain = |error| access::explain_error(url, &error);
+    let end_ms = args.at.map_or_else(|| query::fetch_data_end_ms(&backend), Ok).map_err(explain)?;
     let end_seconds = end_ms as f64 / 1_000.0;
-    let [start, end] =
-        [end_seconds - args.range.as_secs_f64(), end_seconds].map(|time| format!("{time:.3}"));
+    let start = format!("{:.3}", end_seconds - args.range.as_secs_f64());
+    let end = format!("{end_seconds:.3}");
     let limit = args.limit.to_string();
     let mut form = vec![("start", &*start), ("end", &*end), ("limit", &*limit)];
     form.extend(args.selectors.iter().map(|selector| ("match[]", &**selector)));
-    let (status, body) = backend.get("/api/v1/slowest", &form).map_err(failed)?;
-    let answer: Value = serde_json::from_str(&body).unwrap_or_default();
-    match (status, answer["error"].as_str()) {
+
+    let (status, body) = backend.get("/api/v1/slowest", &form).map_err(explain)?;
+    let response: Value = serde_json::from_str(&body).unwrap_or_default();
+    match (status, response["error"].as_str()) {
         (200, _) => {}
         (401 | 403, _) => return Err(access::credentials_error(url)),
         (400 | 422 | 500 | 503, Some(reason)) => return Err(anyhow!("{}", escape(reason))),
@@ -91,10 +93,11 @@ pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
              tachometer listener, and that the process keeps a history and serves it."
         ),
     }
-    let operations = Vec::<Operation>::deserialize(&answer["data"]);
+    let operations = Vec::<Operation>::deserialize(&response["data"]);
     let operations = operations.with_context(|| format!("{url} sent no list of operations"))?;
+
     if args.json {
-        return Ok(serde_json::to_string_pretty(&answer["data"])? + "\n");
+        return Ok(serde_json::to_string_pretty(&response["data"])? + "\n");
     }
     if operations.is_empty() {
         let (range, end) = (humantime::format_duration(args.range), timestamp(end_seconds));

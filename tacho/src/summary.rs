@@ -111,7 +111,8 @@ pub struct Summary {
     pub engine: Vec<Fact>,
     pub events: Vec<TimedEvent>,
     /// The number of events dropped because the timeline was full.
-    pub events_not_kept: u64,
+    #[serde(rename = "events_not_kept")]
+    pub dropped_events: u64,
 }
 
 impl Summary {
@@ -128,7 +129,7 @@ impl Summary {
             distributions: Vec::new(),
             engine: Vec::new(),
             events: Vec::new(),
-            events_not_kept: 0,
+            dropped_events: 0,
         }
     }
 }
@@ -151,7 +152,7 @@ impl fmt::Display for Summary {
             writeln!(f, "\nthe engine")?;
         }
         write_facts(f, self.engine.iter().map(|fact| (&fact.name, &fact.value)))?;
-        write_events(f, &self.events, self.events_not_kept)
+        write_events(f, &self.events, self.dropped_events)
     }
 }
 

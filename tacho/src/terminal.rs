@@ -1,7 +1,7 @@
 //! Everything that `tacho` prints goes through here, so that control characters in labels, files
 //! and responses are escaped.
 //!
-//! [`print`] and [`note`] keep line feeds and tabs. If external text has to stay on one line, pass
+//! [`print`] and [`log`] keep line feeds and tabs. If external text has to stay on one line, pass
 //! it to [`escape`] first.
 
 use std::fmt::Display;
@@ -17,16 +17,16 @@ pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     match io::stdout().write_all(escape_lines(text).as_bytes()) {
         // The reader closed the pipe, as `head` does.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written.context("cannot print the result"),
+        result => result.context("cannot print the result"),
     }
 }
 
 /// Writes a message, which may have several lines, to standard error. Errors are ignored.
-pub fn note(message: impl Display) {
+pub fn log(message: impl Display) {
     let _ = io::stderr().write_all(escape_lines(&format!("{message}\n")).as_bytes());
 }
 
 /// Writes a message to standard error as exactly one line.
-pub(crate) fn note_line(message: impl Display) {
-    note(escape(&message.to_string()));
+pub(crate) fn log_line(message: impl Display) {
+    log(escape(&message.to_string()));
 }

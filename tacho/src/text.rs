@@ -40,6 +40,11 @@ pub fn decimals_for_three_figures(value: f64) -> usize {
     }
 }
 
+/// Formats a duration rounded down to whole seconds, as in `1h 2m 3s`.
+pub fn format_whole_seconds(duration: Duration) -> String {
+    humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string()
+}
+
 /// Formats a number of bytes in mebibytes, as in `12.5 MiB`.
 pub fn format_mebibytes(bytes: u64) -> String {
     format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))

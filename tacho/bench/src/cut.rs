@@ -18,14 +18,14 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Counter, Engine, Error, Histogram, Registry, Unit};
 
-use super::measure::{Pair, Row};
+use super::measure::{Benchmark, Row};
 use super::paths::latencies;
 
 const SHARDS: usize = 64;
 const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 100;
 /// The number of values that each thread records in each histogram per round.
-const VALUES: usize = 500;
+const VALUES_PER_ROUND: usize = 500;
 /// The number of initial rounds whose times are discarded. Two rounds fill both buffers, and two
 /// more let the aggregator's tables grow.
 const WARM_UP_ROUNDS: usize = 4;
@@ -65,7 +65,7 @@ impl Handles {
             counter.inc();
         }
         for histogram in self.histograms.iter().skip(round % stride).step_by(stride) {
-            for &ns in self.latencies[..VALUES].iter() {
+            for &ns in self.latencies[..VALUES_PER_ROUND].iter() {
                 histogram.record(ns);
             }
         }
@@ -79,17 +79,21 @@ impl Handles {
         // Values below 256 are in range 0, values below 512 in range 1, and so on.
         let range_of = |ns: &u64| (63 - (ns | 255).leading_zeros()) - 7;
         let ranges: std::collections::BTreeSet<u32> =
-            self.latencies[..VALUES].iter().map(range_of).collect();
+            self.latencies[..VALUES_PER_ROUND].iter().map(range_of).collect();
         COUNTERS * 8 + HISTOGRAMS * (3 * 8 + ranges.len() * 129 * 8)
     }
 }
 
-/// Runs the benchmarks whose names `wanted` accepts.
-pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
+/// Runs the benchmarks whose names `is_selected` accepts.
+pub fn run(
+    rounds: u32,
+    is_selected: &impl Fn(&str) -> bool,
+    rows: &mut Vec<Row>,
+) -> anyhow::Result<()> {
     for (path, baseline, changed_percent, read_percent) in ROWS {
-        if wanted(path) {
-            let pair = Pair { path, baseline, limit: 3.0, calls: 1 };
-            rows.push(time_snapshots(rounds as usize, pair, changed_percent, read_percent)?);
+        if is_selected(path) {
+            let benchmark = Benchmark { path, baseline, limit: 3.0, calls: 1 };
+            rows.push(time_snapshots(rounds as usize, benchmark, changed_percent, read_percent)?);
         }
     }
     Ok(())
@@ -97,7 +101,7 @@ pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> 
 
 fn time_snapshots(
     rounds: usize,
-    pair: Pair,
+    benchmark: Benchmark,
     changed_percent: usize,
     read_percent: usize,
 ) -> anyhow::Result<Row> {
@@ -106,6 +110,7 @@ fn time_snapshots(
     // The interval never elapses, so only the benchmark takes snapshots.
     let day = Duration::from_secs(86_400);
     let engine = Engine::builder().registry(&registry).interval(day).own_metrics(false).start()?;
+
     // The first two rounds update all series, to fill both buffers.
     let percent_in = |round| if round < 2 { 100 } else { changed_percent };
     let barrier = Barrier::new(SHARDS + 1);
@@ -132,14 +137,20 @@ fn time_snapshots(
             barrier.wait();
         }
     });
+
     // Check that the timed snapshots merged every recorded value.
     let histogram_name = |i| format!("cut_{i}_seconds");
     let snapshot = engine.snapshot();
-    let counted = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram_name(i))?.count()));
-    let counted = counted.sum::<Result<u64, Error>>()?;
-    let recorded = (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES * SHARDS;
-    anyhow::ensure!(counted == recorded as u64, "the snapshot has {counted} of {recorded} values");
-    Ok(pair.row(path_ns.split_off(WARM_UP_ROUNDS), baseline_ns.split_off(WARM_UP_ROUNDS), None))
+    let actual = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram_name(i))?.count()));
+    let actual = actual.sum::<Result<u64, Error>>()?;
+    let expected =
+        (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES_PER_ROUND * SHARDS;
+    anyhow::ensure!(actual == expected as u64, "the snapshot has {actual} of {expected} values");
+    Ok(benchmark.row(
+        path_ns.split_off(WARM_UP_ROUNDS),
+        baseline_ns.split_off(WARM_UP_ROUNDS),
+        None,
+    ))
 }
 
 /// Times reading `percent` of each shard's memory, a different part in each round.

@@ -1,10 +1,10 @@
 //! A hand-written lower bound: the minimum work per update that lets a reader take a consistent
 //! snapshot of all threads.
 //!
-//! Each thread has two buffers of *cells*, the words in which it records values. An update enters a
-//! critical section, loads the index of the active buffer, adds to cells in that buffer, and leaves
-//! the critical section. A histogram update adds to a bucket and a sum, and compares the value with
-//! the minimum and maximum so far.
+//! Each thread has two buffers of 64-bit cells. An update enters a critical section, loads the
+//! index of the active buffer, adds to cells in that buffer, and leaves the critical section. A
+//! histogram update adds to a bucket and a sum, and compares the value with the minimum and maximum
+//! so far.
 //!
 //! There is no reader, there are no handles, and all histogram buckets are allocated up front.
 
@@ -82,7 +82,7 @@ pub fn unsynchronized(record: impl FnOnce(&Buffer)) {
 }
 
 #[inline(always)]
-fn bump(cell: &AtomicU64, n: u64) {
+fn add_to_cell(cell: &AtomicU64, n: u64) {
     cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed);
 }
 
@@ -90,7 +90,7 @@ impl Buffer {
     /// Adds to a counter.
     #[inline(always)]
     pub fn add(&self, slot: usize, n: u64) {
-        bump(&self.slots[slot & (SLOTS - 1)], n);
+        add_to_cell(&self.slots[slot & (SLOTS - 1)], n);
     }
 
     /// Adds to the histogram's bucket and sum.
@@ -100,8 +100,8 @@ impl Buffer {
         // buckets.
         let shift = (63 - (value | 255).leading_zeros()) - 7;
         let bucket = ((shift as usize) << 7) + (value >> shift) as usize;
-        bump(&self.buckets[bucket & (BUCKETS - 1)], 1);
-        bump(&self.sum, value);
+        add_to_cell(&self.buckets[bucket & (BUCKETS - 1)], 1);
+        add_to_cell(&self.sum, value);
     }
 
     /// Adds to the histogram, and tracks the minimum and maximum.
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn all_updates_are_counted() {
-        let counted = with_cells(|| {
+        let total = with_cells(|| {
             in_critical_section(|buffer| buffer.add(7, 2));
             in_critical_section(|buffer| {
                 for value in [50_000, 3, u64::MAX / 2] {
@@ -151,6 +151,6 @@ mod tests {
             });
         });
         // The counter is at 2 + 1, and the histogram has three values.
-        assert_eq!(counted, 6);
+        assert_eq!(total, 6);
     }
 }

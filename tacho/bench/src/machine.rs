@@ -25,7 +25,7 @@ pub struct Machine {
 
 impl Machine {
     /// Describes the current machine.
-    pub fn here() -> Self {
+    pub fn current() -> Self {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
         let info = read("/proc/cpuinfo");
         let model = info.lines().find_map(|line| line.strip_prefix("model name"));

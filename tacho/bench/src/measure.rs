@@ -1,5 +1,4 @@
-//! Times a *path* (an operation of the engine) interleaved with its *baseline* (the code that it is
-//! compared with), and counts allocations.
+//! Times a code path of the engine interleaved with its baseline, and counts allocations.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -47,7 +46,7 @@ impl Row {
 
 /// Describes the comparison of a path with its baseline.
 #[derive(Clone, Copy, Debug)]
-pub struct Pair {
+pub struct Benchmark {
     pub path: &'static str,
     pub baseline: &'static str,
     /// The highest acceptable ratio of the path's time to the baseline's.
@@ -56,7 +55,7 @@ pub struct Pair {
     pub calls: usize,
 }
 
-impl Pair {
+impl Benchmark {
     /// Times `path` and `baseline` in alternating rounds. Each receives the index of the call.
     pub fn time(
         self,
@@ -68,7 +67,8 @@ impl Pair {
         // predictor.
         (0..self.calls).for_each(&mut path);
         (0..self.calls).for_each(&mut baseline);
-        let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
+        let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
+        let mut allocations = 0;
         for _ in 0..rounds {
             let before = allocation_count();
             let ns = time_calls(self.calls, &mut path);
@@ -161,8 +161,8 @@ mod tests {
 
     #[test]
     fn throughput_has_a_lower_limit_and_time_an_upper_limit() {
-        let pair = Pair { path: "counter", baseline: "", limit: 2.0, calls: 1 };
-        let row = pair.row(vec![3.0], vec![2.0], None);
+        let benchmark = Benchmark { path: "counter", baseline: "", limit: 2.0, calls: 1 };
+        let row = benchmark.row(vec![3.0], vec![2.0], None);
         assert!(row.meets_its_limit());
         assert!(!Row { ratio: 2.1, ..row.clone() }.meets_its_limit());
         assert!(!Row { path: "raft_compare", limit: 0.99, ratio: 0.98, ..row }.meets_its_limit());

@@ -1,6 +1,6 @@
-//! Benchmarks of the *recording paths*, the different ways to update a metric.
+//! Benchmarks of the recording paths: the different ways to update a metric.
 //!
-//! Each path is compared with a *baseline*, which is simpler code that does similar work. A
+//! Each path is compared with a baseline, which is simpler code that does similar work. A
 //! comparison's `limit` is the highest acceptable ratio of the path's time to the baseline's.
 //!
 //! Both sides of each comparison use `black_box` in the same way, so that the optimizer can neither
@@ -19,7 +19,7 @@ use hashbrown::HashTable;
 use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, labels};
 
 use super::lower_bound::{in_critical_section, with_cells};
-use super::measure::{Pair, Row, time_calls};
+use super::measure::{Benchmark, Row, time_calls};
 
 /// The number of calls in one round. Slower paths use a fraction of it.
 const CALLS: usize = 4_000_000;
@@ -35,12 +35,12 @@ labels! {
 }
 
 /// Measures one path for the given number of rounds.
-type Bench = fn(u32, &Registry) -> Row;
+type BenchmarkFn = fn(u32, &Registry) -> Row;
 
-/// Runs the benchmarks whose names `wanted` accepts.
-pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) {
+/// Runs the benchmarks whose names `is_selected` accepts.
+pub fn run(rounds: u32, is_selected: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) {
     let registry = Registry::new();
-    let benches: [(&str, Bench); 12] = [
+    let benches: [(&str, BenchmarkFn); 12] = [
         ("counter_64_in_turn", counter_64),
         ("counter_same", counter_same),
         ("counter_same_plain", counter_same_plain),
@@ -55,7 +55,7 @@ pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) {
         ("family_dynamic_100", family_dynamic),
     ];
     for (name, bench) in benches {
-        if wanted(name) {
+        if is_selected(name) {
             rows.push(bench(rounds, &registry));
         }
     }
@@ -90,41 +90,41 @@ pub fn latencies() -> Vec<u64> {
 fn counter_64(rounds: u32, registry: &Registry) -> Row {
     let counters = counters(registry);
     let mut plain = [0u64; 64];
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "counter_64_in_turn",
         baseline: "+= 1 on a plain array of 64",
         limit: 2.2,
         calls: CALLS,
     };
-    pair.time(
+    benchmark.time(
         rounds,
         |i| black_box(&counters[i & 63]).inc(),
         |i| *black_box(&mut plain[i & 63]) += 1,
     )
 }
 
-/// Like [`Pair::time`], for a baseline that needs the per-thread storage of [`with_cells`].
+/// Like [`Benchmark::time`], for a baseline that needs the per-thread storage of [`with_cells`].
 fn time_with_cells(
-    pair: Pair,
+    benchmark: Benchmark,
     rounds: u32,
     path: impl FnMut(usize),
     baseline: impl FnMut(usize),
 ) -> Row {
     let mut row = None;
-    with_cells(|| row = Some(pair.time(rounds, path, baseline)));
+    with_cells(|| row = Some(benchmark.time(rounds, path, baseline)));
     row.expect("`with_cells` runs the closure")
 }
 
 fn counter_same(rounds: u32, registry: &Registry) -> Row {
     let counters = counters(registry);
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "counter_same",
         baseline: "a hand-written add in a critical section",
         limit: 1.2,
         calls: CALLS,
     };
     time_with_cells(
-        pair,
+        benchmark,
         rounds,
         |_| black_box(&counters[0]).inc(),
         |_| {
@@ -144,32 +144,36 @@ thread_local! {
 ///
 /// `slot` must be below 64.
 #[inline(always)]
-unsafe fn bump_block(slot: usize) {
+unsafe fn increment_in_block(slot: usize) {
     let block = BLOCK.get();
     if block.is_null() {
-        return make_block();
+        return allocate_block();
     }
-    // SAFETY: `make_block` leaked 64 words for this thread alone, and the caller passes a slot
+    // SAFETY: `allocate_block` leaked 64 words for this thread alone, and the caller passes a slot
     // below 64.
     unsafe { *block.cast::<u64>().add(slot) += 1 };
 }
 
 #[cold]
 #[inline(never)]
-fn make_block() {
+fn allocate_block() {
     BLOCK.set(Box::into_raw(Box::new([0; 64])));
 }
 
 fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
     let counters = counters(registry);
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "counter_same_plain",
         baseline: "the same through a plain thread-local block",
         limit: 1.2,
         calls: CALLS,
     };
     // SAFETY: 7 is below 64.
-    pair.time(rounds, |_| black_box(&counters[0]).inc(), |_| unsafe { bump_block(black_box(7)) })
+    benchmark.time(
+        rounds,
+        |_| black_box(&counters[0]).inc(),
+        |_| unsafe { increment_in_block(black_box(7)) },
+    )
 }
 
 /// Times two threads that increment the same counter. A barrier starts them together, and the
@@ -196,13 +200,13 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
         path_samples.push(time_both_threads());
         baseline_samples.push(time_calls(CALLS, &mut |_| black_box(counter).inc()));
     }
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "counter_same_2_threads",
         baseline: "counter_same, one thread",
         limit: 1.1,
         calls: CALLS,
     };
-    pair.row(path_samples, baseline_samples, None)
+    benchmark.row(path_samples, baseline_samples, None)
 }
 
 fn histogram(rounds: u32, registry: &Registry) -> Row {
@@ -233,8 +237,9 @@ fn time_histogram(
     let latencies = latencies();
     // 2^7 buckets for each of 64 powers of two.
     let mut buckets = vec![0u64; 64 << 7];
-    let pair = Pair { path, baseline: "a plain HDR bucket array, += 1", limit, calls: CALLS };
-    let row = pair.time(
+    let benchmark =
+        Benchmark { path, baseline: "a plain HDR bucket array, += 1", limit, calls: CALLS };
+    let row = benchmark.time(
         rounds,
         |i| record(&latencies, i),
         |i| {
@@ -258,9 +263,11 @@ fn record_group(counters: &[Counter], histogram: &Histogram, latency: u64) {
 }
 
 fn group_of_five(rounds: u32, registry: &Registry) -> Row {
-    let (counters, histogram) = (counters(registry), latency_histogram(registry));
-    let (four_counters, latencies) = (&counters[..4], latencies());
-    let pair = Pair {
+    let counters = counters(registry);
+    let histogram = latency_histogram(registry);
+    let four_counters = &counters[..4];
+    let latencies = latencies();
+    let benchmark = Benchmark {
         path: "group_4_counters_1_histogram",
         baseline: "five hand-written updates in a critical section",
         // The limit is high because a group does more than the baseline. An open group also
@@ -269,7 +276,7 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
         calls: CALLS / 4,
     };
     time_with_cells(
-        pair,
+        benchmark,
         rounds,
         |i| record_group(four_counters, &histogram, latencies[i & 65_535]),
         |i| {
@@ -282,15 +289,17 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
 }
 
 fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
-    let (counters, histogram) = (counters(registry), latency_histogram(registry));
-    let (four_counters, latencies) = (&counters[..4], latencies());
-    let pair = Pair {
+    let counters = counters(registry);
+    let histogram = latency_histogram(registry);
+    let four_counters = &counters[..4];
+    let latencies = latencies();
+    let benchmark = Benchmark {
         path: "group_4_counters_1_histogram_plain",
         baseline: "the five calls made singly",
         limit: 0.6,
         calls: CALLS / 4,
     };
-    pair.time(
+    benchmark.time(
         rounds,
         |i| record_group(four_counters, &histogram, latencies[i & 65_535]),
         |i| {
@@ -304,14 +313,14 @@ fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
 
 fn timer(rounds: u32, registry: &Registry) -> Row {
     let histogram = latency_histogram(registry);
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "timer",
         baseline: "two raw reads of the counter, one record by hand",
         limit: 1.2,
         calls: CALLS / 8,
     };
     time_with_cells(
-        pair,
+        benchmark,
         rounds,
         |_| {
             black_box(black_box(&histogram).start().stop());
@@ -327,13 +336,13 @@ fn timer(rounds: u32, registry: &Registry) -> Row {
 
 fn timer_plain(rounds: u32, registry: &Registry) -> Row {
     let histogram = latency_histogram(registry);
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "timer_plain",
         baseline: "two raw reads of the time-stamp counter",
         limit: 1.3,
         calls: CALLS / 8,
     };
-    pair.time(
+    benchmark.time(
         rounds,
         |_| {
             black_box(black_box(&histogram).start().stop());
@@ -365,9 +374,9 @@ fn family_enum(rounds: u32, registry: &Registry) -> Row {
         .expect("the same definition each time");
     let kinds = [Kind::A, Kind::B, Kind::C, Kind::D];
     let outcomes = [Outcome::Ok, Outcome::Late, Outcome::Refused, Outcome::Broken];
-    let pair =
-        Pair { path: "family_enum", baseline: "counter_64_in_turn", limit: 1.9, calls: CALLS };
-    pair.time(
+    let benchmark =
+        Benchmark { path: "family_enum", baseline: "counter_64_in_turn", limit: 1.9, calls: CALLS };
+    benchmark.time(
         rounds,
         |i| black_box(&family).at((kinds[i & 3], outcomes[i >> 2 & 3])).inc(),
         |i| black_box(&counters[i & 63]).inc(),
@@ -386,16 +395,16 @@ fn family_dynamic(rounds: u32, registry: &Registry) -> Row {
         [peer.as_str(), topic.as_str()]
     };
     let mut map = PlainMap::default();
-    let pair = Pair {
+    let benchmark = Benchmark {
         path: "family_dynamic_100",
         baseline: "a thread-local hash look-up (hashbrown, foldhash)",
         limit: 1.3,
         calls: CALLS / 4,
     };
-    pair.time(
+    benchmark.time(
         rounds,
         |i| black_box(&family).at(black_box(values(i))).inc(),
-        |i| black_box(&mut map).bump(black_box(values(i))),
+        |i| black_box(&mut map).increment(black_box(values(i))),
     )
 }
 
@@ -409,7 +418,7 @@ struct PlainMap {
 
 impl PlainMap {
     #[inline(always)]
-    fn bump(&mut self, key: [&str; 2]) {
+    fn increment(&mut self, key: [&str; 2]) {
         use std::hash::BuildHasher;
         let hash = self.hasher.hash_one(key);
         match self.entries.find_mut(hash, |(k, _)| *k[0] == *key[0] && *k[1] == *key[1]) {

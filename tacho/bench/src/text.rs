@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEncoder, Unit};
 
-use super::measure::{Pair, Row, allocation_count, time_calls};
+use super::measure::{Benchmark, Row, allocation_count, time_calls};
 use super::paths::latencies;
 
 /// Sixteen bucket bounds in seconds, doubling from 1 µs. The benchmarks against other metrics
@@ -41,16 +41,20 @@ const ROWS: [(&str, Fill, f64, Option<usize>); 6] = [
     ("text_1000_histograms_all_changed", fill_histograms, 2.3, Some(100)),
 ];
 
-/// Runs the benchmarks whose names `wanted` accepts.
-pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
+/// Runs the benchmarks whose names `is_selected` accepts.
+pub fn run(
+    rounds: u32,
+    is_selected: &impl Fn(&str) -> bool,
+    rows: &mut Vec<Row>,
+) -> anyhow::Result<()> {
     for (path, fill, limit, changed_percent) in ROWS {
-        if wanted(path) {
+        if is_selected(path) {
             let baseline = match changed_percent {
                 None => "text rendered before, and itoa; the path only encodes",
                 Some(_) => "text rendered before, and itoa",
             };
-            let pair = Pair { path, baseline, limit, calls: SCRAPES };
-            rows.push(time_scrapes(rounds, pair, fill, changed_percent)?);
+            let benchmark = Benchmark { path, baseline, limit, calls: SCRAPES };
+            rows.push(time_scrapes(rounds, benchmark, fill, changed_percent)?);
         }
     }
     Ok(())
@@ -98,7 +102,7 @@ fn fill_histograms(registry: &Registry) -> Result<Vec<Update>, Error> {
 
 fn time_scrapes(
     rounds: u32,
-    pair: Pair,
+    benchmark: Benchmark,
     fill: Fill,
     changed_percent: Option<usize>,
 ) -> Result<Row, Error> {
@@ -107,7 +111,9 @@ fn time_scrapes(
     let updates = fill(&registry)?;
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let snapshot = engine.refresh();
-    let (mut encoder, mut response, mut copy) = (TextEncoder::new(), Vec::new(), Vec::new());
+
+    let mut encoder = TextEncoder::new();
+    let mut response = Vec::new();
     let mut encode = |snapshot: &Snapshot| {
         response.clear();
         encoder.encode(snapshot, &mut response);
@@ -116,15 +122,18 @@ fn time_scrapes(
     let mut rendered = Vec::new();
     TextEncoder::new().encode(&snapshot, &mut rendered);
     let template = Template::from_response(&rendered);
+    let mut copy = Vec::new();
     let mut copy_template = |_| {
         copy.clear();
         template.write(&mut copy);
         black_box(&copy);
     };
+
     let row = if let Some(percent) = changed_percent {
         let stride = 100 / percent;
         let mut scrapes = 0;
-        let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
+        let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
+        let mut allocations = 0;
         // The first round warms up.
         for _ in 0..=rounds {
             let mut elapsed = Duration::ZERO;
@@ -142,11 +151,11 @@ fn time_scrapes(
             path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
             baseline_samples.push(time_calls(SCRAPES, &mut copy_template));
         }
-        pair.row(path_samples.split_off(1), baseline_samples.split_off(1), Some(allocations))
+        benchmark.row(path_samples.split_off(1), baseline_samples.split_off(1), Some(allocations))
     } else {
-        pair.time(rounds, |_| encode(&snapshot), copy_template)
+        benchmark.time(rounds, |_| encode(&snapshot), copy_template)
     };
-    assert_eq!(copy.len(), rendered.len(), "the baseline writes a page of the same length");
+    assert_eq!(copy.len(), rendered.len(), "the baseline writes a response of the same length");
     Ok(row)
 }
 

@@ -9,7 +9,7 @@ use std::fmt::{self, Write as _};
 use tachometer::testing::artifact::Run;
 use tachometer::{HistogramSnapshot, Unit};
 
-use super::flat::{Row, quantile, rows};
+use super::rows::{Row, per_second, quantile, rows};
 use super::show::{format_fact, format_range, format_signed, format_verdict};
 use crate::terminal::escape;
 use crate::text::{format_duration, format_integer, format_mebibytes};
@@ -32,19 +32,14 @@ pub fn diff(before: &Run, after: &Run, show_all: bool) -> String {
 /// Writes each run's name, ID, duration and verdict.
 fn write_run_summaries(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     for (name, run) in [("before", before), ("after", after)] {
-        writeln!(
-            out,
-            "{name:<8}{}, {}, {}",
-            escape(&run.name),
-            escape(&run.run_id),
-            format_duration(run.duration)
-        )?;
+        let duration = format_duration(run.duration);
+        writeln!(out, "{name:<8}{}, {}, {duration}", escape(&run.name), escape(&run.run_id))?;
         writeln!(out, "        {}", format_verdict(run))?;
     }
     Ok(())
 }
 
-/// Compares the runs' *facts*, which are their named settings and results.
+/// Compares the runs' named settings and results.
 fn write_facts(out: &mut String, before: &Run, after: &Run, show_all: bool) -> fmt::Result {
     let seed = |run: &Run| run.seed.map(|seed| seed.to_string());
     let events = |run: &Run| Some(format_integer(run.events.len() as u64 + run.dropped_events));
@@ -83,16 +78,15 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     ];
     write_header(out, "memory")?;
     for (name, read) in accessors {
-        write_row(
-            out,
-            name,
-            [read(before), read(after)].map(|bytes| bytes.map(|bytes| bytes as f64)),
-            |bytes| format_mebibytes(bytes as u64),
-        )?;
+        let bytes = |run| read(run).map(|bytes| bytes as f64);
+        write_row(out, name, bytes(before), bytes(after), |bytes| format_mebibytes(bytes as u64))?;
     }
-    let threads =
-        [before, after].map(|run| run.memory.last().map(|reading| reading.memory.threads as f64));
-    write_row(out, "threads, last", threads, |threads| format_integer(threads as u64))
+    let threads = |run: &Run| run.memory.last().map(|reading| reading.memory.threads as f64);
+    write_row(out, "threads, last", threads(before), threads(after), format_count)
+}
+
+fn format_count(count: f64) -> String {
+    format_integer(count as u64)
 }
 
 /// Writes the title and column names of a table.
@@ -104,7 +98,8 @@ fn write_header(out: &mut String, title: &str) -> fmt::Result {
 fn write_row(
     out: &mut String,
     name: &str,
-    [before, after]: [Option<f64>; 2],
+    before: Option<f64>,
+    after: Option<f64>,
     format_value: impl Fn(f64) -> String,
 ) -> fmt::Result {
     let text = |value: Option<f64>| value.map_or("-".to_owned(), &format_value);
@@ -118,49 +113,57 @@ fn write_row(
     writeln!(out, "  {name:<46}{:>18}{:>18}{change:>12}", text(before), text(after))
 }
 
+/// The value of one row in one run. At most one field is set, and none if the run lacks the row.
+#[derive(Default)]
+struct RowValue<'a> {
+    rate: Option<f64>,
+    gauge_range: Option<(f64, f64)>,
+    histogram: Option<&'a HistogramSnapshot>,
+}
+
+impl<'a> RowValue<'a> {
+    fn new(row: Option<&'a (Unit, Row<'_>)>, run: &Run) -> Self {
+        let mut value = Self::default();
+        let Some((unit, row)) = row else { return value };
+        match row {
+            // The unit can differ between runs, because an earlier version stored float counters
+            // as integer counts of billionths.
+            Row::Counter(count) => {
+                value.rate = Some(per_second(*count as f64 / unit.divisor() as f64, run));
+            }
+            Row::FloatCounter(total) => value.rate = Some(per_second(*total, run)),
+            Row::GaugeRange(min, max) => value.gauge_range = Some((*min, *max)),
+            Row::Histogram(histogram) => value.histogram = Some(histogram),
+        }
+        value
+    }
+
+    fn format_gauge_range(&self) -> String {
+        self.gauge_range.map_or("-".to_owned(), |(min, max)| format_range(min, max))
+    }
+}
+
 fn write_metrics(out: &mut String, before: &Run, after: &Run, show_all: bool) -> fmt::Result {
     let rows_before = rows(before, show_all);
     let rows_after = rows(after, show_all);
     let names: BTreeSet<&String> = rows_before.keys().chain(rows_after.keys()).collect();
     let (mut rates, mut gauges, mut distributions) = (String::new(), String::new(), String::new());
-    // The lower bound avoids a division by zero.
-    let seconds = |run: &Run| run.duration.as_secs_f64().max(1e-9);
     for name in names {
-        let found = [rows_before.get(name), rows_after.get(name)];
-        let unit = found.into_iter().flatten().next().map_or(Unit::None, |(unit, _)| *unit);
-        let counter_rate =
-            [(found[0], before), (found[1], after)].map(|(found, run)| match found {
-                // Use the unit from each run's own file, because an earlier version stored float
-                // counters as integer counts of billionths.
-                Some((unit, Row::Counter(count))) => {
-                    Some(*count as f64 / unit.divisor() as f64 / seconds(run))
-                }
-                Some((_, Row::FloatCounter(total))) => Some(total / seconds(run)),
-                _ => None,
-            });
-        let gauge_range = found.map(|found| match found {
-            Some((_, Row::GaugeRange(min_value, max_value))) => Some((*min_value, *max_value)),
-            _ => None,
-        });
-        let histogram = found.map(|found| match found {
-            Some((_, Row::Histogram(histogram))) => Some(&**histogram),
-            _ => None,
-        });
-        if counter_rate.iter().flatten().any(|rate| show_all || *rate != 0.0) {
-            write_row(&mut rates, name, counter_rate, |rate| format!("{rate:.1}"))?;
+        let before = RowValue::new(rows_before.get(name), before);
+        let after = RowValue::new(rows_after.get(name), after);
+        if [before.rate, after.rate].into_iter().flatten().any(|rate| show_all || rate != 0.0) {
+            write_row(&mut rates, name, before.rate, after.rate, |rate| format!("{rate:.1}"))?;
         }
-        if gauge_range != [None; 2] && (show_all || gauge_range[0] != gauge_range[1]) {
-            let texts = gauge_range.map(|range| {
-                range.map_or("-".to_owned(), |(min_value, max_value)| {
-                    format_range(min_value, max_value)
-                })
-            });
-            writeln!(gauges, "  {name:<46}{:>18}{:>18}", texts[0], texts[1])?;
+        if before.gauge_range != after.gauge_range || (show_all && before.gauge_range.is_some()) {
+            let (before, after) = (before.format_gauge_range(), after.format_gauge_range());
+            writeln!(gauges, "  {name:<46}{before:>18}{after:>18}")?;
         }
-        if histogram.iter().flatten().any(|histogram| show_all || !histogram.is_empty()) {
-            write_distribution(&mut distributions, name, histogram, unit)?;
+        let mut histograms = [before.histogram, after.histogram].into_iter().flatten();
+        if histograms.any(|histogram| show_all || !histogram.is_empty()) {
+            write_distribution(&mut distributions, name, before.histogram, after.histogram)?;
         }
     }
+
     let parts =
         [("counters, per second", rates), ("levels", gauges), ("distributions", distributions)];
     for (title, part) in parts.into_iter().filter(|(_, part)| !part.is_empty()) {
@@ -173,29 +176,25 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, show_all: bool) ->
 fn write_distribution(
     out: &mut String,
     name: &str,
-    histograms: [Option<&HistogramSnapshot>; 2],
-    unit: Unit,
+    before: Option<&HistogramSnapshot>,
+    after: Option<&HistogramSnapshot>,
 ) -> fmt::Result {
-    let counts = histograms.map(|histogram| histogram.map(|histogram| histogram.count() as f64));
-    write_row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
+    let count = |histogram: &HistogramSnapshot| histogram.count() as f64;
+    write_row(out, &format!("{name}, count"), before.map(count), after.map(count), format_count)?;
+
     // The runs may have different units, for example if only one of them recorded durations.
     // Convert the values of both runs to the finer unit.
-    let units = histograms.into_iter().flatten().map(HistogramSnapshot::unit);
-    let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
-    let statistic = |read_value: &dyn Fn(&HistogramSnapshot) -> Option<f64>| {
-        let factor =
-            |histogram: &HistogramSnapshot| (unit.divisor() / histogram.unit().divisor()) as f64;
-        histograms.map(|histogram| {
-            histogram.and_then(|histogram| Some(read_value(histogram)? * factor(histogram)))
-        })
-    };
+    let units = [before, after].into_iter().flatten().map(HistogramSnapshot::unit);
+    let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(Unit::None);
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         // Right-align the title with the end of "<name>, count" above it, where ", count" takes 7
         // characters. The cap keeps the title within the name column.
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
-        write_row(out, &title, statistic(&|histogram| quantile(histogram, q)), |value| {
-            format_signed(value, unit)
-        })?;
+        let scaled_quantile = |histogram: &HistogramSnapshot| {
+            Some(quantile(histogram, q)? * (unit.divisor() / histogram.unit().divisor()) as f64)
+        };
+        let (before, after) = (before.and_then(scaled_quantile), after.and_then(scaled_quantile));
+        write_row(out, &title, before, after, |value| format_signed(value, unit))?;
     }
     Ok(())
 }

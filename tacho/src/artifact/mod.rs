@@ -1,8 +1,7 @@
-//! `tacho artifact`: shows and compares *artifacts*, the result files of runs, and archives history
-//! directories.
+//! `tacho artifact`: shows and compares the result files of runs, and archives history directories.
 
 pub mod diff;
-pub mod flat;
+pub mod rows;
 pub mod show;
 
 use std::path::PathBuf;
@@ -10,7 +9,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use tachometer::testing::artifact::Run;
 
-use crate::open::packed::pack;
+use crate::open::archive::pack;
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum ArtifactCommand {

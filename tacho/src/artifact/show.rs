@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use tachometer::Unit;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
-use super::flat::{Row, quantile, rows};
+use super::rows::{Row, per_second, quantile, rows};
 use crate::report::format_value;
 use crate::terminal::escape;
 use crate::text::{format_duration, format_integer, format_mebibytes};
@@ -76,12 +76,9 @@ fn write_memory(out: &mut String, run: &Run) -> std::fmt::Result {
     for (name, reading) in [("first", first), ("highest", highest), ("last", last)] {
         let resident = format_mebibytes(reading.memory.resident_bytes);
         let virtual_size = format_mebibytes(reading.memory.virtual_bytes);
-        let at = format!("at {}", format_duration(reading.at));
-        writeln!(
-            out,
-            "  {name:<10}{resident:>14}{virtual_size:>14}{:>10}  {at}",
-            reading.memory.threads
-        )?;
+        let threads = reading.memory.threads;
+        let time = format_duration(reading.at);
+        writeln!(out, "  {name:<10}{resident:>14}{virtual_size:>14}{threads:>10}  at {time}")?;
     }
     Ok(())
 }
@@ -96,12 +93,11 @@ fn write_metrics(out: &mut String, run: &Run, show_all: bool) -> std::fmt::Resul
     for (name, (unit, row)) in &rows {
         match row {
             Row::Counter(count) => {
-                let rate =
-                    *count as f64 / unit.divisor() as f64 / run.duration.as_secs_f64().max(1e-9);
+                let rate = per_second(*count as f64 / unit.divisor() as f64, run);
                 writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", format_count(*count, *unit))?;
             }
             Row::FloatCounter(total) => {
-                let rate = total / run.duration.as_secs_f64().max(1e-9);
+                let rate = per_second(*total, run);
                 writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", format_number(*total))?;
             }
             Row::GaugeRange(min_value, max_value) => {
@@ -110,6 +106,7 @@ fn write_metrics(out: &mut String, run: &Run, show_all: bool) -> std::fmt::Resul
             Row::Histogram(_) => {}
         }
     }
+
     write!(out, "\n{:<48}", "distributions")?;
     for name in ["count", "p50", "p90", "p99", "p99.9", "max"] {
         write!(out, "{name:>11}")?;
@@ -133,11 +130,8 @@ fn write_metrics(out: &mut String, run: &Run, show_all: bool) -> std::fmt::Resul
 
 /// Formats a possibly negative value in `unit`.
 pub fn format_signed(value: f64, unit: Unit) -> String {
-    format!(
-        "{}{}",
-        if value < 0.0 { "-" } else { "" },
-        format_value(value.abs().round() as u64, unit)
-    )
+    let sign = if value < 0.0 { "-" } else { "" };
+    format!("{sign}{}", format_value(value.abs().round() as u64, unit))
 }
 
 /// Formats the value of a fact, which is a named setting or result of a run.
@@ -150,10 +144,12 @@ pub fn format_fact(fact: &Fact) -> String {
 
 /// Formats a number with thousands separators, or with three decimals if it is fractional.
 pub fn format_number(number: f64) -> String {
-    match number {
-        _ if number.is_finite() && number.fract() != 0.0 => format!("{number:.3}"),
-        _ if (0.0..1e15).contains(&number) => format_integer(number as u64),
-        _ => number.to_string(),
+    if number.is_finite() && number.fract() != 0.0 {
+        format!("{number:.3}")
+    } else if (0.0..1e15).contains(&number) {
+        format_integer(number as u64)
+    } else {
+        number.to_string()
     }
 }
 
@@ -188,13 +184,8 @@ fn write_events(out: &mut String, run: &Run, show_all: bool) -> std::fmt::Result
             }
             continue;
         }
-        writeln!(
-            out,
-            "{:>9.1}s  {:<20} {}",
-            event.at.as_secs_f64(),
-            escape(&event.name),
-            escape(&event.text)
-        )?;
+        let seconds = event.at.as_secs_f64();
+        writeln!(out, "{seconds:>9.1}s  {:<20} {}", escape(&event.name), escape(&event.text))?;
     }
     Ok(())
 }

@@ -1,7 +1,4 @@
-//! The cost of metrics relative to one *baseline*, a cluster that records no metrics.
-//!
-//! A comparison consists of *rounds*. Each round measures the cluster with metrics and the
-//! baseline.
+//! The cost of metrics relative to one baseline: a cluster that records no metrics.
 
 use std::fmt;
 
@@ -13,7 +10,7 @@ use super::median;
 use crate::system::Descriptor;
 use crate::text::format_integer;
 
-/// The measurements of one round.
+/// One measurement of the cluster with metrics and of the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Round {
     /// The throughput with metrics, in operations per second.
@@ -74,11 +71,14 @@ pub struct Cost {
     /// Throughput with metrics divided by the baseline's.
     pub throughput: Estimate,
     /// CPU time per operation with metrics divided by the baseline's.
-    pub processor: Estimate,
+    #[serde(rename = "processor")]
+    pub cpu_time: Estimate,
     /// The median of the rounds' throughput ratios. The next two fields are their extremes.
     pub median_ratio: f64,
-    pub least_ratio: f64,
-    pub greatest_ratio: f64,
+    #[serde(rename = "least_ratio")]
+    pub min_ratio: f64,
+    #[serde(rename = "greatest_ratio")]
+    pub max_ratio: f64,
     pub median_with_metrics_ns: f64,
     pub median_without_metrics_ns: f64,
     /// The CPU time that metrics add to each operation.
@@ -87,7 +87,8 @@ pub struct Cost {
     pub median_engine_share: Option<f64>,
     /// The cost at the system's `Descriptor::reference_rate`. `None` if the system has busy-polling
     /// threads, whose CPU time does not scale with the rate.
-    pub stated: Option<CoreShare>,
+    #[serde(rename = "stated")]
+    pub at_reference_rate: Option<CoreShare>,
 }
 
 impl Cost {
@@ -107,16 +108,16 @@ impl Cost {
             median_share: median_if_known(&|round| round.share_at(rate)),
         });
         Ok(Self {
-            throughput: Estimate::of(ratios()),
-            processor: Estimate::of(rounds.iter().map(Round::cpu_ratio)),
+            throughput: Estimate::from_ratios(ratios()),
+            cpu_time: Estimate::from_ratios(rounds.iter().map(Round::cpu_ratio)),
             median_ratio: median_of(Round::ratio),
-            least_ratio: ratios().fold(f64::INFINITY, f64::min),
-            greatest_ratio: ratios().fold(f64::NEG_INFINITY, f64::max),
+            min_ratio: ratios().fold(f64::INFINITY, f64::min),
+            max_ratio: ratios().fold(f64::NEG_INFINITY, f64::max),
             median_with_metrics_ns: median_of(|round| round.with_metrics_ns),
             median_without_metrics_ns: median_of(|round| round.without_metrics_ns),
             median_extra_ns,
             median_engine_share: median_if_known(&|round| round.engine_share),
-            stated: at_reference_rate,
+            at_reference_rate,
             rounds,
         })
     }
@@ -124,21 +125,18 @@ impl Cost {
     /// Writes the estimates as indented lines.
     pub(super) fn write(&self, f: &mut fmt::Formatter<'_>, descriptor: &Descriptor) -> fmt::Result {
         let Descriptor { operation, operations, .. } = descriptor;
-        let Self { median_ratio, least_ratio, greatest_ratio, median_extra_ns, .. } = self;
+        let Self { median_ratio, min_ratio, max_ratio, median_extra_ns, .. } = self;
         writeln!(f, "  throughput ratio: {}", self.throughput)?;
-        writeln!(
-            f,
-            "    rounds: median {median_ratio:.4}, from {least_ratio:.4} to {greatest_ratio:.4}"
-        )?;
+        writeln!(f, "    rounds: median {median_ratio:.4}, from {min_ratio:.4} to {max_ratio:.4}")?;
         let with = self.median_with_metrics_ns;
         let without = self.median_without_metrics_ns;
-        writeln!(f, "  CPU time ratio: {}", self.processor)?;
+        writeln!(f, "  CPU time ratio: {}", self.cpu_time)?;
         writeln!(
             f,
             "    rounds: median {median_extra_ns:+.1} ns per {operation} \
              (medians {with:.1} with, {without:.1} without)"
         )?;
-        let Some(at_reference_rate) = self.stated else { return Ok(()) };
+        let Some(at_reference_rate) = self.at_reference_rate else { return Ok(()) };
         let rate = format_integer(at_reference_rate.per_second as u64);
         let extra = 100.0 * at_reference_rate.extra_share;
         write!(f, "  at {rate} {operations}/s: {extra:+.4} % of one core")?;

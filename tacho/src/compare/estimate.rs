@@ -26,7 +26,7 @@ pub struct Estimate {
 
 impl Estimate {
     /// Computes the estimate. All ratios must be positive.
-    pub fn of(ratios: impl IntoIterator<Item = f64>) -> Self {
+    pub fn from_ratios(ratios: impl IntoIterator<Item = f64>) -> Self {
         let logs: Vec<f64> = ratios.into_iter().map(f64::ln).collect();
         // The Walsh averages: the mean of every pair, including each value with itself.
         let pairs = logs.iter().enumerate().flat_map(|(index, first)| {
@@ -34,7 +34,7 @@ impl Estimate {
         });
         let mut means: Vec<f64> = pairs.collect();
         means.sort_unstable_by(f64::total_cmp);
-        let excluded = means_outside(logs.len());
+        let excluded = means_per_tail(logs.len());
         let interval = excluded.map(|n| (means[n].exp(), means[means.len() - 1 - n].exp()));
         Self { ratio: median(means).exp(), interval }
     }
@@ -46,7 +46,7 @@ impl Estimate {
 /// This uses the distribution of Wilcoxon's signed-rank statistic. Rank the values by magnitude. If
 /// they are symmetric about zero, each rank belongs to a positive value with probability one half.
 /// The sum of those ranks equals the number of positive means.
-fn means_outside(count: usize) -> Option<usize> {
+fn means_per_tail(count: usize) -> Option<usize> {
     // `probabilities[sum]` is the probability that the ranks of the positive values add up to
     // `sum`.
     let mut probabilities = vec![0.0; count * (count + 1) / 2 + 1];
@@ -59,11 +59,11 @@ fn means_outside(count: usize) -> Option<usize> {
     }
     // Find the largest sum whose cumulative probability is at most `TAIL_PROBABILITY`.
     let mut cumulative = 0.0;
-    let unlikely = probabilities.iter().take_while(|probability| {
+    let tail = probabilities.iter().take_while(|probability| {
         cumulative += **probability;
         cumulative <= TAIL_PROBABILITY
     });
-    unlikely.count().checked_sub(1)
+    tail.count().checked_sub(1)
 }
 
 impl fmt::Display for Estimate {
@@ -87,12 +87,12 @@ mod tests {
         let table =
             [(5, None), (6, Some(0)), (7, Some(2)), (8, Some(3)), (10, Some(8)), (20, Some(52))];
         for (count, critical) in table {
-            assert_eq!(means_outside(count), critical, "{count}");
+            assert_eq!(means_per_tail(count), critical, "{count}");
         }
-        assert_eq!(means_outside(0), None);
-        let few = Estimate::of([1.0, 2.0, 4.0, 8.0, 16.0]);
+        assert_eq!(means_per_tail(0), None);
+        let few = Estimate::from_ratios([1.0, 2.0, 4.0, 8.0, 16.0]);
         assert!((few.ratio - 4.0).abs() < 1e-12 && few.interval.is_none());
-        let (from, to) = Estimate::of([32.0, 1.0, 2.0, 4.0, 8.0, 16.0]).interval.unwrap();
+        let (from, to) = Estimate::from_ratios([32.0, 1.0, 2.0, 4.0, 8.0, 16.0]).interval.unwrap();
         assert!((from - 1.0).abs() < 1e-12 && (to - 32.0).abs() < 1e-12, "{from} {to}");
     }
 
@@ -103,7 +103,7 @@ mod tests {
         let mut disturbed = undisturbed.clone();
         (disturbed[7], disturbed[23]) = (0.1, 30.0);
         for ratios in [undisturbed, disturbed] {
-            let Estimate { ratio, interval } = Estimate::of(ratios);
+            let Estimate { ratio, interval } = Estimate::from_ratios(ratios);
             assert!((ratio - 0.995).abs() < 1e-3, "{ratio}");
             let (from, to) = interval.unwrap();
             assert!(0.989 < from && from < 0.995 && 0.995 < to && to < 1.001, "{from} {to}");
@@ -123,7 +123,7 @@ mod tests {
         let (mut covered, trials) = (0, 2_000);
         for _ in 0..trials {
             let ratios: Vec<f64> = (0..20).map(|_| 0.9 * (uniform() - 0.5).exp()).collect();
-            let (from, to) = Estimate::of(ratios).interval.unwrap();
+            let (from, to) = Estimate::from_ratios(ratios).interval.unwrap();
             covered += i32::from((from..=to).contains(&0.9));
         }
         // The tolerance is four standard deviations of the coverage.

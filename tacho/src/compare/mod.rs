@@ -1,5 +1,5 @@
 //! Measures the cost of metrics by running the same load on a cluster with metrics and on two
-//! baselines. A cluster's *probe* is its instrumentation: the hooks that record its metrics.
+//! baselines. A cluster's probe is its instrumentation: the hooks that record its metrics.
 //!
 //! - **No probe**: a separate cluster without instrumentation, while no engine runs. This captures
 //!   the whole cost, but the difference between two clusters can exceed the cost of metrics.
@@ -7,13 +7,13 @@
 //!   but it misses the cost of the paused hooks, and the cost of the engine's threads is only
 //!   estimated.
 //!
-//! A comparison consists of *rounds*, and a round of several timed runs, called *trials*. Each
-//! round yields one ratio per baseline, and [`Estimate`](estimate::Estimate) combines the rounds.
+//! A comparison consists of rounds, and each round of several timed trials. A round yields one
+//! ratio per baseline, and [`Estimate`](estimate::Estimate) combines the rounds.
 //! The `schedule` module describes the order of the trials.
 
+mod build_profile;
 mod cost;
 pub mod estimate;
-mod profile;
 mod schedule;
 mod trial;
 
@@ -21,8 +21,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+pub use self::build_profile::Build;
 pub use self::cost::{CoreShare, Cost, Round};
-pub use self::profile::Build;
 pub use self::schedule::StallCounts;
 pub(crate) use self::schedule::start_and_warm_up;
 use self::schedule::{Rounds, TrialRunner};
@@ -84,7 +84,7 @@ impl Comparison {
             )?;
         }
         if self.stalled != StallCounts::default() {
-            let StallCounts { with_metrics, without_metrics: paused, no_probe } = self.stalled;
+            let StallCounts { with_metrics, paused, no_probe } = self.stalled;
             writeln!(
                 f,
                 "rounds were repeated because some trials acknowledged no {operation}: \
@@ -163,7 +163,7 @@ mod tests {
     fn reports_the_median_and_the_spread() {
         let spread = |ratios| {
             let cost = comparison(ratios).unwrap().paused;
-            (cost.least_ratio, cost.median_ratio, cost.greatest_ratio)
+            (cost.min_ratio, cost.median_ratio, cost.max_ratio)
         };
         assert_eq!(spread(&[0.99, 1.01, 0.98]), (0.98, 0.99, 1.01));
         assert_eq!(spread(&[0.75, 1.25]), (0.75, 1.0, 1.25));

@@ -45,7 +45,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The delay before each trial, in which operations from the previous trial complete.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
-/// The length of the *segments* into which a trial is split under a paced load (`--rate`).
+/// The length of the segments into which a trial is split if the load has a fixed `--rate`.
 ///
 /// The CPUs are mostly idle under such a load, and the CPU time per operation drifts by a tenth
 /// within a second. Interleaving short segments of all trials makes the drift affect each trial
@@ -76,8 +76,8 @@ const UNINSTRUMENTED: Schedule = [Mode::NoProbe; 4];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct StallCounts {
     pub with_metrics: u32,
-    /// With the probe paused.
-    pub without_metrics: u32,
+    #[serde(rename = "without_metrics")]
+    pub paused: u32,
     pub no_probe: u32,
 }
 
@@ -127,18 +127,20 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Runs all rounds, or stops early if the process is interrupted.
     pub async fn run(mut self) -> anyhow::Result<Rounds> {
-        let wanted_rounds = self.args.run_args().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
+        let round_count = self.args.run_args().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
         let (mut paused, mut no_probe) = (Vec::new(), Vec::new());
-        'rounds: while paused.len() < wanted_rounds {
+        'rounds: while paused.len() < round_count {
             let mut order = [INSTRUMENTED, UNINSTRUMENTED];
-            order.rotate_left(paused.len() % 2);
+            if paused.len() % 2 == 1 {
+                order.reverse();
+            }
             let stalled_before = self.stalled;
             let mut with_metrics = Vec::new();
             let mut with_paused_probe = Vec::new();
             let mut with_no_probe = Vec::new();
             for schedule in order {
-                let Some(measured) = self.run_cluster(schedule).await? else { break 'rounds };
-                for (mode, trial) in schedule.into_iter().zip(measured) {
+                let Some(trials) = self.run_cluster(schedule).await? else { break 'rounds };
+                for (mode, trial) in schedule.into_iter().zip(trials) {
                     self.report_trial(mode, &trial)?;
                     match mode {
                         Mode::Recording => with_metrics.push(trial),
@@ -163,15 +165,15 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Starts a cluster, measures its trials and stops it. Returns `None` if interrupted.
     async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Trial; 4]>> {
-        let monitor = (schedule == INSTRUMENTED).then(|| self.start_monitor()).transpose()?;
+        let monitor = if schedule == INSTRUMENTED { Some(self.start_monitor()?) } else { None };
         let registry = monitor.as_ref().map(Monitor::registry);
         let (system, load) =
             start_and_warm_up::<S>(self.args, registry, self.sample_every()).await?;
         let trials = self.measure_trials(schedule, &system, &load).await;
         system.set_recording_paused(false);
         load.stop().await;
-        let healthy = system.check().await;
-        healthy.and(system.shutdown().await)?;
+        let check_result = system.check().await;
+        check_result.and(system.shutdown().await)?;
         if let Some(monitor) = monitor {
             monitor.finish(&[]);
         }
@@ -201,7 +203,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
     fn report_trial(&mut self, mode: Mode, trial: &Trial) -> anyhow::Result<()> {
         let (name, stalled) = match mode {
             Mode::Recording => ("with metrics", &mut self.stalled.with_metrics),
-            Mode::Paused => ("paused metrics", &mut self.stalled.without_metrics),
+            Mode::Paused => ("paused metrics", &mut self.stalled.paused),
             Mode::NoProbe => ("no probe", &mut self.stalled.no_probe),
         };
         if mode == Mode::NoProbe && trial.engine_share.is_some() {
@@ -258,7 +260,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
     /// Measures `load` for `time`. Returns `None` if the process is interrupted first.
     async fn measure(&mut self, load: &Load, time: Duration) -> Option<Segment> {
         let mut cpu_before = CpuTime::now();
-        let began = Instant::now();
+        let start = Instant::now();
         // Read the process's time last, so that it excludes the cost of reading the other clocks.
         cpu_before.process = process_time();
         let operations_before = load.totals().acknowledged;
@@ -267,9 +269,9 @@ impl<'a, S: System> TrialRunner<'a, S> {
             wait_for_end_of_burst(load).await;
         }
         let operations = load.totals().acknowledged - operations_before;
-        let elapsed = began.elapsed();
-        let used = CpuTime::now().since(cpu_before);
-        (stop_reason == StopReason::Elapsed).then_some(Segment { operations, elapsed, used })
+        let elapsed = start.elapsed();
+        let cpu_time = CpuTime::now().since(cpu_before);
+        (stop_reason == StopReason::Elapsed).then_some(Segment { operations, elapsed, cpu_time })
     }
 }
 
@@ -282,8 +284,8 @@ pub(crate) async fn start_and_warm_up<S: System>(
     let system = S::start(args, registry, sample_every).await?;
     let flags = args.run_args();
     let load = Load::start_with_rate(&system, flags.clients, flags.rate);
-    let began = Instant::now();
-    while load.totals().acknowledged == 0 && began.elapsed() < FIRST_RESPONSE_TIMEOUT {
+    let start = Instant::now();
+    while load.totals().acknowledged == 0 && start.elapsed() < FIRST_RESPONSE_TIMEOUT {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     tokio::time::sleep(WARM_UP).await;

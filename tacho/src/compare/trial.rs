@@ -24,9 +24,10 @@ impl Trial {
     pub fn from_segments(segments: &[Segment]) -> Self {
         let elapsed = segments.iter().map(|segment| segment.elapsed).sum();
         let operations = segments.iter().map(|segment| segment.operations).sum();
-        let useful: Duration = segments.iter().map(|segment| segment.used.without_polling()).sum();
-        let process: Duration = segments.iter().map(|segment| segment.used.process).sum();
-        let engine: Option<Duration> = segments.iter().map(|segment| segment.used.engine).sum();
+        let useful: Duration =
+            segments.iter().map(|segment| segment.cpu_time.without_polling()).sum();
+        let process: Duration = segments.iter().map(|segment| segment.cpu_time.process).sum();
+        let engine: Option<Duration> = segments.iter().map(|segment| segment.cpu_time.engine).sum();
         let share = |time: Duration| time.div_duration_f64(elapsed);
         Self {
             per_second: rate(operations, elapsed),
@@ -51,18 +52,18 @@ impl Trial {
     }
 }
 
-/// Builds a round from the averages of the trials `with` metrics and of those `without`.
-pub fn average_round(with: &[Trial], without: &[Trial]) -> Round {
+/// Builds a round from the averages of the trials with and without metrics.
+pub fn average_round(with_metrics: &[Trial], baseline: &[Trial]) -> Round {
     let mean = |trials: &[Trial], field: fn(&Trial) -> f64| {
         trials.iter().map(field).sum::<f64>() / trials.len() as f64
     };
-    let engine_share = with.iter().map(|trial| trial.engine_share).sum::<Option<f64>>();
+    let engine_share = with_metrics.iter().map(|trial| trial.engine_share).sum::<Option<f64>>();
     Round {
-        with_metrics: mean(with, |trial| trial.per_second),
-        without_metrics: mean(without, |trial| trial.per_second),
-        with_metrics_ns: mean(with, |trial| trial.cpu_ns),
-        without_metrics_ns: mean(without, |trial| trial.cpu_ns),
-        engine_share: engine_share.map(|sum| sum / with.len() as f64),
+        with_metrics: mean(with_metrics, |trial| trial.per_second),
+        without_metrics: mean(baseline, |trial| trial.per_second),
+        with_metrics_ns: mean(with_metrics, |trial| trial.cpu_ns),
+        without_metrics_ns: mean(baseline, |trial| trial.cpu_ns),
+        engine_share: engine_share.map(|sum| sum / with_metrics.len() as f64),
     }
 }
 
@@ -72,7 +73,7 @@ pub struct Segment {
     pub operations: u64,
     pub elapsed: Duration,
     /// The CPU time that the process used during the segment.
-    pub used: CpuTime,
+    pub cpu_time: CpuTime,
 }
 
 #[cfg(test)]
@@ -82,11 +83,11 @@ mod tests {
     #[test]
     fn the_engines_cpu_time_is_subtracted_from_paused_trials() {
         let trial = Trial { per_second: 990.0, cpu_ns: 1e6, cores: 2.0, engine_share: Some(0.02) };
-        let without = trial.without_engine(false);
+        let baseline = trial.without_engine(false);
         // The engine used 1 % of the two cores, so 990 is 99 % of the throughput without it.
-        assert!((without.per_second - 1000.0).abs() < 1e-9, "{without:?}");
+        assert!((baseline.per_second - 1000.0).abs() < 1e-9, "{baseline:?}");
         // The 990 operations of one second took 0.99 s of CPU time, of which the engine used 20 ms.
-        assert!((without.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{without:?}");
+        assert!((baseline.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{baseline:?}");
         // Paced clients would not have sent more operations.
         assert_eq!(trial.without_engine(true).per_second, trial.per_second);
     }
@@ -99,8 +100,8 @@ mod tests {
             cores: 1.0,
             engine_share,
         };
-        let with = [trial(10.0, Some(0.25)), trial(20.0, Some(0.75))];
-        let without = [10.0, 20.0, 40.0, 50.0].map(|rate| trial(rate, None));
+        let with_metrics = [trial(10.0, Some(0.25)), trial(20.0, Some(0.75))];
+        let baseline = [10.0, 20.0, 40.0, 50.0].map(|rate| trial(rate, None));
         let expected = Round {
             with_metrics: 15.0,
             without_metrics: 30.0,
@@ -108,6 +109,6 @@ mod tests {
             without_metrics_ns: 487.5,
             engine_share: Some(0.5),
         };
-        assert_eq!(average_round(&with, &without), expected);
+        assert_eq!(average_round(&with_metrics, &baseline), expected);
     }
 }

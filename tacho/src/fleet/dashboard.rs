@@ -1,11 +1,10 @@
 //! The JSON endpoints under `/api/v1/dashboard`: overview, time series and top entities.
 //!
 //! The endpoints summarize the scrape targets that are event stores. A target is an event store if
-//! it exports the `event_store` bundle, one of the catalogue's ready-made sets of metrics. An
-//! *entity* is a value of a label, such as one event type or one node.
+//! it exports the `event_store` bundle, one of the catalogue's ready-made sets of metrics.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use tachometer::Kind;
@@ -14,6 +13,8 @@ use tachometer::config::Span;
 use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
+
+use crate::time::{now_ms, to_ms};
 
 /// The maximum number of points in a time series.
 const MAX_POINTS: u32 = 300;
@@ -116,22 +117,22 @@ impl Dashboard {
         let series = self.find_series(name)?;
         let range = parse_range(request, Duration::from_secs(3_600))?;
         let step = (range / MAX_POINTS).max(self.interval).max(Duration::from_secs(1));
-        let step_ms = i64::try_from(step.as_millis()).unwrap_or(i64::MAX);
+        let step_ms = to_ms(step);
         // Round down to a whole step, so that repeated requests use the same points in time.
         let end = now_ms() / step_ms * step_ms;
-        let start = end - i64::try_from(range.as_millis()).unwrap_or(i64::MAX);
+        let start = end - to_ms(range);
+
         let full_name = series.full_name();
         let source_window = rate_window(&*self.source, full_name, (start, end), step);
         let rate_range = promql_duration(source_window.max(self.min_rate_window()));
-        let p95 = self.p95_query(series.name(), &rate_range);
         let (query, statistic) = match series.kind() {
             Kind::Counter => (format!("sum(rate({full_name}[{rate_range}]))"), "rate"),
-            Kind::Histogram => (p95, "p95"),
+            Kind::Histogram => (self.p95_query(series.name(), &rate_range), "p95"),
             _ => (format!("sum({full_name})"), "sum"),
         };
-        let answer =
+        let result =
             Query::parse(&query)?.range(&*self.source, (start, end), step_ms, &self.settings)?;
-        let points: Vec<Value> = match answer {
+        let points: Vec<Value> = match result {
             Answer::Matrix(lines) => {
                 let floats = lines.iter().flat_map(|line| &line.floats);
                 let finite = floats.filter(|(_, value)| value.is_finite());
@@ -141,14 +142,17 @@ impl Dashboard {
             }
             _ => Vec::new(),
         };
-        let (range, step) = (range.as_secs_f64(), step.as_secs_f64());
         Ok(json!({
-            "metric": full_name, "shows": statistic, "range_seconds": range, "step_seconds": step,
+            "metric": full_name,
+            "shows": statistic,
+            "range_seconds": range.as_secs_f64(),
+            "step_seconds": step.as_secs_f64(),
             "points": points,
         }))
     }
 
-    /// `/api/v1/dashboard/top_entities?by=&limit=&range=`: the entities with the most events.
+    /// `/api/v1/dashboard/top_entities?by=&limit=&range=`: the label values, such as event types or
+    /// nodes, that have the most events.
     pub fn top_entities(&self, request: &EndpointRequest<'_>) -> JsonResult {
         let by = request.parameter("by").unwrap_or("event_type");
         let entry = ENTITIES_BY.iter().find(|(name, ..)| *name == by);
@@ -170,8 +174,8 @@ impl Dashboard {
         let counter = format!("{prefix}{counter}");
         let query =
             format!("topk({limit}, sum by ({label}) (increase({counter}[{rate_range}])) > 0)");
-        let answer = self.instant(&query)?;
-        let Answer::Vector(samples) = answer else { return Ok(Value::Null) };
+        let result = self.instant_query(&query)?;
+        let Answer::Vector(samples) = result else { return Ok(Value::Null) };
         let mut entities: Vec<(String, f64)> = samples
             .iter()
             .filter_map(|sample| {
@@ -181,24 +185,24 @@ impl Dashboard {
             .collect();
         // Sort by descending number of events, and then by name.
         entities.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-        let span = range.as_secs_f64();
+        let range_seconds = range.as_secs_f64();
         let rows = entities.iter().map(|(entity, events)| {
-            json!({"entity": entity, "events": events, "events_per_second": events / span})
+            json!({"entity": entity, "events": events, "events_per_second": events / range_seconds})
         });
         let entities: Vec<Value> = rows.collect();
-        Ok(json!({"by": by, "range_seconds": span, "entities": entities}))
+        Ok(json!({"by": by, "range_seconds": range_seconds, "entities": entities}))
     }
 
     /// Finds a series of the bundle by name, with or without the prefix. Series that a recording
     /// rule derives from an expression are excluded.
     fn find_series(&self, name: &str) -> Result<&Series, EndpointError> {
-        let mut recorded =
-            self.bundle.series().iter().filter(|series| series.expression().is_none());
-        let found = recorded.clone().find(|series| series.full_name() == name);
-        let found = found.or_else(|| recorded.find(|series| series.name() == name));
-        found.ok_or_else(|| {
-            let names = self.bundle.series().iter().filter(|series| series.expression().is_none());
-            let names: Vec<_> = names.map(Series::name).collect();
+        let candidates =
+            || self.bundle.series().iter().filter(|series| series.expression().is_none());
+        let series = candidates()
+            .find(|series| series.full_name() == name)
+            .or_else(|| candidates().find(|series| series.name() == name));
+        series.ok_or_else(|| {
+            let names: Vec<_> = candidates().map(Series::name).collect();
             let truncated: String = name.chars().take(80).collect();
             EndpointError::NotFound(format!(
                 "there is no metric {truncated:?}; expected one of {}",
@@ -222,25 +226,19 @@ impl Dashboard {
         MIN_RANGE.max(self.interval * 4)
     }
 
-    fn instant(&self, query: &str) -> Result<Answer, EndpointError> {
+    fn instant_query(&self, query: &str) -> Result<Answer, EndpointError> {
         Ok(Query::parse(query)?.instant(&*self.source, now_ms(), &self.settings)?)
     }
 
     /// Evaluates a query to a single finite number, or `None` if there is no data.
     fn query_number(&self, query: &str) -> Result<Option<f64>, EndpointError> {
-        Ok(match self.instant(query)? {
+        let number = match self.instant_query(query)? {
             Answer::Vector(samples) => samples.first().and_then(|sample| sample.value.as_float()),
             Answer::Scalar { value, .. } => Some(value),
             _ => None,
-        }
-        .filter(|value| value.is_finite()))
+        };
+        Ok(number.filter(|value| value.is_finite()))
     }
-}
-
-/// The current Unix time in milliseconds.
-pub fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 fn bad_request(reason: impl Into<String>) -> EndpointError {
@@ -248,8 +246,8 @@ fn bad_request(reason: impl Into<String>) -> EndpointError {
 }
 
 /// Formats a duration for PromQL, in whole seconds.
-fn promql_duration(span: Duration) -> String {
-    format!("{}s", span.as_secs().max(1))
+fn promql_duration(duration: Duration) -> String {
+    format!("{}s", duration.as_secs().max(1))
 }
 
 /// Parses the request's `range` parameter.

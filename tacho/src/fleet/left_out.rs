@@ -19,15 +19,16 @@ impl LeftOutReporter {
         for SourceStatus { name, up, problem, left_out, .. } in targets {
             // Skip a reason that is also the target's `problem`, which is printed elsewhere and has
             // its own alert.
-            let found = left_out.iter().find(|(_, reason)| *up && Some(reason) != problem.as_ref());
-            let Some((count, reason)) = found else {
+            let first_reason =
+                left_out.iter().find(|(_, reason)| *up && Some(reason) != problem.as_ref());
+            let Some((count, reason)) = first_reason else {
                 if let Some(condition) = self.0.get(name) {
                     condition.clear();
                 }
                 continue;
             };
-            let recovery = format!("target {name}: series are no longer left out");
-            let new_condition = || registry_condition(registry, Part::Source, recovery);
+            let recovery_message = format!("target {name}: series are no longer left out");
+            let new_condition = || registry_condition(registry, Part::Source, recovery_message);
             let message = format!("target {name}: {count} series left out: {reason}");
             self.0.entry(name.clone()).or_insert_with(new_condition).raise(Level::Warn, message);
         }

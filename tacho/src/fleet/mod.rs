@@ -1,13 +1,13 @@
 //! `tacho fleet`: scrapes many engines, or any other Prometheus targets, and serves their combined
 //! data.
 //!
-//! One *source* polls each target, and `targets` keeps the sources in sync with the configuration.
 //! The engine, history, rules and listener are an ordinary [`Monitor`], whose series come from
-//! those sources. `dashboard` serves JSON summaries of the targets that are event stores.
+//! [`Sources`] that poll the targets. `targets` keeps the sources in sync with the configuration,
+//! and `dashboard` serves JSON summaries of the targets that are event stores.
 //!
-//! Every second, the `watch` thread reloads a changed configuration, and records the state of
-//! targets and peers (`recorder`, `peers`). It also declares each *bundle* (a ready-made set of
-//! metrics, with its panels and rules) whose series have appeared.
+//! Every second, the `watcher` thread reloads a changed configuration, and records the state of
+//! targets and peers (`recorder`, `peers`). It also enables the panels and rules of each [`Bundle`]
+//! whose series have appeared.
 
 pub mod args;
 pub mod dashboard;
@@ -17,7 +17,7 @@ mod recorder;
 mod serve;
 pub mod targets;
 pub mod type_check;
-mod watch;
+mod watcher;
 
 pub use args::FleetArgs;
 
@@ -43,7 +43,7 @@ use crate::terminal;
 use dashboard::{Dashboard, Node};
 use recorder::FleetRecorder;
 use targets::{Target, TargetConfigs};
-use watch::WatcherHandle;
+use watcher::WatcherHandle;
 
 /// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
@@ -53,8 +53,8 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         count => format!("{count} targets"),
     };
     match fleet.dashboard_location() {
-        Some(location) => terminal::note_line(format_args!("{targets}; dashboard at {location}")),
-        None => terminal::note_line(format_args!("{targets}; nothing is served")),
+        Some(location) => terminal::log_line(format_args!("{targets}; dashboard at {location}")),
+        None => terminal::log_line(format_args!("{targets}; nothing is served")),
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -68,7 +68,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 /// A running fleet.
 #[derive(Debug)]
 pub struct Fleet {
-    watch: WatcherHandle,
+    watcher: WatcherHandle,
     dashboard_location: Option<String>,
     sources: Sources,
     monitor: Arc<Monitor>,
@@ -85,16 +85,15 @@ struct Shared {
 }
 
 /// The state that only the watcher thread uses.
-struct WatchContext {
+struct WatcherContext {
     config_file: Option<PathBuf>,
     /// The last contents of the configuration file, whether or not they were valid.
     config_text: Option<Vec<u8>>,
     /// The process-wide sections of the last configuration that could be loaded.
     process_sections: SharedConfig,
-    /// The targets from the command line.
-    targets: Vec<Target>,
+    command_line_targets: Vec<Target>,
     /// The scrape interval of targets that do not configure one.
-    interval: Duration,
+    default_interval: Duration,
     /// The targets that are being scraped.
     active_targets: TargetConfigs,
     recorder: FleetRecorder,
@@ -108,13 +107,14 @@ impl Fleet {
     /// Starts scraping and serving.
     pub fn start(args: &FleetArgs) -> anyhow::Result<Self> {
         // Read the text before the configuration is loaded, so that no change is missed.
-        let config_text = args.config.as_deref().and_then(watch::read_config_text);
+        let config_text = args.config.as_deref().and_then(watcher::read_config_text);
         let (mut config, process_sections) = load_config(args)?;
-        let wanted = targets::merge(&args.targets, &config, args.interval)?;
+        let target_configs = targets::merge(&args.targets, &config, args.interval)?;
         anyhow::ensure!(
-            !wanted.is_empty() || args.config.is_some(),
+            !target_configs.is_empty() || args.config.is_some(),
             "no targets; pass --target URL, or a --config file with [sources.NAME]"
         );
+
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
         let uses_built_in_rules = rules.is_none() && !has_rules(&config);
         let listener = listen::settings(args.listen.clone(), &config.listener);
@@ -137,13 +137,13 @@ impl Fleet {
                 anyhow::bail!("a fleet needs a history or --backend URL; enable one of them")
             }
         };
+
         let recorder = FleetRecorder::register(&registry, &args.event_store_prefix)?;
         // The fleet reports failed scrapes itself, so the sources must not log them too.
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
         let mut active_targets = TargetConfigs::new();
-        targets::sync_sources(&sources, &mut active_targets, &wanted, |source| {
-            recorder.with_type_check(source)
-        })?;
+        targets::sync_sources(&sources, &mut active_targets, &target_configs, &recorder)?;
+
         let shared = Arc::new(Shared {
             sources: sources.clone(),
             registry: registry.clone(),
@@ -154,22 +154,23 @@ impl Fleet {
         listen::serve(&mut monitor, |builder| {
             serve::add_endpoints(builder, dashboard, shared.clone(), recorder.control_plane())
         })?;
+
         let monitor = Arc::new(monitor);
         let location = |listener| monitor.config().listener.location(listener, "/");
         let dashboard_location = monitor.listener().map(location);
-        let context = WatchContext {
+        let context = WatcherContext {
             config_file: args.config.clone(),
             config_text,
             process_sections,
-            targets: args.targets.clone(),
-            interval: args.interval,
+            command_line_targets: args.targets.clone(),
+            default_interval: args.interval,
             active_targets,
             recorder,
             monitor: monitor.clone(),
             uses_built_in_rules,
         };
         Ok(Self {
-            watch: WatcherHandle::start(shared, context)?,
+            watcher: WatcherHandle::start(shared, context)?,
             dashboard_location,
             sources,
             monitor,
@@ -198,7 +199,7 @@ impl Fleet {
 
     /// Stops the watcher thread and the monitor.
     pub fn stop(self) {
-        self.watch.stop();
+        self.watcher.stop();
         self.monitor.stop();
     }
 }
@@ -220,7 +221,7 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
         config.history.enabled = false;
         config.history.backend = Some(TargetUrl::new(url.clone()));
         if has_rules(&config) || !config.notify.is_empty() {
-            terminal::note_line(
+            terminal::log_line(
                 "with --backend, the configuration's rules are not evaluated and no notifications are sent",
             );
         }

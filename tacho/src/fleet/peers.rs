@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use tacho_bench::median;
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 
 /// A measure by which peers are compared.
@@ -63,6 +64,13 @@ pub struct Slowness {
     pub ratio: f64,
 }
 
+/// One peer's value of a measure, as reported by the scrape target `instance`.
+struct Measurement {
+    instance: String,
+    peer: String,
+    value: f64,
+}
+
 /// Ranks all peers that have data in `source`, slowest first.
 pub fn rank(
     source: &dyn Source,
@@ -72,10 +80,9 @@ pub fn rank(
     let mut ranks = Vec::new();
     for measure in &MEASURES {
         // The queries are constants, and a test checks that they parse.
-        let answer = Query::parse(measure.query)?.instant(source, now_ms, settings)?;
-        let Answer::Vector(samples) = answer else { continue };
-        // Each member of a group is its instance, its peer name and its value.
-        let mut groups: BTreeMap<String, Vec<(String, String, f64)>> = BTreeMap::new();
+        let result = Query::parse(measure.query)?.instant(source, now_ms, settings)?;
+        let Answer::Vector(samples) = result else { continue };
+        let mut groups: BTreeMap<String, Vec<Measurement>> = BTreeMap::new();
         for sample in samples {
             let label = |name: &str| sample.labels.get(name).unwrap_or_default();
             let peer =
@@ -84,16 +91,17 @@ pub fn rank(
             if let (Some(peer), Some(value)) = (peer, value) {
                 let reporter = format!("{}\0{}", label("instance"), label("node"));
                 let group = if measure.groups_by_reporter { reporter } else { String::new() };
-                let member = (label("instance").to_owned(), peer.to_owned(), value);
-                groups.entry(group).or_default().push(member);
+                let instance = label("instance").to_owned();
+                let measurement = Measurement { instance, peer: peer.to_owned(), value };
+                groups.entry(group).or_default().push(measurement);
             }
         }
-        for group in groups.values() {
-            for (index, (instance, peer, value)) in group.iter().enumerate() {
-                let others = group.iter().enumerate().filter(|(other, _)| *other != index);
-                let Some(median) = median(others.map(|(_, (_, _, value))| *value).collect()) else {
-                    continue;
-                };
+
+        for group in groups.values().filter(|group| group.len() > 1) {
+            for (index, Measurement { instance, peer, value }) in group.iter().enumerate() {
+                let mut other_values: Vec<f64> = group.iter().map(|other| other.value).collect();
+                other_values.remove(index);
+                let median = median(other_values);
                 let ratio = value.max(measure.floor_seconds) / median.max(measure.floor_seconds);
                 let (instance, peer) = (instance.clone(), peer.clone());
                 ranks.push(Slowness { instance, peer, measure: measure.name, ratio });
@@ -102,17 +110,6 @@ pub fn rank(
     }
     ranks.sort_by(|a, b| b.ratio.total_cmp(&a.ratio));
     Ok(ranks)
-}
-
-/// Returns the median, or `None` if there are no values.
-fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.sort_by(f64::total_cmp);
-    let half = values.len() / 2;
-    match values.len() {
-        0 => None,
-        odd if odd % 2 == 1 => Some(values[half]),
-        _ => Some((values[half - 1] + values[half]) / 2.0),
-    }
 }
 
 #[cfg(test)]
@@ -144,12 +141,5 @@ mod tests {
         for measure in &MEASURES {
             Query::parse(measure.query).unwrap();
         }
-    }
-
-    #[test]
-    fn median_handles_odd_even_and_empty_inputs() {
-        assert_eq!(median(vec![]), None);
-        assert_eq!(median(vec![3.0, 1.0, 2.0]), Some(2.0));
-        assert_eq!(median(vec![4.0, 1.0, 2.0, 3.0]), Some(2.5));
     }
 }

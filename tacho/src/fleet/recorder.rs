@@ -1,7 +1,7 @@
 //! The metrics that `tacho fleet` records itself, such as the state of its scrape targets.
 //!
-//! For targets that are event stores, the fleet also acts as their *control plane*: it records
-//! their health, and the requests to the dashboard endpoints that summarize them.
+//! For targets that are event stores, the fleet also records [`ControlPlaneMetrics`]: their health,
+//! and the requests to the dashboard endpoints that summarize them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +49,7 @@ impl FleetRecorder {
         bundles.push(EventStoreMetrics::declaration_as(prefix));
         Ok(Self {
             registry: registry.clone(),
-            declared_types: DeclaredTypes::of(&bundles),
+            declared_types: DeclaredTypes::from_bundles(&bundles),
             fleet: FleetMetrics::register(registry)?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             stored_events_metric: format!("{prefix}storage_events_total"),
@@ -68,9 +68,9 @@ impl FleetRecorder {
     /// catalogue.
     pub fn with_type_check(&self, source: Box<dyn Source>) -> TypeCheckedSource {
         let conflicting_series = self.fleet.contradicting.member([source.name()]);
-        let recovery =
+        let recovery_message =
             format!("target {}: all metrics have the expected types again", source.name());
-        let condition = registry_condition(&self.registry, Part::Source, recovery);
+        let condition = registry_condition(&self.registry, Part::Source, recovery_message);
         TypeCheckedSource {
             source,
             declared_types: self.declared_types.clone(),

@@ -20,32 +20,30 @@ pub(super) fn add_endpoints(
     control_plane: ControlPlaneMetrics,
 ) -> ListenerBuilder {
     let dashboard = Arc::new(dashboard);
-    let route = |name: &'static str| (format!("/api/v1/dashboard/{name}"), dashboard.clone());
-    let (path, handler) = route("overview");
-    let builder = builder.endpoint(
-        path,
-        instrumented(&control_plane, move |_| {
-            let nodes = shared.nodes.lock().clone();
-            handler.overview(&nodes)
-        }),
-    );
-    let (path, handler) = route("timeseries");
-    let builder = builder
-        .endpoint(path, instrumented(&control_plane, move |request| handler.timeseries(request)));
-    let (path, handler) = route("top_entities");
+    let overview = instrumented(&dashboard, &control_plane, move |dashboard, _| {
+        let nodes = shared.nodes.lock().clone();
+        dashboard.overview(&nodes)
+    });
+    let timeseries = instrumented(&dashboard, &control_plane, Dashboard::timeseries);
+    let top_entities = instrumented(&dashboard, &control_plane, Dashboard::top_entities);
     builder
-        .endpoint(path, instrumented(&control_plane, move |request| handler.top_entities(request)))
+        .endpoint("/api/v1/dashboard/overview", overview)
+        .endpoint("/api/v1/dashboard/timeseries", timeseries)
+        .endpoint("/api/v1/dashboard/top_entities", top_entities)
 }
 
 /// Wraps a handler so that it responds with JSON and records each request.
-fn instrumented<A: Fn(&EndpointRequest<'_>) -> Result<Value, EndpointError>>(
+fn instrumented<H: Fn(&Dashboard, &EndpointRequest<'_>) -> Result<Value, EndpointError>>(
+    dashboard: &Arc<Dashboard>,
     control_plane: &ControlPlaneMetrics,
-    handler: A,
-) -> impl Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError> + use<A> {
+    handler: H,
+) -> impl Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError> + use<H> {
+    let dashboard = dashboard.clone();
     let metrics = control_plane.clone();
     move |request| {
         let start = Instant::now();
-        let response = handler(request).map(|json| EndpointAnswer::json(json.to_string()));
+        let response =
+            handler(&dashboard, request).map(|json| EndpointAnswer::json(json.to_string()));
         // HEAD requests are counted as GET.
         let (method, path) = ("GET", request.path());
         let status = response.as_ref().err().map_or(200, EndpointError::status).to_string();

@@ -1,5 +1,5 @@
 //! Collects scrape targets from the command line and the configuration, and keeps one running
-//! [`Source`] for each target.
+//! source for each target.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::Context;
 use tachometer::config::{Config, SourceConfig, SourceType, Span, TargetUrl};
 use tachometer::limits::DEFAULT_SOURCE_TIME_LIMIT;
-use tachometer::source::{PageSource, Source, Sources};
+use tachometer::source::{PageSource, Sources};
 
-use super::type_check::TypeCheckedSource;
+use super::recorder::FleetRecorder;
 use crate::access;
 
 /// The label that identifies a series' target, as in Prometheus.
@@ -29,8 +29,10 @@ impl FromStr for Target {
 
     fn from_str(text: &str) -> Result<Self, String> {
         // An `=` after a `/`, `:` or `?` belongs to the URL, as in `http://a:1/x?b=c`.
-        let named = text.split_once('=').filter(|(name, _)| !name.contains(['/', ':', '?']));
-        let (name, address) = named.map_or((None, text), |(name, address)| (Some(name), address));
+        let (name, address) = match text.split_once('=') {
+            Some((name, address)) if !name.contains(['/', ':', '?']) => (Some(name), address),
+            _ => (None, text),
+        };
         let url = access::with_scheme(address)?;
         if url.starts_with("unix:") {
             return Ok(Self { name: name.unwrap_or(address).to_owned(), url });
@@ -68,22 +70,22 @@ pub fn merge(
         };
         (target.name.clone(), source)
     });
-    let configured = config.sources.iter().map(|(name, source)| (name.clone(), source.clone()));
-    let mut wanted = TargetConfigs::new();
-    for (name, mut source) in from_flags.chain(configured) {
+    let from_config = config.sources.iter().map(|(name, source)| (name.clone(), source.clone()));
+    let mut configs = TargetConfigs::new();
+    for (name, mut source) in from_flags.chain(from_config) {
         let poll_interval = source.interval.get_or_insert(Span(interval)).0;
         source.time_limit.get_or_insert(Span(poll_interval.min(DEFAULT_SOURCE_TIME_LIMIT)));
         source.source_label.get_or_insert(false);
         source.labels.entry(INSTANCE.to_owned()).or_insert_with(|| name.clone());
         anyhow::ensure!(
-            wanted.insert(name.clone(), source).is_none(),
+            configs.insert(name.clone(), source).is_none(),
             "two targets are named {name:?}; rename one with NAME=URL"
         );
     }
-    Ok(wanted)
+    Ok(configs)
 }
 
-/// Updates `sources` to poll the `wanted` targets, without restarting unchanged ones. `active`
+/// Updates `sources` to poll `configs`, without restarting unchanged targets. `active_configs`
 /// holds the targets that are being polled, and is updated to match.
 ///
 /// # Errors
@@ -93,21 +95,21 @@ pub fn merge(
 /// error is returned.
 pub fn sync_sources(
     sources: &Sources,
-    active: &mut TargetConfigs,
-    wanted: &TargetConfigs,
-    with_type_check: impl Fn(Box<dyn Source>) -> TypeCheckedSource,
+    active_configs: &mut TargetConfigs,
+    configs: &TargetConfigs,
+    recorder: &FleetRecorder,
 ) -> anyhow::Result<()> {
     let failure = |name: &str| format!("cannot scrape target {name}");
     let mut new_sources = Vec::new();
-    for (name, config) in wanted {
-        if active.get(name) != Some(config) {
+    for (name, config) in configs {
+        if active_configs.get(name) != Some(config) {
             let (source, settings) = config.source(name).with_context(|| failure(name))?;
             new_sources.push((name, source, settings));
         }
     }
 
-    active.retain(|name, active_config| {
-        let is_unchanged = wanted.get(name) == Some(active_config);
+    active_configs.retain(|name, active_config| {
+        let is_unchanged = configs.get(name) == Some(active_config);
         if !is_unchanged {
             sources.remove(name);
         }
@@ -116,9 +118,9 @@ pub fn sync_sources(
 
     let mut result = Ok(());
     for (name, source, settings) in new_sources {
-        let add_result = sources.add(with_type_check(source), settings.up_metric(true));
+        let add_result = sources.add(recorder.with_type_check(source), settings.up_metric(true));
         if add_result.is_ok() {
-            active.insert(name.clone(), wanted[name].clone());
+            active_configs.insert(name.clone(), configs[name].clone());
         }
         result = result.and(add_result.with_context(|| failure(name)));
     }

@@ -21,7 +21,7 @@ pub struct DeclaredTypes(Arc<HashMap<String, Kind>>);
 impl DeclaredTypes {
     /// Collects the types of the metrics that `bundles` record. Series that a recording rule
     /// derives from an expression are skipped.
-    pub fn of<'a>(bundles: impl IntoIterator<Item = &'a Bundle>) -> Self {
+    pub fn from_bundles<'a>(bundles: impl IntoIterator<Item = &'a Bundle>) -> Self {
         let series = bundles.into_iter().flat_map(|bundle| bundle.series());
         let recorded = series.filter(|series| series.expression().is_none());
         Self(Arc::new(
@@ -29,26 +29,26 @@ impl DeclaredTypes {
         ))
     }
 
-    /// Returns the `reported` type, except that an untyped metric that is declared as a counter
-    /// becomes a counter. Targets report some counters as untyped, because OpenMetrics can mark a
-    /// metric as a counter only if its name ends in `_total`.
-    fn infer_kind(&self, name: &str, reported: SampleKind) -> SampleKind {
-        match (reported, self.0.get(name)) {
+    /// Returns `reported_kind`, except that an untyped metric that is declared as a counter becomes
+    /// a counter. Targets report some counters as untyped, because OpenMetrics can mark a metric as
+    /// a counter only if its name ends in `_total`.
+    fn infer_kind(&self, name: &str, reported_kind: SampleKind) -> SampleKind {
+        match (reported_kind, self.0.get(name)) {
             (SampleKind::Unknown, Some(Kind::Counter)) => SampleKind::Counter,
-            _ => reported,
+            _ => reported_kind,
         }
     }
 
     /// Returns whether a target may report `name` with this type.
-    fn allows(&self, name: &str, reported: SampleKind) -> bool {
-        let is_number = matches!(reported, SampleKind::Gauge | SampleKind::Unknown);
+    fn allows(&self, name: &str, reported_kind: SampleKind) -> bool {
+        let is_number = matches!(reported_kind, SampleKind::Gauge | SampleKind::Unknown);
         match self.0.get(name) {
             None => true,
-            Some(Kind::Counter) => matches!(reported, SampleKind::Counter),
-            Some(Kind::Histogram) => matches!(reported, SampleKind::Histogram),
+            Some(Kind::Counter) => matches!(reported_kind, SampleKind::Counter),
+            Some(Kind::Histogram) => matches!(reported_kind, SampleKind::Histogram),
             Some(Kind::Gauge | Kind::UpDownCounter) => is_number,
-            Some(Kind::Info) => is_number || reported == SampleKind::Info,
-            Some(Kind::StateSet) => is_number || reported == SampleKind::StateSet,
+            Some(Kind::Info) => is_number || reported_kind == SampleKind::Info,
+            Some(Kind::StateSet) => is_number || reported_kind == SampleKind::StateSet,
             // Types added later are not checked.
             Some(_) => true,
         }
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_type_that_conflicts_with_the_declaration_is_rejected() {
-        let declared_types = DeclaredTypes::of(&catalogue::declarations());
+        let declared_types = DeclaredTypes::from_bundles(&catalogue::declarations());
         assert!(declared_types.allows("raft_commit_latency_seconds", SampleKind::Histogram));
         assert!(!declared_types.allows("raft_commit_latency_seconds", SampleKind::Gauge));
         assert!(declared_types.allows("raft_current_term", SampleKind::Unknown));

@@ -14,13 +14,7 @@ const EXPORTED_INSTANCE: &str = "exported_instance";
 
 /// Several histories, each paired with the name that becomes its series' `instance` label.
 #[derive(Debug)]
-pub(super) struct CombinedSource(Vec<(String, History)>);
-
-impl CombinedSource {
-    pub(super) fn new(histories: Vec<(String, History)>) -> CombinedSource {
-        CombinedSource(histories)
-    }
-}
+pub(super) struct CombinedSource(pub Vec<(String, History)>);
 
 impl Source for CombinedSource {
     fn select(
@@ -33,23 +27,23 @@ impl Source for CombinedSource {
         // not forwarded. All matchers are applied below, after each series has been relabelled.
         let is_instance_matcher =
             |matcher: &&Matcher| [INSTANCE, EXPORTED_INSTANCE].contains(&matcher.name());
-        let forwarded: Vec<Matcher> =
+        let forwarded_matchers: Vec<Matcher> =
             matchers.iter().filter(|matcher| !is_instance_matcher(matcher)).cloned().collect();
         let is_selected = |name: &str| {
             let mut instance_matchers =
                 matchers.iter().filter(|matcher| matcher.name() == INSTANCE);
             instance_matchers.all(|matcher| matcher.matches_value(name))
         };
-        let mut found: Vec<Arc<dyn Series>> = Vec::new();
+        let mut matching_series: Vec<Arc<dyn Series>> = Vec::new();
         for (name, history) in self.0.iter().filter(|(name, _)| is_selected(name)) {
-            for series in history.select(&forwarded, from_ms, to_ms)? {
+            for series in history.select(&forwarded_matchers, from_ms, to_ms)? {
                 let labels = with_instance(series.labels(), name);
                 if matchers.iter().all(|matcher| matcher.matches(&labels)) {
-                    found.push(Arc::new(Relabelled { labels, series }));
+                    matching_series.push(Arc::new(RelabelledSeries { labels, series }));
                 }
             }
         }
-        Ok(found)
+        Ok(matching_series)
     }
 
     fn slowest_operations(
@@ -87,12 +81,12 @@ fn with_instance(labels: &Labels, name: &str) -> Labels {
 }
 
 /// A series with replaced labels.
-struct Relabelled {
+struct RelabelledSeries {
     labels: Labels,
     series: Arc<dyn Series>,
 }
 
-impl Series for Relabelled {
+impl Series for RelabelledSeries {
     fn labels(&self) -> &Labels {
         &self.labels
     }

@@ -4,20 +4,20 @@
 //! Directories are read once and never written. They are served by an engine whose manual clock is
 //! stopped at the time of the last snapshot.
 //!
-//! `recorded` reads the stored alerts and health, `ended` finds processes that ended early, and
-//! `bundles` chooses the panels. `packed` creates and unpacks archives, and `combined` combines
+//! `recorded` reads the stored alerts and health, `early_end` finds processes that ended early, and
+//! `bundles` chooses the panels. `archive` creates and unpacks archives, and `combined` combines
 //! several directories.
 
+pub mod archive;
 mod bundles;
 mod combined;
-mod ended;
-pub mod packed;
+mod early_end;
 mod progress;
 mod recorded;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -30,16 +30,18 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry};
 use crate::alerts::{alert_change, rule_files};
 use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
+use crate::text::format_whole_seconds;
+use crate::time::{to_ms, unix_now};
 use combined::CombinedSource;
 use progress::Progress;
-use recorded::RecordedState;
+use recorded::{RecordedState, UNKNOWN_RULE_ADVICE};
 
 /// The memory limit for one directory.
 const MAX_BYTES: usize = 1 << 30;
 /// Progress is shown while reading a directory of at least this many bytes.
-const LARGE_BYTES: u64 = 16 << 20;
+const PROGRESS_MIN_BYTES: u64 = 16 << 20;
 /// Progress is shown while evaluating rules over at least this many series.
-const MANY_SERIES: usize = 10_000;
+const PROGRESS_MIN_SERIES: usize = 10_000;
 /// Rules whose results were not stored are evaluated over the last `REPLAY_SPAN` of the data, every
 /// `REPLAY_STEP`.
 const REPLAY_SPAN: Duration = Duration::from_secs(15 * 60);
@@ -68,7 +70,7 @@ pub struct OpenArgs {
 /// Serves the directories until the process is interrupted.
 pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     let server = HistoryServer::start(args)?;
-    terminal::note(&server.message);
+    terminal::log(&server.message);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot wait for signals")?;
     runtime.block_on(async {
@@ -92,16 +94,26 @@ struct HistoryServer {
     _listener: Option<Listener>,
 }
 
+/// Where the history in one directory ends.
+#[derive(Clone)]
+struct HistoryEnd {
+    /// The name of the directory.
+    name: String,
+    /// The Unix time of the last snapshot.
+    time: Duration,
+}
+
 /// The histories that were read from the directories.
 struct Contents {
     /// A description of each directory.
     message: String,
-    /// Each directory's name, and the Unix time of its last snapshot.
-    ends: Vec<(String, Duration)>,
-    /// The entries of `ends` whose data ends well before the latest snapshot of any directory.
-    early: Vec<(String, Duration)>,
-    /// The Unix times of the earliest and the latest snapshot.
-    span: (Duration, Duration),
+    ends: Vec<HistoryEnd>,
+    /// The entries of `ends` that are well before `to`.
+    early_ends: Vec<HistoryEnd>,
+    /// The Unix time of the earliest snapshot in any directory.
+    from: Duration,
+    /// The Unix time of the latest snapshot in any directory.
+    to: Duration,
     /// The total number of series.
     series_count: usize,
     source: Arc<dyn Source>,
@@ -109,18 +121,21 @@ struct Contents {
 
 impl Contents {
     fn load(directories: &[String]) -> anyhow::Result<Contents> {
-        let mut histories = Vec::new();
+        let mut histories: Vec<(String, History)> = Vec::new();
         for text in directories {
             let (name, path) = parse_directory(text);
             ensure!(
-                histories.iter().all(|(known, _): &(String, History)| *known != name),
+                histories.iter().all(|(other_name, _)| *other_name != name),
                 "two directories are named {name:?}; give one another name, as in other={}",
                 path.display()
             );
             let history = open_history(&name, &path)?;
             histories.push((name, history));
         }
-        let (mut message, mut ends, mut earliest) = (String::new(), Vec::new(), Duration::MAX);
+
+        let mut message = String::new();
+        let mut ends = Vec::new();
+        let mut earliest = Duration::MAX;
         for (name, history) in &histories {
             // A process that has just started has no snapshots yet.
             let Some((from, to)) = history.kept() else { continue };
@@ -134,33 +149,38 @@ impl Contents {
                 message += &format!("  {damage}\n");
             }
             message += &describe_stragglers(history, to)?;
-            ends.push((name.clone(), to));
+            ends.push(HistoryEnd { name: name.clone(), time: to });
             earliest = earliest.min(from);
         }
         let latest =
-            ends.iter().map(|(_, end)| *end).max().context("no snapshot has been taken yet")?;
-        let mut early = Vec::new();
+            ends.iter().map(|end| end.time).max().context("no snapshot has been taken yet")?;
+
+        let mut early_ends = Vec::new();
         for (name, history) in &histories {
             if let Some((_, end)) = history.kept()
-                && ended::is_early(history, end, latest)?
+                && early_end::is_early(history, end, latest)?
             {
-                early.push((name.clone(), end));
+                early_ends.push(HistoryEnd { name: name.clone(), time: end });
             }
         }
+
         let series_count = histories.iter().map(|(_, history)| history.series()).sum();
-        let source: Arc<dyn Source> = match <[_; 1]>::try_from(histories) {
-            Ok([(_, history)]) => Arc::new(history),
-            Err(histories_by_name) => Arc::new(CombinedSource::new(histories_by_name)),
+        let source: Arc<dyn Source> = if histories.len() == 1 {
+            let (_, history) = histories.remove(0);
+            Arc::new(history)
+        } else {
+            Arc::new(CombinedSource(histories))
         };
-        Ok(Contents { message, ends, early, span: (earliest, latest), series_count, source })
+        Ok(Contents { message, ends, early_ends, from: earliest, to: latest, series_count, source })
     }
 }
 
 impl HistoryServer {
     fn start(args: &OpenArgs) -> anyhow::Result<HistoryServer> {
-        let Contents { mut message, ends, early, span: (from, to), series_count, source } =
+        let Contents { mut message, ends, early_ends, from, to, series_count, source } =
             Contents::load(&args.directories)?;
-        let mut bundles = bundles::from_catalogue(&source, (from, to))?;
+        let metric_names = source.label_values("__name__", &[], to_ms(from), to_ms(to))?;
+        let mut bundles = bundles::from_catalogue(&metric_names);
         let recorded = RecordedState::read(&source, &ends, args.directories.len() > 1)?;
         let user_rules = rule_files(&args.rules)?;
         // `--rules off` gives an empty list, whereas no `--rules` at all gives `None`.
@@ -168,9 +188,10 @@ impl HistoryServer {
         let user_rules = user_rules.unwrap_or_default();
         let health = recorded.health_builder(!user_rules.is_empty());
         let stored_alert_rules = recorded.alert_rules(&bundles, &user_rules)?;
+
         let mut files = Vec::new();
         if !are_rules_off {
-            files.extend(recorded::rules_for_missing_series(&source, &bundles, (from, to))?);
+            files.extend(recorded::rules_for_missing_series(&bundles, &metric_names)?);
         }
         if !user_rules.is_empty() {
             message +=
@@ -181,55 +202,66 @@ impl HistoryServer {
         // if there are any. The rules added below only need to be evaluated at the end.
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
         files.push(stored_alert_rules);
-        files.extend(ended::alert_rules(early)?);
+        files.extend(early_end::alert_rules(early_ends)?);
         bundles.extend(bundles::from_metadata(&source, &bundles));
 
         let clock = ManualClock::at(start);
         let engine = Engine::builder().registry(&Registry::new()).own_metrics(false);
-        let engine = engine.label("service", service_name(&*source, &ends, (from, to))?);
+        let engine = engine.label("service", service_name(&*source, &ends, from, to)?);
         let engine = engine.manual(&clock).start()?;
         let health = health.start(&engine)?;
         let rules = RuleManager::builder().files(files).observer(Arc::new(health.clone()));
         let rules = rules.start_over(&engine, source)?;
         engine.refresh();
-        // Step the clock to the end of the data. The rules are evaluated after each snapshot.
-        let (mut progress, total) = (Progress::new("evaluating rules"), to - start);
-        loop {
-            let remaining = to.saturating_sub(engine.snapshot().unix_time());
-            if series_count >= MANY_SERIES && !total.is_zero() {
-                progress.show(total.saturating_sub(remaining).as_secs(), total.as_secs());
-            }
-            if remaining.is_zero() {
-                break;
-            }
-            clock.advance(remaining.min(REPLAY_STEP));
-            engine.refresh();
-        }
+        replay(&engine, &clock, start, to, series_count);
+
         health.run_checks();
         message += &rules.read(describe_firing);
         let issues = health.report().components.into_iter().flat_map(|component| component.issues);
         for issue in issues.filter(|issue| issue.check.is_some()) {
             message += &format!("  {}\n", escape(&issue.what));
         }
+
         let settings = listen::settings(Some(args.listen.clone()), &ListenerConfig::default());
         let queries = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
         let builder = settings.builder()?.query(rules.source(), queries);
         let builder = builder.rules(&rules).health(&health).bundles(bundles);
-        let listener = settings.enabled.then(|| settings.bind_builder(builder, &engine));
-        let listener =
-            listener.transpose().map_err(|error| listen::explain(error, &settings, ""))?;
-        message += &match &listener {
-            Some(listener) => {
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                let ago = humantime::format_duration(Duration::from_secs(
-                    now.saturating_sub(to).as_secs(),
-                ));
-                let location = settings.location(listener, "/");
-                format!("as of {}, {ago} ago: {location}", format_time(to))
-            }
-            None => "the listener is disabled".to_owned(),
+        let listener = if settings.enabled {
+            let listener = settings
+                .bind_builder(builder, &engine)
+                .map_err(|error| listen::explain(error, &settings, ""))?;
+            let age = format_whole_seconds(unix_now().saturating_sub(to));
+            let location = settings.location(&listener, "/");
+            message += &format!("as of {}, {age} ago: {location}", format_time(to));
+            Some(listener)
+        } else {
+            message += "the listener is disabled";
+            None
         };
         Ok(HistoryServer { message, engine, _rules: rules, _listener: listener })
+    }
+}
+
+/// Advances `clock` from `start` to `end`. Each step takes a snapshot, which evaluates the rules.
+fn replay(
+    engine: &Engine,
+    clock: &ManualClock,
+    start: Duration,
+    end: Duration,
+    series_count: usize,
+) {
+    let mut progress = Progress::new("evaluating rules");
+    let total = end - start;
+    loop {
+        let remaining = end.saturating_sub(engine.snapshot().unix_time());
+        if series_count >= PROGRESS_MIN_SERIES {
+            progress.show(total.saturating_sub(remaining).as_secs(), total.as_secs());
+        }
+        if remaining.is_zero() {
+            return;
+        }
+        clock.advance(remaining.min(REPLAY_STEP));
+        engine.refresh();
     }
 }
 
@@ -237,31 +269,33 @@ impl HistoryServer {
 /// exactly one value. Otherwise it is a list of the directories' names.
 fn service_name(
     source: &dyn Source,
-    ends: &[(String, Duration)],
-    (from, to): (Duration, Duration),
+    ends: &[HistoryEnd],
+    from: Duration,
+    to: Duration,
 ) -> anyhow::Result<String> {
     for label in ["service", "job"] {
-        if let [name] = &*source.label_values(label, &[], ms(from), ms(to))? {
+        if let [name] = &*source.label_values(label, &[], to_ms(from), to_ms(to))? {
             return Ok(name.clone());
         }
     }
-    Ok(ends.iter().map(|(name, _)| &**name).collect::<Vec<_>>().join(", "))
+    Ok(ends.iter().map(|end| end.name.as_str()).collect::<Vec<_>>().join(", "))
 }
 
 /// Lists the alerts that were firing at the end, one per line, with advice if their rules are
 /// unknown.
 fn describe_firing(rules: &Rules) -> String {
-    let firing = rules.alerts().filter(|(_, _, alert)| alert.state == AlertState::Firing);
-    let mut is_rule_unknown = false;
-    let mut lines: Vec<String> = firing
-        .map(|(_, rule, alert)| {
-            is_rule_unknown |=
-                alert.annotations.get("action") == Some(recorded::UNKNOWN_RULE_ADVICE);
-            format!("  {}\n", escape(&alert_change("firing", rule, alert).to_string()))
-        })
-        .collect();
+    let mut lines = Vec::new();
+    let mut has_unknown_rule = false;
+    for (_, rule, alert) in rules.alerts() {
+        if alert.state == AlertState::Firing {
+            lines.push(format!("  {}\n", escape(&alert_change("firing", rule, alert).to_string())));
+            has_unknown_rule |= alert.annotations.get("action") == Some(UNKNOWN_RULE_ADVICE);
+        }
+    }
     lines.sort();
-    lines.extend(is_rule_unknown.then(|| format!("{}\n", recorded::UNKNOWN_RULE_ADVICE)));
+    if has_unknown_rule {
+        lines.push(format!("{UNKNOWN_RULE_ADVICE}\n"));
+    }
     lines.concat()
 }
 
@@ -279,14 +313,14 @@ fn rule_file(name: &str, rules: Vec<Value>) -> anyhow::Result<Option<RuleFile>> 
 /// because it is stuck in the middle of a metric update or a group of updates.
 fn describe_stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     let query = Query::parse("sort_desc(tachometer_straggler_seconds > 0)")?;
-    let answer = query.instant(history, ms(end), &Settings::default())?;
-    let Answer::Vector(found) = answer else { return Ok(String::new()) };
+    let result = query.instant(history, to_ms(end), &Settings::default())?;
+    let Answer::Vector(samples) = result else { return Ok(String::new()) };
     let line = |sample: &InstantSample| {
-        let (thread, seconds) = (sample.labels.get("thread"), sample.value.as_float());
-        let (thread, seconds) = (thread.unwrap_or_default(), seconds.unwrap_or_default());
+        let thread = sample.labels.get("thread").unwrap_or_default();
+        let seconds = sample.value.as_float().unwrap_or_default();
         format!("  thread {thread:?} was inside an update or a group for {seconds:.1} s\n")
     };
-    Ok(found.iter().map(line).collect())
+    Ok(samples.iter().map(line).collect())
 }
 
 /// Parses `[NAME=]DIRECTORY`. The name defaults to the last component of the path. If `text` is an
@@ -299,8 +333,8 @@ fn parse_directory(text: &str) -> (String, PathBuf) {
         return (name.to_owned(), path.into());
     }
     let path = PathBuf::from(text);
-    let full = path.canonicalize().unwrap_or_else(|_| path.clone());
-    let name = full.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
+    let absolute_path = path.canonicalize().unwrap_or_else(|_| path.clone());
+    let name = absolute_path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
     (name, path)
 }
 
@@ -310,21 +344,16 @@ fn open_history(name: &str, path: &Path) -> anyhow::Result<History> {
     let mut open = |directory: &Path| {
         let builder = History::builder().directory(directory).max_bytes(MAX_BYTES);
         builder.open_with_progress(|done, total| {
-            if total >= LARGE_BYTES {
+            if total >= PROGRESS_MIN_BYTES {
                 progress.show(done, total);
             }
         })
     };
     if path.is_file() {
-        let directory = packed::unpack(path)?;
+        let directory = archive::unpack(path)?;
         return Ok(open(directory.path())?);
     }
     Ok(open(path)?)
-}
-
-/// Converts a Unix time to milliseconds.
-fn ms(time: Duration) -> i64 {
-    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
 fn format_time(time: Duration) -> impl std::fmt::Display {

@@ -20,7 +20,7 @@ impl Progress {
 
     pub(super) fn show(&mut self, done: u64, total: u64) {
         if let Some(line) = self.next_line(done, total) {
-            terminal::note_line(line);
+            terminal::log_line(line);
         }
     }
 
@@ -28,10 +28,11 @@ impl Progress {
     fn next_line(&mut self, done: u64, total: u64) -> Option<String> {
         let percent =
             done.saturating_mul(100).checked_div(total)? / INCREMENT_PERCENT * INCREMENT_PERCENT;
-        (percent >= self.next_percent).then(|| {
-            self.next_percent = percent + INCREMENT_PERCENT;
-            format!("{}: {percent} %", self.title)
-        })
+        if percent < self.next_percent {
+            return None;
+        }
+        self.next_percent = percent + INCREMENT_PERCENT;
+        Some(format!("{}: {percent} %", self.title))
     }
 }
 

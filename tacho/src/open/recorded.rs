@@ -14,7 +14,8 @@ use tachometer::rules::{AlertState, RuleFile};
 use tachometer_health::probe::state_of_severity;
 use tachometer_rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
 
-use super::{ms, rule_file};
+use super::{HistoryEnd, rule_file};
+use crate::time::to_ms;
 
 /// The name of the rule group that shows the stored alerts, and of the checks that show the stored
 /// health.
@@ -47,31 +48,28 @@ pub(super) struct RecordedState {
 }
 
 impl RecordedState {
-    /// Reads what each process recorded last. `ends` has each process's name and the Unix time of
-    /// its last snapshot. If `has_instances` is set, each process's series have its name as their
-    /// `instance` label.
+    /// Reads what each process recorded last. If `has_instances` is set, each process's series have
+    /// its name as their `instance` label.
     pub(super) fn read(
         source: &dyn Source,
-        ends: &[(String, Duration)],
+        ends: &[HistoryEnd],
         has_instances: bool,
     ) -> anyhow::Result<RecordedState> {
         let mut recorded = RecordedState::default();
-        for (name, end) in ends {
+        for HistoryEnd { name, time: end } in ends {
             let belongs_to_process =
                 |labels: &Labels| !has_instances || labels.get("instance") == Some(name);
             let read = |query: &str| -> anyhow::Result<Vec<InstantSample>> {
-                let answer =
-                    Query::parse(query)?.instant(source, ms(*end), &Settings::default())?;
-                let Answer::Vector(samples) = answer else { return Ok(Vec::new()) };
-                Ok(samples
-                    .into_iter()
-                    .filter(|sample| belongs_to_process(&sample.labels))
-                    .collect())
+                let result =
+                    Query::parse(query)?.instant(source, to_ms(*end), &Settings::default())?;
+                let Answer::Vector(mut samples) = result else { return Ok(Vec::new()) };
+                samples.retain(|sample| belongs_to_process(&sample.labels));
+                Ok(samples)
             };
-            let alerts = stored_alerts(source, ms(*end))?;
-            recorded
-                .alerts
-                .extend(alerts.into_iter().filter(|alert| belongs_to_process(&alert.labels)));
+
+            let mut alerts = stored_alerts(source, to_ms(*end))?;
+            alerts.retain(|alert| belongs_to_process(&alert.labels));
+            recorded.alerts.extend(alerts);
             for sample in read(HEALTH_QUERY)? {
                 let component =
                     sample.labels.get("component").unwrap_or(METRICS_COMPONENT).to_owned();
@@ -102,9 +100,8 @@ impl RecordedState {
         let placeholder = |name: &str| -> anyhow::Result<_> {
             let expression =
                 format!("ALERTS{{{:?}}}", Matcher::new("alertname", MatchOp::Equal, name)?);
-            Ok(
-                json!({ "alert": name, "expr": expression, "annotations": { "action": UNKNOWN_RULE_ADVICE } }),
-            )
+            let annotations = json!({ "action": UNKNOWN_RULE_ADVICE });
+            Ok(json!({ "alert": name, "expr": expression, "annotations": annotations }))
         };
         let names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
         let placeholders = names.into_iter().map(placeholder).collect::<anyhow::Result<_>>()?;
@@ -119,11 +116,12 @@ impl RecordedState {
     pub(super) fn health_builder(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
-        // Leave room for two components: `metrics`, and `other` for alerts without a component.
+        // Reserve two components: `metrics`, and `other` for alerts without a component.
         for (component, state) in self.health.iter().take(MAX_HEALTH_COMPONENTS - 2) {
             builder = builder.component(component);
-            outcomes
-                .extend(state.map(|state| (component.as_str(), self.outcome(component, state))));
+            if let Some(state) = *state {
+                outcomes.push((component.as_str(), self.outcome(component, state)));
+            }
         }
         let has_stored_firing_alert =
             self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
@@ -135,11 +133,13 @@ impl RecordedState {
             let message = "The history has no record of alerts; assess it with --rules FILE";
             outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         }
-        outcomes.into_iter().fold(builder, |builder, (component, outcome)| {
-            // The checks run once, because the clock never advances.
-            let period = Duration::from_secs(1);
-            builder.check(component, NAME, period, period, move || outcome.clone())
-        })
+
+        // The checks run once, because the clock never advances.
+        let period = Duration::from_secs(1);
+        for (component, outcome) in outcomes {
+            builder = builder.check(component, NAME, period, period, move || outcome.clone());
+        }
+        builder
     }
 
     /// Returns the result of the check for `component`, whose recorded state is `state`. The check
@@ -164,17 +164,18 @@ impl RecordedState {
 /// Returns recording rules for the derived series of `bundles` that the history lacks, because the
 /// bundles' panels query those series.
 pub(super) fn rules_for_missing_series(
-    source: &dyn Source,
     bundles: &[Bundle],
-    (from, to): (Duration, Duration),
+    stored_names: &[String],
 ) -> anyhow::Result<Option<RuleFile>> {
-    let stored = source.label_values("__name__", &[], ms(from), ms(to))?;
-    let all = bundles.iter().flat_map(Bundle::series);
-    let missing = all.filter(|series| !stored.iter().any(|name| name == series.full_name()));
-    let rules = missing.filter_map(|series| {
-        Some(json!({ "record": series.full_name(), "expr": series.expression()? }))
-    });
-    rule_file("derived", rules.collect())
+    let mut rules = Vec::new();
+    for series in bundles.iter().flat_map(Bundle::series) {
+        if let Some(expression) = series.expression()
+            && !stored_names.iter().any(|name| name == series.full_name())
+        {
+            rules.push(json!({ "record": series.full_name(), "expr": expression }));
+        }
+    }
+    rule_file("derived", rules)
 }
 
 /// Converts a value of `tachometer_health_state` to a state, or `None` if no state has that level.

@@ -16,17 +16,17 @@ pub const BATCHES: usize = 20;
 /// The 97.5th percentile of Student's t-distribution with `BATCHES - 1` degrees of freedom.
 const T_QUANTILE: f64 = 2.093;
 
-/// The measurements of one time slice of a run. Times are in seconds.
+/// The measurements of one time slice of a run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Batch {
     pub operations: f64,
-    pub elapsed: f64,
+    pub elapsed_seconds: f64,
     /// The CPU time of the process, excluding busy polling.
-    pub cpu: f64,
-    /// The part of `cpu` that was spent in marked hooks.
-    pub hooks: f64,
-    /// The part of `cpu` that was spent on the engine's threads.
-    pub engine: f64,
+    pub cpu_seconds: f64,
+    /// The part of `cpu_seconds` that was spent in marked hooks.
+    pub hook_seconds: f64,
+    /// The part of `cpu_seconds` that was spent on the engine's threads.
+    pub engine_seconds: f64,
     /// The number of profiler samples.
     pub samples: f64,
     pub clock_reads: f64,
@@ -44,11 +44,12 @@ impl Run {
 
     /// Returns the share of CPU time outside hooks and engine, and its relative standard error.
     fn unmarked_share(&self) -> (f64, f64) {
-        let unmarked = |batch: &Batch| batch.cpu - batch.hooks - batch.engine;
-        let share = self.total(unmarked) / self.total(|batch| batch.cpu);
+        let unmarked =
+            |batch: &Batch| batch.cpu_seconds - batch.hook_seconds - batch.engine_seconds;
+        let share = self.total(unmarked) / self.total(|batch| batch.cpu_seconds);
         // The share is a ratio of two sums, so its error is estimated from how far each batch's
         // unmarked time is from the time that the overall share predicts.
-        let squares = self.total(|batch| (unmarked(batch) - share * batch.cpu).powi(2));
+        let squares = self.total(|batch| (unmarked(batch) - share * batch.cpu_seconds).powi(2));
         let count = BATCHES as f64;
         (share, (squares * count / (count - 1.0)).sqrt() / self.total(unmarked))
     }
@@ -87,23 +88,24 @@ impl Cost {
     pub fn new(instrumented: &Run, control: &Run, clock_read_ns: f64) -> Self {
         let (share, error) = instrumented.unmarked_share();
         let (control_share, control_error) = control.unmarked_share();
-        // Both shares are of unmarked time, so this is the module documentation's formula.
+        // The unmarked work is the same in both runs, so total CPU time is inversely proportional
+        // to the unmarked share.
         let factor = control_share / share;
         let overhead = factor - 1.0;
         let margin = T_QUANTILE * factor * error.hypot(control_error);
 
         let operations = instrumented.total(|batch| batch.operations);
         let mean = |field: fn(&Batch) -> f64| instrumented.total(field) / operations;
-        let baseline_ns = 1e9 * mean(|batch| batch.cpu) / factor;
+        let baseline_ns = 1e9 * mean(|batch| batch.cpu_seconds) / factor;
         let calibration_ns = baseline_ns * (1.0 - control_share);
-        let per_second = 1.0 / mean(|batch| batch.elapsed);
+        let per_second = 1.0 / mean(|batch| batch.elapsed_seconds);
         let clock_reads = mean(|batch| batch.clock_reads);
         Self {
             per_second,
             baseline_ns,
-            hooks_ns: 1e9 * mean(|batch| batch.hooks) - calibration_ns,
+            hooks_ns: 1e9 * mean(|batch| batch.hook_seconds) - calibration_ns,
             calibration_ns,
-            engine_ns: 1e9 * mean(|batch| batch.engine),
+            engine_ns: 1e9 * mean(|batch| batch.engine_seconds),
             overhead,
             interval: (overhead - margin, overhead + margin),
             core_share: overhead * baseline_ns * per_second / 1e9,
@@ -124,14 +126,15 @@ pub(super) mod tests {
     pub fn known_cost() -> Cost {
         let instrumented = Batch {
             operations: 1e5,
-            elapsed: 2.0,
-            cpu: 1.01,
-            hooks: 0.013,
-            engine: 0.002,
+            elapsed_seconds: 2.0,
+            cpu_seconds: 1.01,
+            hook_seconds: 0.013,
+            engine_seconds: 0.002,
             samples: 250.0,
             clock_reads: 2e5,
         };
-        let control = Batch { cpu: 2.0, hooks: 0.01, engine: 0.0, ..instrumented };
+        let control =
+            Batch { cpu_seconds: 2.0, hook_seconds: 0.01, engine_seconds: 0.0, ..instrumented };
         Cost::new(&Run([instrumented; BATCHES]), &Run([control; BATCHES]), 15.0)
     }
 
@@ -164,8 +167,14 @@ pub(super) mod tests {
                     state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                     hits += u32::from(((state >> 11) as f64) < share * (1_u64 << 53) as f64);
                 }
-                let hooks = f64::from(hits) / f64::from(samples);
-                Batch { operations: 1.0, elapsed: 1.0, cpu: 1.0, hooks, ..Batch::default() }
+                let hook_seconds = f64::from(hits) / f64::from(samples);
+                Batch {
+                    operations: 1.0,
+                    elapsed_seconds: 1.0,
+                    cpu_seconds: 1.0,
+                    hook_seconds,
+                    ..Batch::default()
+                }
             }))
         };
         let (mut covered, trials) = (0, 1_000);

@@ -33,7 +33,7 @@ use crate::usage::CpuTime;
 use crate::{alerts, settings};
 
 /// The default duration of the instrumented run. The control run takes half as long.
-const DURATION: Duration = Duration::from_secs(30);
+const DEFAULT_DURATION: Duration = Duration::from_secs(30);
 
 /// The time between starting the profiler and reading it. A thread's first sample reports all of
 /// the clock reads that it made before profiling began, and those must not be counted.
@@ -74,8 +74,8 @@ impl fmt::Display for Overhead {
             "\nhooks and engine add {overhead:.2} % to the CPU time \
              (95 % confidence interval {from:.2} % to {to:.2} %), and use {core:.2} % of one core"
         )?;
-        let (samples, control) =
-            (format_integer(cost.samples), format_integer(cost.control_samples));
+        let samples = format_integer(cost.samples);
+        let control = format_integer(cost.control_samples);
         writeln!(f, "profiler samples: {samples} with metrics, {control} in the control run")?;
         let sampled: Vec<_> = sampled.iter().map(SampledLatency::to_string).collect();
         writeln!(f, "latencies timed: {}", sampled.join("; "))
@@ -88,7 +88,7 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let sample_every = config.recording.sample_every;
-    let duration = flags.duration.unwrap_or(DURATION);
+    let duration = flags.duration.unwrap_or(DEFAULT_DURATION);
     let mut session = Session::<S> { args, sample_every, signals: StopSignals::listen()? };
 
     // Scrapes are part of the measurement only if the user asks for a listener.
@@ -144,22 +144,26 @@ impl<S: System> Session<'_, S> {
         tokio::time::sleep(PROFILER_WARM_UP).await;
         let mut run = Run([Batch::default(); BATCHES]);
         for batch in &mut run.0 {
-            let (cpu_before, counts_before) = (CpuTime::now(), profiler.counts());
-            let (start, done_before) = (Instant::now(), load.totals().acknowledged);
+            let cpu_before = CpuTime::now();
+            let counts_before = profiler.counts();
+            let start = Instant::now();
+            let operations_before = load.totals().acknowledged;
             let end = self.signals.wait(Some(time / BATCHES as u32)).await;
             ensure!(end == StopReason::Elapsed, "interrupted before the measurement was complete");
+
             let cpu = CpuTime::now().since(cpu_before);
             let counts = profiler.counts().since(counts_before);
             let engine = if has_engine { cpu.engine } else { Some(Duration::ZERO) };
+            let engine = engine.context("the system reports no CPU time of threads")?;
             let hook_share = counts.hook_samples as f64 / counts.samples.max(1) as f64;
             *batch = Batch {
-                operations: (load.totals().acknowledged - done_before) as f64,
-                elapsed: start.elapsed().as_secs_f64(),
-                cpu: cpu.without_polling().as_secs_f64(),
+                operations: (load.totals().acknowledged - operations_before) as f64,
+                elapsed_seconds: start.elapsed().as_secs_f64(),
+                cpu_seconds: cpu.without_polling().as_secs_f64(),
                 // The profiler also samples busy polling, so `hook_share` is a share of the
                 // process's total CPU time.
-                hooks: hook_share * cpu.process.as_secs_f64(),
-                engine: engine.context("the system reports no CPU time of threads")?.as_secs_f64(),
+                hook_seconds: hook_share * cpu.process.as_secs_f64(),
+                engine_seconds: engine.as_secs_f64(),
                 samples: counts.samples as f64,
                 clock_reads: counts.clock_reads as f64,
             };

@@ -29,16 +29,17 @@ pub fn annotate_expression(expression: &str, reason: &str) -> String {
 
 /// Adds an excerpt after each line of `error` that names a position in a file.
 pub fn annotate_file_errors(error: &str) -> String {
-    let annotate = |(index, line): (usize, &str)| match (index < MAX_EXCERPTS)
-        .then(|| source_line(line))
-        .flatten()
-    {
-        Some((text, column)) if text.len() <= MAX_EXCERPT_BYTES => {
-            format!("{line}\n  {text}\n{}", caret_line(&text, column))
+    let mut lines = Vec::new();
+    for (index, line) in error.lines().enumerate() {
+        lines.push(line.to_owned());
+        if index < MAX_EXCERPTS
+            && let Some((text, column)) = source_line(line)
+            && text.len() <= MAX_EXCERPT_BYTES
+        {
+            lines.push(format!("  {text}\n{}", caret_line(&text, column)));
         }
-        _ => line.to_owned(),
-    };
-    error.lines().enumerate().map(annotate).collect::<Vec<_>>().join("\n")
+    }
+    lines.join("\n")
 }
 
 /// Returns a line with a caret under the one-based `column` of `text`. Like an excerpt, the line is
@@ -83,21 +84,22 @@ fn source_line(error: &str) -> Option<(String, usize)> {
     let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
     let text = decoded(&text).ok()?;
     let line_at = |line: usize| text.lines().nth(line.checked_sub(1)?);
-    let named_line = line_at(line)?;
+    let error_line = line_at(line)?;
+
     // An error in a rule file can end with its column, as in `(column 11)`.
     let trailing_column =
         error.rsplit_once("(column ").and_then(|(_, rest)| rest.strip_suffix(')')?.parse().ok());
     let column = trailing_column.or(column);
     let Some((expression_line, expression_column, _)) = parse_position(error) else {
-        return Some((named_line.to_owned(), column?));
+        return Some((error_line.to_owned(), column?));
     };
+
     // Find the column at which the expression starts. By default, it is the value after `expr:`.
     let start_column = column.or_else(|| {
-        // The 6 below is the length of `expr:`, plus one because columns are one-based.
-        let (before, value) = named_line.split_once("expr:")?;
-        Some((before.len() + 6 + value.len() - value.trim_start().len()).max(1))
+        let (_, value) = error_line.split_once("expr:")?;
+        Some(error_line.len() - value.trim_start().len() + 1)
     })?;
-    let value = named_line.get(start_column - 1..)?;
+    let value = error_line.get(start_column - 1..)?;
     if value.starts_with(['|', '>']) {
         // A YAML block scalar starts on the next line, and its positions exclude the indentation.
         let indentation = |text: &str| text.len() - text.trim_start().len();
@@ -108,7 +110,7 @@ fn source_line(error: &str) -> Option<(String, usize)> {
     }
     let quote_width = usize::from(value.starts_with(['"', '\'']));
     (expression_line == 1)
-        .then(|| (named_line.to_owned(), start_column + quote_width + expression_column - 1))
+        .then(|| (error_line.to_owned(), start_column + quote_width + expression_column - 1))
 }
 
 #[cfg(test)]

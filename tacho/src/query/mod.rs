@@ -1,10 +1,10 @@
 //! `tacho query`: sends a PromQL query to a running process, and prints the result as text or JSON.
 //!
-//! `request` sends the query, `show` formats results, and `excerpt` points at parse errors.
+//! `request` sends the query, `format` formats results, and `excerpt` points at parse errors.
 
 mod excerpt;
+mod format;
 mod request;
-mod show;
 
 use std::time::Duration;
 
@@ -56,8 +56,8 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
         }
         Ok(_) => None,
         Err(_) => humantime::parse_rfc3339_weak(text).ok().and_then(|at| {
-            let since = at.duration_since(std::time::UNIX_EPOCH).ok()?;
-            i64::try_from(since.as_millis()).ok()
+            let since_epoch = at.duration_since(std::time::UNIX_EPOCH).ok()?;
+            i64::try_from(since_epoch.as_millis()).ok()
         }),
     };
     ms.ok_or_else(|| "use seconds since 1970, or a time such as 2026-11-21T17:00:00Z".to_owned())

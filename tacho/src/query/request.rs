@@ -7,9 +7,10 @@ use tachometer::Backend;
 use tachometer::backend::BackendError;
 use tachometer::query::{Answer, noted};
 
-use super::{QueryArgs, excerpt, show};
+use super::{QueryArgs, excerpt, format};
 use crate::access;
 use crate::terminal;
+use crate::time::to_ms;
 
 /// The number of points in a range query without `--step`.
 const DEFAULT_POINTS: u32 = 60;
@@ -21,49 +22,53 @@ const DEFAULT_POINTS: u32 = 60;
 /// Fails with advice if the process does not respond or rejects the query.
 pub fn run(args: &QueryArgs) -> anyhow::Result<String> {
     // `noted` collects the warnings and notes of all queries that the closure runs.
-    let (answer, notes) = noted(|| execute(args));
-    for (kind, texts) in [("warning", notes.warnings), ("note", notes.infos)] {
+    let (result, annotations) = noted(|| execute(args));
+    for (kind, texts) in [("warning", annotations.warnings), ("note", annotations.infos)] {
         for text in texts {
             let text =
                 text.trim_start_matches("PromQL warning: ").trim_start_matches("PromQL info: ");
-            terminal::note_line(format_args!("{kind}: {text}"));
+            terminal::log_line(format_args!("{kind}: {text}"));
         }
     }
-    answer
+    result
 }
 
 fn execute(args: &QueryArgs) -> anyhow::Result<String> {
     let backend = args.access.backend(&args.url)?;
-    let failed = |error: BackendError| explain(args, &error);
-    let (answer, evaluated_at) = match args.range {
+    let explain_error = |error: BackendError| explain(args, &error);
+    let (result, evaluated_at) = match args.range {
         // Without `--at`, the process uses its current time, or the end of an opened history.
-        None => (backend.instant(&args.expression, args.at).map_err(failed)?, args.at),
+        None => (backend.instant(&args.expression, args.at).map_err(explain_error)?, args.at),
         Some(range) => {
-            let end = args.at.map_or_else(|| fetch_data_end_ms(&backend), Ok).map_err(failed)?;
+            let end =
+                args.at.map_or_else(|| fetch_data_end_ms(&backend), Ok).map_err(explain_error)?;
             // The API needs a step of at least a millisecond.
             let step =
                 args.step.unwrap_or_else(|| (range / DEFAULT_POINTS).max(Duration::from_millis(1)));
-            let start = end.saturating_sub(ms(range));
-            let answer = backend.range(&args.expression, (start, end), ms(step));
-            (answer.map_err(failed)?, Some(end))
+            let start = end.saturating_sub(to_ms(range));
+            let result = backend.range(&args.expression, (start, end), to_ms(step));
+            (result.map_err(explain_error)?, Some(end))
         }
     };
+
     if args.json {
-        return Ok(serde_json::to_string_pretty(&show::to_api_json(&answer))? + "\n");
+        return Ok(serde_json::to_string_pretty(&format::to_api_json(&result))? + "\n");
     }
-    if show::is_empty(&answer) {
-        let newest = fetch_data_end_ms(&backend).map_err(failed)?;
-        return Ok(show::no_match_message(evaluated_at.unwrap_or(newest), newest));
+    if format::is_empty(&result) {
+        let data_end_ms = fetch_data_end_ms(&backend).map_err(explain_error)?;
+        return Ok(format::no_match_message(evaluated_at.unwrap_or(data_end_ms), data_end_ms));
     }
-    let at_ms = evaluated_at.or_else(|| show::evaluation_time(&answer)).unwrap_or_default();
+    let at_ms = evaluated_at.or_else(|| format::evaluation_time(&result)).unwrap_or_default();
     // Discard the warnings and notes of this extra query, which the user did not write.
-    let (times, _) = noted(|| query_timestamps(&backend, args, &answer, at_ms));
-    Ok(show::format_answer(&answer, times.as_ref(), at_ms))
+    let (times, _) = noted(|| query_timestamps(&backend, args, &result, at_ms));
+    Ok(format::format_result(&result, times.as_ref(), at_ms))
 }
 
 /// Returns the process's current time in Unix milliseconds, which is where its data ends.
 pub(crate) fn fetch_data_end_ms(backend: &Backend) -> Result<i64, BackendError> {
-    backend.instant("time()", None).map(|answer| show::evaluation_time(&answer).unwrap_or_default())
+    backend
+        .instant("time()", None)
+        .map(|result| format::evaluation_time(&result).unwrap_or_default())
 }
 
 /// Queries the timestamps of an instant query's samples. A timestamp is meaningful only if the
@@ -72,10 +77,10 @@ pub(crate) fn fetch_data_end_ms(backend: &Backend) -> Result<i64, BackendError> 
 fn query_timestamps(
     backend: &Backend,
     args: &QueryArgs,
-    answer: &Answer,
+    result: &Answer,
     at_ms: i64,
 ) -> Option<Answer> {
-    let Answer::Vector(samples) = answer else { return None };
+    let Answer::Vector(samples) = result else { return None };
     if samples.is_empty() || samples.iter().any(|sample| sample.labels.metric().is_none()) {
         return None;
     }
@@ -91,8 +96,4 @@ fn explain(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
         }
         _ => access::explain_error(&args.url, error),
     }
-}
-
-fn ms(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

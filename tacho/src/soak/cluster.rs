@@ -43,12 +43,11 @@ pub trait SoakCluster: System {
     /// Creates a client. Each client has a unique `number`.
     fn writer(&self, number: u32) -> impl Writer;
 
-    /// Injects faults until the run ends. `mean` is the average time between faults, and `seed`
-    /// determines any random choices.
+    /// Injects faults until the run ends. `seed` determines any random choices.
     fn inject_faults(
         self: Arc<Self>,
         seed: u64,
-        mean: Duration,
+        mean_interval: Duration,
         context: RunContext,
     ) -> impl Future<Output = anyhow::Result<()>> + Send + 'static;
 }
@@ -72,7 +71,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
     const NAME: &'static str = S::NAME;
 
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
-        let format_mean = |mean| humantime::format_duration(mean).to_string();
+        let format_mean = |mean_interval| humantime::format_duration(mean_interval).to_string();
         let faults = args.faults.0.map_or("off".to_owned(), format_mean);
         let clients = args.clients.unwrap_or(DEFAULT_CLIENTS);
         let mut facts = vec![("clients", clients.into()), ("faults", faults.into())];
@@ -89,23 +88,24 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
             let payloads = Values::uniform(0, S::MAX_PAYLOAD)?;
             let schedule =
                 Schedule::new(settings.seed, number.into(), count, settings.rate, payloads)?;
-            let (writer, operations) = (system.writer(number), settings.operations.clone());
+            let writer = system.writer(number);
+            let operations = settings.operations.clone();
             clients.spawn(write_until(stopped.clone(), writer, schedule, operations));
         }
         let mut faults = Tasks::new();
-        if let Some(mean) = settings.faults {
+        if let Some(mean_interval) = settings.mean_fault_interval {
             let context = RunContext { timeline: settings.timeline.clone(), stopped };
-            faults.spawn(system.clone().inject_faults(settings.seed, mean, context));
+            faults.spawn(system.clone().inject_faults(settings.seed, mean_interval, context));
         }
         Ok(Self { system, stop, clients, faults })
     }
 
     async fn check(&mut self) -> anyhow::Result<()> {
-        if let Some(ended) = self.faults.try_join_next() {
-            task_result(ended)?;
+        if let Some(result) = self.faults.try_join_next() {
+            task_result(result)?;
         }
-        if let Some(ended) = self.clients.try_join_next() {
-            ended.context("a client panicked")?;
+        if let Some(result) = self.clients.try_join_next() {
+            result.context("a client panicked")?;
         }
         self.system.check().await
     }

@@ -19,8 +19,10 @@ pub const MIN_MEAN_INTERVAL: Duration = Duration::from_secs(2);
 /// The minimum time between the end of one fault and the start of the next.
 const MIN_GAP: Duration = Duration::from_secs(1);
 
-/// The shortest and longest time for which a follower is isolated, in milliseconds.
-const ISOLATED_MS: (u64, u64) = (500, 5_000);
+/// The shortest time for which a follower is isolated.
+const MIN_ISOLATION_MS: u64 = 500;
+/// The longest time for which a follower is isolated.
+const MAX_ISOLATION_MS: u64 = 5_000;
 
 /// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,16 +41,17 @@ pub enum FaultKind {
     Isolate { follower: u64, duration: Duration },
 }
 
-/// Returns the endless sequence of faults for `seed`. `mean` is the average delay between faults.
-pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
+/// Returns the endless sequence of faults for `seed`.
+pub fn plan(seed: u64, mean_delay: Duration) -> impl Iterator<Item = Fault> {
     let mut random = Random::stream(seed, "faults", 0);
     std::iter::from_fn(move || {
         // Draw every value each time, so that the kind of one fault does not shift later draws.
         // The gap is exponentially distributed, but limited to ten times its mean.
-        let gap = mean.saturating_sub(MIN_GAP).mul_f64(random.exponential().min(10.0));
-        let (kills_leader, follower) = (random.chance(0.5), 1 + random.below(NODES - 1));
-        let (shortest, longest) = ISOLATED_MS;
-        let duration = Duration::from_millis(shortest + random.below(longest - shortest));
+        let gap = mean_delay.saturating_sub(MIN_GAP).mul_f64(random.exponential().min(10.0));
+        let kills_leader = random.chance(0.5);
+        let follower = 1 + random.below(NODES - 1);
+        let duration_ms = MIN_ISOLATION_MS + random.below(MAX_ISOLATION_MS - MIN_ISOLATION_MS);
+        let duration = Duration::from_millis(duration_ms);
         let kind = if kills_leader {
             FaultKind::KillLeader
         } else {
@@ -102,10 +105,10 @@ mod tests {
         assert_eq!(first(3), first(3));
         assert_ne!(first(3), first(4));
         let all = first(3);
-        let mean = all.iter().map(|fault| fault.delay).sum::<Duration>() / 400;
+        let mean_delay = all.iter().map(|fault| fault.delay).sum::<Duration>() / 400;
         // Each delay is one second plus an exponentially distributed time with a mean of nine
         // seconds. Over 400 faults, the standard error of the mean is half a second.
-        assert!((8.0..12.0).contains(&mean.as_secs_f64()), "{mean:?}");
+        assert!((8.0..12.0).contains(&mean_delay.as_secs_f64()), "{mean_delay:?}");
         let kills = all.iter().filter(|fault| fault.kind == FaultKind::KillLeader).count();
         assert!((150..250).contains(&kills), "{kills}");
         for fault in all {

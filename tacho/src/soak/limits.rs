@@ -60,37 +60,44 @@ impl Results {
 impl Limits {
     /// Returns a message for each exceeded limit.
     pub fn violations(&self, results: &Results) -> Vec<String> {
-        let memory = self.memory_growth.zip(results.memory).and_then(|(limit, (baseline, now))| {
-            let allowed = match limit {
+        let mut messages = Vec::new();
+        if let (Some(limit), Some((baseline, current))) = (self.memory_growth, results.memory) {
+            let max_growth = match limit {
                 Growth::Share(share) => (baseline as f64 * share) as u64,
                 Growth::Bytes(bytes) => bytes,
             };
-            let growth = now.saturating_sub(baseline);
-            (growth > allowed).then(|| {
-                let [baseline, now, growth, allowed] = [baseline, now, growth, allowed].map(format_mebibytes);
-                format!(
-                    "resident memory grew by {growth}, from {baseline} to {now}; the limit is {allowed}"
-                )
-            })
-        });
-        let errors = self.error_rate.filter(|limit| results.error_rate() > *limit).map(|limit| {
-            let (failed, all) = (results.failed, results.failed + results.succeeded);
-            let (failed, all) = (format_integer(failed), format_integer(all));
-            let percent = 100.0 * results.error_rate();
-            format!(
-                "{failed} of {all} operations failed, {percent:.4} %; the limit is {:.4} %",
+            let growth = current.saturating_sub(baseline);
+            if growth > max_growth {
+                messages.push(format!(
+                    "resident memory grew by {}, from {} to {}; the limit is {}",
+                    format_mebibytes(growth),
+                    format_mebibytes(baseline),
+                    format_mebibytes(current),
+                    format_mebibytes(max_growth)
+                ));
+            }
+        }
+        if let Some(limit) = self.error_rate
+            && results.error_rate() > limit
+        {
+            messages.push(format!(
+                "{} of {} operations failed, {:.4} %; the limit is {:.4} %",
+                format_integer(results.failed),
+                format_integer(results.failed + results.succeeded),
+                100.0 * results.error_rate(),
                 100.0 * limit
-            )
-        });
-        let p99 = self.p99.zip(results.p99).filter(|(limit, actual)| actual > limit);
-        let p99 = p99.map(|(limit, actual)| {
-            format!(
+            ));
+        }
+        if let (Some(limit), Some(p99)) = (self.p99, results.p99)
+            && p99 > limit
+        {
+            messages.push(format!(
                 "the 99th percentile of latency is {}; the limit is {}",
-                format_duration(actual),
+                format_duration(p99),
                 format_duration(limit)
-            )
-        });
-        [memory, errors, p99].into_iter().flatten().collect()
+            ));
+        }
+        messages
     }
 }
 

@@ -1,11 +1,6 @@
 //! `tacho soak`: runs a workload for a long time, and fails if the run exceeds a limit on memory
 //! growth, errors or latency. A random seed determines the load and the injected faults.
 //!
-//! ```text
-//! args ─► run ─► workload (record, raft, …) ─► operations ─► engine ─► limits ─► report, artifact, progress
-//!                    ▲ seed: load and faults       every one is counted and timed
-//! ```
-//!
 //! A [`workload::Workload`] generates the load and records each operation in
 //! [`operations::Operations`]. `run` starts any workload, checks it regularly and stops it.
 //! [`cluster`] has the code shared by the cluster workloads, [`limits`] checks the limits, and

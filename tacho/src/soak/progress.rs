@@ -18,8 +18,7 @@ pub struct Progress {
     pub p99: Option<Duration>,
     /// The number of failed operations since the start of the run.
     pub failed: u64,
-    /// Resident memory, in bytes.
-    pub resident: Option<u64>,
+    pub resident_bytes: Option<u64>,
 }
 
 /// Formats a progress line.
@@ -29,16 +28,16 @@ pub fn line(progress: &Progress) -> String {
     let filled = (fraction * WIDTH as f64) as usize;
     let bar = "█".repeat(filled) + &"░".repeat(WIDTH - filled);
     // Round up, so that zero only appears when the run has ended.
-    let left = total_duration.saturating_sub(elapsed).as_secs_f64().ceil() as u64;
-    let left = humantime::format_duration(Duration::from_secs(left)).to_string();
-    let mut line = format!("{bar} {:>3.0} %  {left} left", (100.0 * fraction).floor());
+    let remaining = total_duration.saturating_sub(elapsed).as_secs_f64().ceil() as u64;
+    let remaining = humantime::format_duration(Duration::from_secs(remaining)).to_string();
+    let mut line = format!("{bar} {:>3.0} %  {remaining} left", (100.0 * fraction).floor());
     line += &format!("  {}/s", format_integer(progress.per_second as u64));
     if let Some(p99) = progress.p99 {
         line += &format!("  p99 {}", format_duration(p99));
     }
     line += &format!("  {} failed", format_integer(progress.failed));
-    if let Some(resident) = progress.resident {
-        line += &format!("  {}", format_mebibytes(resident));
+    if let Some(resident_bytes) = progress.resident_bytes {
+        line += &format!("  {}", format_mebibytes(resident_bytes));
     }
     line
 }
@@ -55,14 +54,16 @@ mod tests {
             per_second: 12_345.6,
             p99: Some(Duration::from_micros(1_234)),
             failed: 7,
-            resident: Some(64 << 20),
+            resident_bytes: Some(64 << 20),
         };
         let expected =
             "██████░░░░░░░░░░░░░░░░░░  25 %  45m left  12,345/s  p99 1.23 ms  7 failed  64.0 MiB";
         assert_eq!(line(&progress), expected);
         let overdue = Progress {
             total_duration: Duration::from_secs(1),
-            ..Progress { p99: None, resident: None, ..progress }
+            p99: None,
+            resident_bytes: None,
+            ..progress
         };
         assert!(line(&overdue).contains("████ 100 %  0s left"), "{}", line(&overdue));
     }

@@ -40,10 +40,10 @@ impl SoakCluster for Cluster {
     async fn inject_faults(
         self: Arc<Self>,
         seed: u64,
-        mean: Duration,
+        mean_interval: Duration,
         context: RunContext,
     ) -> anyhow::Result<()> {
-        faults::inject_faults(faults::plan(seed, mean), self, context).await
+        faults::inject_faults(faults::plan(seed, mean_interval), self, context).await
     }
 }
 

@@ -26,7 +26,7 @@ use super::workload::{Settings, Workload};
 const DEFAULT_THREADS: u32 = 2;
 
 /// The number of histogram values, and of counter pairs, that one operation records.
-const BATCH: u64 = 64;
+const BATCH_SIZE: u64 = 64;
 
 /// The mean lifetime of a recording thread. When a thread exits, its shard (the storage into which
 /// it recorded) is reused by a later thread.
@@ -93,7 +93,7 @@ impl Handles {
     fn record_batch(&self, payload: u64, random: &mut Random, sizes: &Values, tally: &mut Tally) {
         self.started.inc();
         self.balance.add(payload as i64);
-        for number in 0..BATCH {
+        for number in 0..BATCH_SIZE {
             let size = sizes.draw(random, number);
             self.sizes.record(size);
             tally.sizes += 1;
@@ -103,20 +103,20 @@ impl Handles {
             guard.add(&self.pairs[1], 1);
         }
         let peer = (payload % PEERS).to_string();
-        self.by_peer.at([peer.as_str()]).add(BATCH);
+        self.by_peer.at([peer.as_str()]).add(BATCH_SIZE);
         self.balance.add(-(payload as i64));
         self.finished.inc();
         tally.batches += 1;
-        tally.pairs += BATCH;
-        tally.by_peer += BATCH;
+        tally.pairs += BATCH_SIZE;
+        tally.by_peer += BATCH_SIZE;
     }
 }
 
 /// Checks that no more batches finished than started, and that the paired counters are equal.
 fn check_invariants(snapshot: &Snapshot) -> anyhow::Result<()> {
     let count = |name: &str| snapshot.counter(name).unwrap_or(0);
-    let (started, finished) =
-        (count("soak_batches_started_total"), count("soak_batches_finished_total"));
+    let started = count("soak_batches_started_total");
+    let finished = count("soak_batches_finished_total");
     ensure!(
         finished <= started,
         "a snapshot shows {finished} batches finished of {started} started"
@@ -148,7 +148,8 @@ impl Workload for RecordWorkload {
     async fn start(settings: &Settings) -> anyhow::Result<Self> {
         let handles = Handles::register(settings.registry()).context("cannot register metrics")?;
         let count = settings.clients.unwrap_or(DEFAULT_THREADS);
-        let (is_stopped, tally) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()));
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let tally = Arc::new(Mutex::default());
         let mut clients = Vec::new();
         for number in 0..count {
             let payloads = Values::uniform(0, 1 << 20)?;
@@ -175,8 +176,8 @@ impl Workload for RecordWorkload {
     }
 
     async fn check(&mut self) -> anyhow::Result<()> {
-        if let Some(ended) = self.clients.iter().position(JoinHandle::is_finished) {
-            let client = self.clients.swap_remove(ended);
+        if let Some(index) = self.clients.iter().position(JoinHandle::is_finished) {
+            let client = self.clients.swap_remove(index);
             join(client)?;
             bail!("a thread exited unexpectedly");
         }
@@ -190,20 +191,20 @@ impl Workload for RecordWorkload {
         // Relaxed: the flag publishes no other data.
         self.is_stopped.store(true, Ordering::Relaxed);
         let Self { clients, engine, tally, .. } = self;
-        let joined = tokio::task::spawn_blocking(move || clients.into_iter().try_for_each(join));
-        joined.await.context("cannot join the threads")??;
+        let join_task = tokio::task::spawn_blocking(move || clients.into_iter().try_for_each(join));
+        join_task.await.context("cannot join the threads")??;
         let snapshot = engine.refresh();
         check_invariants(&snapshot)?;
         let expected = *tally.lock();
         let sizes = snapshot.histogram("soak_size")?;
-        let counted = Tally {
+        let actual = Tally {
             batches: snapshot.counter("soak_batches_finished_total")?,
             pairs: snapshot.counter("soak_first_of_pair_total")?,
             sizes: sizes.count(),
             size_sum: sizes.sum(),
             by_peer: snapshot.counter("soak_by_peer_total").unwrap_or(0),
         };
-        ensure!(counted == expected, "the engine has {counted:?}, but {expected:?} was recorded");
+        ensure!(actual == expected, "the engine has {actual:?}, but {expected:?} was recorded");
         let balance = snapshot.up_down_counter("soak_balance")?;
         ensure!(balance == 0, "the balance is {balance} instead of 0");
         Ok(())
@@ -234,7 +235,7 @@ impl Client {
             let mut random = Random::stream(self.seed, "record", stream);
             let lifetime = MEAN_LIFETIME.mul_f64(random.exponential());
             // Use a new thread, so that shards are released and reused.
-            let recorded = std::thread::scope(|scope| {
+            let tally = std::thread::scope(|scope| {
                 let record_for = || self.record_for(lifetime, &mut random, &sizes);
                 let worker = std::thread::Builder::new().name("soak-worker".to_owned());
                 let worker =
@@ -242,11 +243,11 @@ impl Client {
                 worker.join().map_err(|_| anyhow::anyhow!("a recording thread panicked"))
             })?;
             let mut total = self.tally.lock();
-            total.batches += recorded.batches;
-            total.pairs += recorded.pairs;
-            total.sizes += recorded.sizes;
-            total.size_sum += recorded.size_sum;
-            total.by_peer += recorded.by_peer;
+            total.batches += tally.batches;
+            total.pairs += tally.pairs;
+            total.sizes += tally.sizes;
+            total.size_sum += tally.size_sum;
+            total.by_peer += tally.by_peer;
             // Step by the number of clients, so that no two threads share a random stream.
             stream += self.client_count;
         }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use tachometer::testing::ProcessMemory;
 
 use crate::summary::{Distribution, write_distributions, write_events, write_facts};
@@ -32,23 +32,14 @@ impl MemoryReading {
 const MEMORY_ROWS: usize = 24;
 
 /// Whether a soak test passed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Verdict {
     Passed,
     /// Interrupted before its end, with no failure until then.
     Stopped,
-    /// Failed, with one message per reason.
-    Failed(Vec<String>),
-}
-
-impl Serialize for Verdict {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(match self {
-            Self::Passed => "passed",
-            Self::Stopped => "stopped",
-            Self::Failed(_) => "failed",
-        })
-    }
+    /// Failed, for the reasons in [`Report::errors`].
+    Failed,
 }
 
 /// The result of a soak test.
@@ -69,13 +60,14 @@ pub struct Report {
     pub memory: Vec<MemoryReading>,
     pub events: Vec<TimedEvent>,
     /// The number of events dropped because the timeline was full.
-    pub events_not_kept: u64,
+    #[serde(rename = "events_not_kept")]
+    pub dropped_events: u64,
 }
 
 impl Report {
     /// Joins the reasons for a failure into one message.
-    pub fn error(&self) -> Option<String> {
-        (!self.errors.is_empty()).then(|| self.errors.join("; "))
+    pub fn error_message(&self) -> String {
+        self.errors.join("; ")
     }
 }
 
@@ -84,7 +76,7 @@ impl fmt::Display for Report {
         let verdict = match self.status {
             Verdict::Passed => "passed",
             Verdict::Stopped => "stopped early",
-            Verdict::Failed(_) => "failed",
+            Verdict::Failed => "failed",
         };
         writeln!(f, "soak of {}, seed {}: {verdict}", self.workload, self.seed)?;
         for error in &self.errors {
@@ -105,15 +97,12 @@ impl fmt::Display for Report {
         let is_shown = |index: &usize| index.is_multiple_of(step) || index + 1 == count;
         for index in (0..count).filter(is_shown) {
             let MemoryReading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
-            let (resident, virtual_size) =
-                (format_mebibytes(*resident_bytes), format_mebibytes(*virtual_bytes));
-            writeln!(
-                f,
-                "{:>10.1}s{resident:>15}{virtual_size:>14}{threads:>10}",
-                at.as_secs_f64()
-            )?;
+            let seconds = at.as_secs_f64();
+            let resident = format_mebibytes(*resident_bytes);
+            let virtual_size = format_mebibytes(*virtual_bytes);
+            writeln!(f, "{seconds:>10.1}s{resident:>15}{virtual_size:>14}{threads:>10}")?;
         }
-        write_events(f, &self.events, self.events_not_kept)
+        write_events(f, &self.events, self.dropped_events)
     }
 }
 
@@ -131,7 +120,7 @@ mod tests {
         let report = Report {
             workload: "raft",
             seed: 42,
-            status: Verdict::Failed(Vec::new()),
+            status: Verdict::Failed,
             errors: vec!["too slow".to_owned(), "too large".to_owned()],
             duration: Duration::from_secs(60),
             operations: 60_006,
@@ -141,7 +130,7 @@ mod tests {
             latency: None,
             memory: vec![reading(0, 10), reading(60, 12)],
             events: Vec::new(),
-            events_not_kept: 0,
+            dropped_events: 0,
         };
         let expected = "\
 soak of raft, seed 42: failed
@@ -169,7 +158,7 @@ memory            resident       virtual   threads
             "{text}"
         );
         assert!(text.contains("1440.0 MiB"), "the last reading is shown: {text}");
-        assert_eq!(report.error().as_deref(), Some("too slow; too large"));
+        assert_eq!(report.error_message(), "too slow; too large");
         let json = serde_json::to_value(&report).unwrap();
         assert_eq!((&json["status"], &json["seconds"]), (&"failed".into(), &60.0.into()));
         assert_eq!(

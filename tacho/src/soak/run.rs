@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use tachometer::testing::ProcessMemory;
-use tachometer::testing::artifact::Artifact;
+use tachometer::testing::artifact::{Artifact, ArtifactBuilder};
 use tachometer::{Engine, Registry, Snapshot};
 use tokio::time::MissedTickBehavior;
 
@@ -17,8 +17,8 @@ use super::progress::{self, Progress};
 use super::record::RecordWorkload;
 use super::report::{MemoryReading, Report, Verdict};
 use super::workload::{Settings, Workload};
-use crate::live::StatusPrinter;
 use crate::run::{StopReason, wait_for_stop};
+use crate::status_line::StatusPrinter;
 use crate::terminal;
 use crate::text::rate;
 use crate::timeline::Timeline;
@@ -27,9 +27,14 @@ use crate::{hotstuff, raft, report};
 /// The interval between checks of the workload.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The interval between memory readings and limit checks, and the maximum interval between progress
-/// lines when standard error is not a terminal.
-const MINUTE: Duration = Duration::from_secs(60);
+/// The interval between memory readings and limit checks.
+const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The maximum interval between progress lines when standard error is not a terminal.
+const MAX_LINE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The maximum time before the baseline for memory growth is read.
+const MAX_WARM_UP: Duration = Duration::from_secs(60);
 
 /// The maximum number of memory readings kept for the report.
 const MAX_MEMORY_READINGS: usize = 2_000;
@@ -62,7 +67,7 @@ struct Soak<'a> {
 
 async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let seed = args.seed.unwrap_or_else(random_seed);
-    terminal::note_line(format_args!("soak of {}, seed {seed}", W::NAME));
+    terminal::log_line(format_args!("soak of {}, seed {seed}", W::NAME));
     // Create the artifact first, so that an unwritable file is reported before anything starts.
     let artifact = match &args.artifact {
         Some(file) => Some(artifact_builder::<W>(args, seed).create(file)?),
@@ -99,10 +104,7 @@ fn random_seed() -> u64 {
     RandomState::new().hash_one(std::process::id()) % 1_000_000_000
 }
 
-fn artifact_builder<W: Workload>(
-    args: &SoakArgs,
-    seed: u64,
-) -> tachometer::testing::artifact::ArtifactBuilder {
+fn artifact_builder<W: Workload>(args: &SoakArgs, seed: u64) -> ArtifactBuilder {
     let mut builder = Artifact::builder(format!("soak {}", W::NAME)).seed(seed).watch_process();
     builder = builder.fact("for", humantime::format_duration(args.duration).to_string());
     builder = builder.fact("workers", u32::from(args.workers));
@@ -123,7 +125,7 @@ async fn start_workload<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Resu
         seed,
         clients: args.clients,
         rate: args.rate,
-        faults: args.faults.0,
+        mean_fault_interval: args.faults.0,
         log: args.log,
         folder: args.folder.clone(),
         operations: Operations::register(&registry)?,
@@ -141,16 +143,17 @@ impl Soak<'_> {
         // Read the memory usage first, because stopping the workload frees some memory.
         self.read_memory();
         let stop_result = workload.stop().await;
-        let last = self.engine.stop();
+        let last_snapshot = self.engine.stop();
         self.report_events();
-        let results = self.results(&last);
-        let (end, mut errors) = match watch_result {
-            Ok((end, violations)) => (Some(end), violations),
-            Err(error) => (None, vec![format!("{error:#}")]),
-        };
-        errors.extend(stop_result.err().map(|error| format!("{error:#}")));
+        let results = self.results(&last_snapshot);
+
+        let was_interrupted = matches!(watch_result, Ok(StopReason::Interrupted));
+        let mut errors = watch_result.err().unwrap_or_default();
+        if let Err(error) = stop_result {
+            errors.push(format!("{error:#}"));
+        }
         if errors.is_empty() {
-            errors.extend(self.limits.violations(&results));
+            errors = self.limits.violations(&results);
         }
         if results.succeeded == 0 {
             errors.push(format!("no operation succeeded in {duration:.1?}"));
@@ -158,11 +161,14 @@ impl Soak<'_> {
         if let Some(panics @ 1..) = self.artifact.as_ref().map(Artifact::panics) {
             errors.push(format!("{panics} threads panicked; their messages are in the artifact"));
         }
-        let status = match end {
-            _ if !errors.is_empty() => Verdict::Failed(errors.clone()),
-            Some(StopReason::Interrupted) => Verdict::Stopped,
-            _ => Verdict::Passed,
+        let status = if !errors.is_empty() {
+            Verdict::Failed
+        } else if was_interrupted {
+            Verdict::Stopped
+        } else {
+            Verdict::Passed
         };
+
         let per_second = rate(results.succeeded, duration);
         let report = Report {
             workload: W::NAME,
@@ -174,66 +180,63 @@ impl Soak<'_> {
             succeeded: results.succeeded,
             failed: results.failed,
             per_second,
-            latency: report::distribution(&last, "latency", LATENCY, &[]),
+            latency: report::distribution(&last_snapshot, "latency", LATENCY, &[]),
             memory: self.memory,
             events: self.timeline.events_from(0),
-            events_not_kept: self.timeline.dropped(),
+            dropped_events: self.timeline.dropped(),
         };
         if let Some(artifact) = self.artifact {
-            end_artifact(artifact, &report, &last)?;
+            end_artifact(artifact, &report, &last_snapshot)?;
         }
         Ok(report)
     }
 
-    /// Monitors the run until it ends. Returns how it ended and the exceeded limits, or an error if
-    /// the workload failed.
-    async fn watch<W: Workload>(
-        &mut self,
-        workload: &mut W,
-    ) -> anyhow::Result<(StopReason, Vec<String>)> {
+    /// Monitors the run until it ends. If the workload fails or exceeds a limit, returns one
+    /// message for each problem.
+    async fn watch<W: Workload>(&mut self, workload: &mut W) -> Result<StopReason, Vec<String>> {
         let total_duration = self.args.duration;
         let printer = StatusPrinter::stderr();
-        let line_interval = MINUTE.min(total_duration / 10).max(CHECK_INTERVAL);
-        let warm_up = MINUTE.min(total_duration / 10);
+        let line_interval = (total_duration / 10).clamp(CHECK_INTERVAL, MAX_LINE_INTERVAL);
+        let warm_up = MAX_WARM_UP.min(total_duration / 10);
         let end = wait_for_stop(Some(total_duration));
         tokio::pin!(end);
         let mut ticks = tokio::time::interval(CHECK_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.read_memory();
         let mut previous = self.engine.snapshot();
-        let mut next_limit_check = MINUTE;
+        let mut next_limit_check = LIMIT_CHECK_INTERVAL;
         let mut next_line = Duration::ZERO;
+
         let result = loop {
             tokio::select! {
-                ended = &mut end => break ended.map(|end| (end, Vec::new())),
+                result = &mut end => break result.map_err(|error| vec![format!("{error:#}")]),
                 _ = ticks.tick() => {}
             }
             if let Err(error) = workload.check().await {
-                break Err(error);
+                break Err(vec![format!("{error:#}")]);
             }
-            let (now, elapsed) = (self.engine.snapshot(), self.timeline.elapsed());
+
+            let snapshot = self.engine.snapshot();
+            let elapsed = self.timeline.elapsed();
             if self.baseline_memory.is_none() && elapsed >= warm_up {
                 self.baseline_memory = self.read_memory();
             }
             if let Some(artifact) = &self.artifact {
-                artifact.metrics(&now);
+                artifact.metrics(&snapshot);
             }
             let events = self.report_events();
             if printer.overwrites() || elapsed >= next_line || !events.is_empty() {
-                let line = progress::line(&progress(&previous, &now, elapsed, total_duration));
-                printer.show_line(&events, &line);
+                let line = progress::line(&progress(&previous, &snapshot, elapsed, total_duration));
+                printer.show(&events, &line);
                 next_line = elapsed + line_interval;
-                // The next line shows the changes since `now`. The engine has its own timer, so
-                // there may be no newer snapshot by then.
-                previous = now.clone();
+                previous = snapshot.clone();
             }
             if elapsed >= next_limit_check {
-                next_limit_check += MINUTE;
+                next_limit_check += LIMIT_CHECK_INTERVAL;
                 self.read_memory();
-                let violations = self.limits.violations(&self.results(&now));
+                let violations = self.limits.violations(&self.results(&snapshot));
                 if !violations.is_empty() {
-                    // The stop reason does not matter here, because a violation fails the run.
-                    break Ok((StopReason::Elapsed, violations));
+                    break Err(violations);
                 }
             }
         };
@@ -252,11 +255,7 @@ impl Soak<'_> {
         let memory = ProcessMemory::read()?;
         if self.memory.len() == MAX_MEMORY_READINGS {
             // Drop every second reading, which halves the resolution.
-            let mut number = 0;
-            self.memory.retain(|_| {
-                number += 1;
-                number % 2 == 1
-            });
+            self.memory = self.memory.iter().step_by(2).copied().collect();
         }
         self.memory.push(MemoryReading::new(self.timeline.elapsed(), memory));
         if let Some(artifact) = &self.artifact {
@@ -281,26 +280,31 @@ impl Soak<'_> {
 /// Computes the values of a progress line. The rate and latency cover the time since `previous`.
 fn progress(
     previous: &Snapshot,
-    now: &Snapshot,
+    snapshot: &Snapshot,
     elapsed: Duration,
     total_duration: Duration,
 ) -> Progress {
-    let since = now.since(previous);
-    let latency = since.histogram(LATENCY).ok();
-    let (succeeded_before, totals) = (results(previous).succeeded, results(now));
+    let delta = snapshot.since(previous);
+    let latency = delta.histogram(LATENCY).ok();
+    let succeeded_before = results(previous).succeeded;
+    let totals = results(snapshot);
     Progress {
         elapsed,
         total_duration,
-        per_second: rate(totals.succeeded.saturating_sub(succeeded_before), since.span()),
+        per_second: rate(totals.succeeded.saturating_sub(succeeded_before), delta.span()),
         p99: latency.and_then(|latency| latency.quantile_duration(0.99)),
         failed: totals.failed,
-        resident: ProcessMemory::read().map(|memory| memory.resident_bytes),
+        resident_bytes: ProcessMemory::read().map(|memory| memory.resident_bytes),
     }
 }
 
 /// Writes the last snapshot, the totals and the verdict to the artifact.
-fn end_artifact(artifact: Artifact, report: &Report, last: &Arc<Snapshot>) -> anyhow::Result<()> {
-    artifact.metrics(last);
+fn end_artifact(
+    artifact: Artifact,
+    report: &Report,
+    last_snapshot: &Arc<Snapshot>,
+) -> anyhow::Result<()> {
+    artifact.metrics(last_snapshot);
     artifact.fact("operations", report.operations as f64);
     artifact.fact("succeeded", report.succeeded as f64);
     artifact.fact("failed", report.failed as f64);
@@ -308,7 +312,7 @@ fn end_artifact(artifact: Artifact, report: &Report, last: &Arc<Snapshot>) -> an
     match &report.status {
         Verdict::Passed => artifact.pass()?,
         Verdict::Stopped => artifact.stop()?,
-        Verdict::Failed(_) => artifact.fail(report.error().unwrap_or_default())?,
+        Verdict::Failed => artifact.fail(report.error_message())?,
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ pub struct Settings {
     /// Total operations per second, or `None` to send each one as soon as the last completes.
     pub rate: Option<f64>,
     /// The mean time between faults, or `None` for no faults.
-    pub faults: Option<Duration>,
+    pub mean_fault_interval: Option<Duration>,
     /// Where the nodes of the Raft workload store their log.
     pub log: LogKind,
     /// The parent of temporary directories, or `None` for the system's default.

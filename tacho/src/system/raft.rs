@@ -193,8 +193,8 @@ fn spawn_faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) 
     if let Some(interval) = args.kill_leader_every {
         tasks.spawn(kills::kill_leaders(nodes.clone(), interval, context.clone()));
     }
-    if let Some(span) = args.isolate_follower {
-        tasks.spawn(isolation::isolate_followers(nodes.clone(), span, context.clone()));
+    if let Some(duration) = args.isolate_follower {
+        tasks.spawn(isolation::isolate_followers(nodes.clone(), duration, context.clone()));
     }
     if let Some(stall) = args.stall {
         tasks.spawn(stalls::stall_leaders(nodes.clone(), stall, context.clone()));

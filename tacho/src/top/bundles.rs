@@ -32,8 +32,6 @@ pub(super) struct PanelSpec {
     pub metric: String,
     pub labels: Vec<Label>,
     pub title: String,
-    /// The question that the panel helps an operator to answer.
-    pub question: String,
     /// The type of chart, such as `lines`, `heatmap` or `timeline`.
     pub kind: String,
     pub unit: String,

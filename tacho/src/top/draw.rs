@@ -1,18 +1,16 @@
 //! Draws one screen from the process's data and the user's selection.
 
-use std::time::Duration;
-
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
-use ratatui::style::{Color, Modifier, Style, Stylize};
+use ratatui::style::{Color, Style, Stylize};
 use ratatui::text::{Line as Row, Span};
 use ratatui::widgets::{Block, BorderType, Paragraph, Wrap};
 
-use super::figures;
+use super::format::format_value;
 use super::state::State;
 use super::view::{Alert, Line, Panel, View};
 use crate::terminal::needs_escape;
-use crate::text::format_integer;
+use crate::text::{format_integer, format_whole_seconds};
 
 /// The maximum number of alerts shown. The rest are only counted.
 const MAX_ALERTS: usize = 5;
@@ -51,9 +49,9 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         Constraint::Min(3),
         Constraint::Length(1),
     ];
-    let [head, alert_area, tabs, query_area, panels, foot] =
+    let [heading_area, alert_area, tabs, query_area, panels, help_area] =
         Layout::vertical(parts).areas(frame.area());
-    frame.render_widget(Paragraph::new(heading(view, state)), head);
+    frame.render_widget(Paragraph::new(heading(view, state)), heading_area);
     frame.render_widget(Paragraph::new(alerts), alert_area);
     frame.render_widget(Paragraph::new(tab_line(view, state, tabs.width)), tabs);
     match &view.query_result {
@@ -62,7 +60,7 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         None => {}
     }
     let last_panel = draw_panels(frame, view, state, panels);
-    frame.render_widget(Paragraph::new(key_help(view, state, last_panel)), foot);
+    frame.render_widget(Paragraph::new(key_help(view, state, last_panel)), help_area);
     // Ratatui drops control characters, but not bidirectional controls, so remove those here. They
     // cannot be escaped instead, because the escaped text would not fit in one cell.
     for cell in &mut frame.buffer_mut().content {
@@ -88,13 +86,13 @@ fn severity_style(name: &str) -> Style {
 fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     let health = &view.health;
     let mut first = vec![Span::from(view.url.as_str()).bold(), Span::from(" ")];
-    if let Some(why) = &view.poll_error {
+    if let Some(reason) = &view.poll_error {
         first.push(Span::styled(" GONE ", severity_style("failing")));
-        first.push(Span::from(format!(" {why}")).red());
+        first.push(Span::from(format!(" {reason}")).red());
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
     if view.is_unresponsive() {
-        let waited = figures::format_whole_seconds(view.since_last_response);
+        let waited = format_whole_seconds(view.since_last_response);
         first.push(Span::styled(format!(" NO RESPONSE for {waited} "), severity_style("failing")));
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
@@ -104,12 +102,11 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::styled(" STALE ", severity_style("failing")));
     }
     if let Some((end, ago)) = health.history_end() {
-        let (end, ago) =
-            (humantime::format_rfc3339_seconds(end), figures::format_whole_seconds(ago));
+        let end = humantime::format_rfc3339_seconds(end);
+        let ago = format_whole_seconds(ago);
         first.push(Span::from(format!(" as of {end}, {ago} ago")).bold());
     } else if let Some(age) = health.age_seconds {
-        first
-            .push(Span::from(format!(" data {} old", figures::format_value(age, "seconds"))).dim());
+        first.push(Span::from(format!(" data {} old", format_value(age, "seconds"))).dim());
     }
     if let Some(generation) = health.generation {
         first.push(Span::from(format!("  generation {generation}")).dim());
@@ -118,17 +115,16 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::from("  "));
         first.push(Span::styled(" PAUSED ", severity_style("warning")));
     }
+
     let mut second: Vec<Span<'_>> = Vec::new();
     for component in &health.components {
+        let status = component.display_status();
         second.push(Span::from(format!("{} ", component.name)));
-        second.push(Span::styled(
-            component.display_status(),
-            severity_style(component.display_status()),
-        ));
+        second.push(Span::styled(status, severity_style(status)));
         second.push(Span::from("  "));
     }
-    if let Some(why) = &health.why {
-        second.push(Span::from(why.as_str()).dim());
+    if let Some(reason) = &health.reason {
+        second.push(Span::from(reason.as_str()).dim());
     }
     vec![Row::from(first), Row::from(second)]
 }
@@ -139,8 +135,9 @@ fn alerts(view: &View) -> Vec<Row<'_>> {
         Row::from(vec![Span::styled(label, severity_style("warning")), Span::from(text)])
     };
     let degraded = view.health.degraded.iter().take(MAX_ALERTS);
-    let mut rows: Vec<_> =
-        degraded.map(|degradation| problem("degraded", format!(" {}", degradation.what))).collect();
+    let mut rows: Vec<_> = degraded
+        .map(|degradation| problem("degraded", format!(" {}", degradation.description)))
+        .collect();
     match &view.alerts_error {
         Some(error) => rows.push(problem("unknown ", format!(" Cannot read the alerts: {error}"))),
         None => rows.extend(alert_rows(&view.alerts)),
@@ -152,43 +149,36 @@ fn alert_rows(alerts: &[Alert]) -> Vec<Row<'_>> {
     if alerts.is_empty() {
         return vec![Row::from("No alerts.").dim()];
     }
-    let mut rows: Vec<Row<'_>> = alerts
-        .iter()
-        .take(MAX_ALERTS)
-        .map(|alert| {
-            let style = match &*alert.state {
-                "firing" => severity_style(&alert.severity),
-                _ => Style::new().dim(),
-            };
-            let age = alert.age.and_then(|age| Duration::try_from_secs_f64(age).ok());
-            let age = age.map(figures::format_whole_seconds);
-            let others = match alert.other_alerts {
-                0 => String::new(),
-                count => format!(" +{count}"),
-            };
-            // Put the node or labels first, so that a narrow terminal does not cut them off.
-            let subject = alert.node.as_deref().unwrap_or(&alert.labels);
-            Row::from(vec![
-                Span::styled(format!("{:8} ", alert.state), style),
-                Span::styled(format!("{:9}", alert.severity), style),
-                Span::from(if subject.is_empty() { String::new() } else { format!("{subject} ") })
-                    .bold(),
-                Span::from(match alert.groups {
-                    0 | 1 => String::new(),
-                    groups => format!("({} groups) ", format_integer(groups as u64)),
-                }),
-                Span::from(alert.summary.as_str()),
-                Span::from(age.map_or(String::new(), |age| format!(" for {age}"))).dim(),
-                Span::from(format!("  {}{others}", alert.name)).dim(),
-            ])
-        })
-        .collect();
+    let mut rows: Vec<Row<'_>> = alerts.iter().take(MAX_ALERTS).map(alert_row).collect();
     if alerts.len() > MAX_ALERTS {
         let pending = alerts[MAX_ALERTS..].iter().filter(|alert| alert.state != "firing").count();
         let pending = if pending == 0 { String::new() } else { format!(", {pending} pending") };
         rows.push(Row::from(format!("… and {} more{pending}", alerts.len() - MAX_ALERTS)).dim());
     }
     rows
+}
+
+fn alert_row(alert: &Alert) -> Row<'_> {
+    let style =
+        if alert.state == "firing" { severity_style(&alert.severity) } else { Style::new().dim() };
+    let mut spans = vec![Span::styled(format!("{:8} {:9}", alert.state, alert.severity), style)];
+    // Put the node or labels first, so that a narrow terminal does not cut them off.
+    let subject = alert.node.as_deref().unwrap_or(&alert.labels);
+    if !subject.is_empty() {
+        spans.push(Span::from(format!("{subject} ")).bold());
+    }
+    if alert.groups > 1 {
+        spans.push(Span::from(format!("({} groups) ", format_integer(alert.groups as u64))));
+    }
+    spans.push(Span::from(alert.summary.as_str()));
+    if let Some(age) = alert.age {
+        spans.push(Span::from(format!(" for {}", format_whole_seconds(age))).dim());
+    }
+    spans.push(Span::from(format!("  {}", alert.name)).dim());
+    if alert.other_alerts > 0 {
+        spans.push(Span::from(format!(" +{}", alert.other_alerts)).dim());
+    }
+    Row::from(spans)
 }
 
 /// Draws the tab bar, scrolled to include the selected tab.
@@ -205,12 +195,8 @@ fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
     if first > 0 {
         spans.push(Span::from("‹ ").dim());
     }
-    for (nth, tab) in view.tabs.iter().enumerate().skip(first) {
-        let style = if nth == state.tab() {
-            Style::new().add_modifier(Modifier::REVERSED)
-        } else {
-            Style::new().add_modifier(Modifier::DIM)
-        };
+    for (index, tab) in view.tabs.iter().enumerate().skip(first) {
+        let style = if index == state.tab() { Style::new().reversed() } else { Style::new().dim() };
         spans.push(Span::styled(tab.as_str(), style));
         spans.push(Span::from("  "));
     }
@@ -230,7 +216,7 @@ fn key_help<'a>(view: &View, state: &'a State, last_panel: usize) -> Row<'a> {
     }
     let range = humantime::format_duration(state.range()).to_string();
     let total = view.panels.len();
-    let visible = if last_panel - state.first_panel.min(last_panel) < total {
+    let visible = if last_panel.saturating_sub(state.first_panel) < total {
         format!(" {}–{last_panel} of {total}", state.first_panel + 1)
     } else {
         String::new()
@@ -254,7 +240,7 @@ fn height(panel: &Panel) -> u16 {
     let limit = if panel.kind == "timeline" { MAX_TIMELINE_LINES } else { MAX_LINES };
     // If some lines are left out, one more row shows their number.
     let lines = panel.lines.len().clamp(1, limit)
-        + usize::from(panel.lines.len() > limit || panel.omitted > 0);
+        + usize::from(panel.lines.len() > limit || panel.omitted_series > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
 }
 
@@ -295,32 +281,26 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
     let inner = block.inner(area);
     frame.render_widget(block, area);
-    let total = panel.lines.len() + panel.omitted;
+
+    let total = panel.lines.len() + panel.omitted_series;
     let available_rows = usize::from(inner.height);
     // With space for only one row, show a line rather than the number of omitted lines.
     let visible_count =
         if total <= available_rows { total } else { available_rows.saturating_sub(1).max(1) };
     let visible_count = visible_count.min(panel.lines.len());
-    let lines: Vec<(&Line, String)> = panel
-        .lines
-        .iter()
-        .take(visible_count)
-        .map(|line| (line, format_latest(panel, line)))
-        .collect();
-    let widest = |width: fn(&(&Line, String)) -> usize| lines.iter().map(width).max().unwrap_or(0);
-    let name_width = widest(|(line, _)| line.name.chars().count()).min(MAX_NAME_WIDTH);
-    let value_width = widest(|(_, value)| value.chars().count());
-    let mut rows: Vec<Row<'_>> = lines
-        .iter()
-        .map(|(line, latest)| {
-            line_row(panel, line, name_width, inner.width, format!("{latest:>value_width$}"))
-        })
-        .collect();
+    let lines = &panel.lines[..visible_count];
+    let values: Vec<String> = lines.iter().map(|line| format_latest(panel, line)).collect();
+    let name_width = lines.iter().map(|line| line.name.chars().count()).max().unwrap_or(0);
+    let value_width = values.iter().map(|value| value.chars().count()).max().unwrap_or(0);
+
+    let mut rows = Vec::new();
+    for (line, value) in lines.iter().zip(values) {
+        let value = format!("{value:>value_width$}");
+        rows.push(line_row(panel, line, name_width.min(MAX_NAME_WIDTH), inner.width, value));
+    }
     if total > visible_count && inner.height > 1 {
-        rows.push(
-            Row::from(format!("… and {} more", format_integer((total - visible_count) as u64)))
-                .dim(),
-        );
+        let hidden_count = format_integer((total - visible_count) as u64);
+        rows.push(Row::from(format!("… and {hidden_count} more")).dim());
     }
     if panel.lines.is_empty() {
         rows.push(match &panel.error {
@@ -333,10 +313,10 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
 
 /// Formats the latest value of a line.
 fn format_latest(panel: &Panel, line: &Line) -> String {
-    match (line.last(), panel.states.is_empty()) {
-        (None, _) => "-".to_owned(),
-        (Some(value), true) => figures::format_value(value, panel.unit_of(line)),
-        (Some(value), false) => state_name(panel, value),
+    match line.last() {
+        None => "-".to_owned(),
+        Some(value) if panel.states.is_empty() => format_value(value, panel.unit_of(line)),
+        Some(value) => state_name(panel, value),
     }
 }
 
@@ -384,16 +364,16 @@ fn shorten(name: &str, limit: usize) -> String {
     }
 }
 
-/// Resamples `points` to `cell_count` cells. `pick` combines the points that share a cell.
+/// Resamples `points` to `cell_count` cells. `combine` combines the points that share a cell.
 fn resample(
     points: &[Option<f64>],
     cell_count: usize,
-    pick: impl Fn(&[Option<f64>]) -> Option<f64>,
+    combine: impl Fn(&[Option<f64>]) -> Option<f64>,
 ) -> Vec<Option<f64>> {
-    let cell = |nth: usize| {
-        let from = nth * points.len() / cell_count;
-        let to = ((nth + 1) * points.len() / cell_count).max(from + 1);
-        pick(points.get(from..to).unwrap_or_default())
+    let cell = |index: usize| {
+        let from = index * points.len() / cell_count;
+        let to = ((index + 1) * points.len() / cell_count).max(from + 1);
+        combine(points.get(from..to).unwrap_or_default())
     };
     (0..cell_count).map(cell).collect()
 }
@@ -407,16 +387,17 @@ fn state_index(panel: &Panel, value: f64) -> Option<usize> {
 }
 
 fn state_name(panel: &Panel, value: f64) -> String {
-    state_index(panel, value).map_or_else(|| value.to_string(), |nth| panel.states[nth].1.clone())
+    state_index(panel, value)
+        .map_or_else(|| value.to_string(), |index| panel.states[index].1.clone())
 }
 
 /// Draws a state as its first letter on a coloured background.
 fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
     let Some(value) = point else { return Span::from(" ") };
     match state_index(panel, value) {
-        Some(nth) => {
-            let letter: String = panel.states[nth].1.chars().take(1).collect();
-            Span::styled(letter, Style::new().bg(COLOURS[nth % COLOURS.len()]).fg(Color::Black))
+        Some(index) => {
+            let letter: String = panel.states[index].1.chars().take(1).collect();
+            Span::styled(letter, Style::new().bg(COLOURS[index % COLOURS.len()]).fg(Color::Black))
         }
         None => Span::from("?"),
     }

@@ -1,14 +1,14 @@
 //! `tacho top`: shows a running process's health, alerts and panels in the terminal.
 //!
-//! `feed` polls the process, `view` holds its data, and `state` holds the user's selection. `draw`
-//! renders the data and the selection, and `figures` formats numbers. `bundles` describes the
+//! `poller` polls the process, `view` holds its data, and `state` holds the user's selection.
+//! `draw` renders the data and the selection, and `format` formats numbers. `bundles` describes the
 //! panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
 
 mod alerts;
 mod bundles;
 mod draw;
-mod feed;
-mod figures;
+mod format;
+mod poller;
 mod state;
 mod view;
 mod worst;
@@ -25,14 +25,14 @@ use ratatui::crossterm::SynchronizedUpdate as _;
 use ratatui::crossterm::event::{self, Event, KeyEventKind};
 
 use crate::access::{Access, DEFAULT_URL, duration, url};
-use feed::Feed;
+use poller::Poller;
 use state::{Selection, State};
 use view::View;
 
 /// The interval between polls.
-const INTERVAL: Duration = Duration::from_secs(1);
+const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest interval between polls, used after slow queries.
-const LONGEST_INTERVAL: Duration = Duration::from_secs(2);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to wait for a key before redrawing.
 const KEY_POLL_TIMEOUT: Duration = Duration::from_millis(50);
 /// The screen's width and height, in characters, when it is printed as plain text.
@@ -63,10 +63,10 @@ pub struct TopArgs {
 ///
 /// Fails if the process does not respond to the first poll, or the terminal cannot be used.
 pub fn run(args: &TopArgs) -> anyhow::Result<()> {
-    let mut feed = Feed::new(args.access.backend(&args.url)?, &args.url);
+    let mut poller = Poller::new(args.access.backend(&args.url)?, &args.url);
     let mut state = State::new(args.range);
     // Poll before entering the alternate screen, so that a wrong address gives a plain error.
-    let first_view = feed.poll(&state.selection())?;
+    let first_view = poller.poll(&state.selection())?;
     if args.once || !io::stdout().is_terminal() {
         return print(&first_view, &mut state);
     }
@@ -74,7 +74,7 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     let (view_tx, views) = mpsc::channel();
     std::thread::Builder::new()
         .name("tacho-feed".to_owned())
-        .spawn(move || poll_loop(&mut feed, &selections, &view_tx))
+        .spawn(move || poll_loop(&mut poller, &selections, &view_tx))
         .context("cannot start a thread")?;
     let mut terminal = ratatui::try_init().context("cannot use the terminal")?;
     let result = event_loop(&mut terminal, first_view, &mut state, &selection_tx, &views);
@@ -83,16 +83,17 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
 }
 
 /// Polls the process every second, and whenever the selection changes.
-fn poll_loop(feed: &mut Feed, selections: &Receiver<Selection>, views: &Sender<View>) {
+fn poll_loop(poller: &mut Poller, selections: &Receiver<Selection>, views: &Sender<View>) {
     let Ok(mut selection) = selections.recv() else { return };
     loop {
         let started = Instant::now();
-        let view = feed.poll(&selection).unwrap_or_else(|error| feed.disconnected(&error));
+        let view = poller.poll(&selection).unwrap_or_else(|error| poller.disconnected(&error));
         if views.send(view).is_err() {
             return;
         }
         // Slow queries are repeated less often, so that they do not keep the process busy.
-        match selections.recv_timeout(started.elapsed().clamp(INTERVAL, LONGEST_INTERVAL)) {
+        match selections.recv_timeout(started.elapsed().clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL))
+        {
             // Only the latest selection matters.
             Ok(next) => selection = selections.try_iter().last().unwrap_or(next),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
@@ -124,9 +125,11 @@ fn event_loop(
         view.since_last_response = last_response.elapsed();
         state.clamp_to(&view);
         // A synchronized update prevents flicker on terminals that support it.
-        let drawn = io::stdout()
-            .sync_update(|_| terminal.draw(|frame| draw::screen(frame, &view, state)).map(drop));
-        drawn.and_then(|drawn| drawn).context("cannot draw")?;
+        io::stdout()
+            .sync_update(|_| terminal.draw(|frame| draw::screen(frame, &view, state)).map(drop))
+            .flatten()
+            .context("cannot draw")?;
+
         if event::poll(KEY_POLL_TIMEOUT).context("cannot read keyboard input")?
             && let Event::Key(key) = event::read().context("cannot read keyboard input")?
             && key.kind == KeyEventKind::Press
@@ -146,11 +149,11 @@ fn event_loop(
 /// Prints one screen as plain text.
 fn print(view: &View, state: &mut State) -> anyhow::Result<()> {
     state.clamp_to(view);
-    crate::terminal::print(&screen(view, state, PLAIN_SIZE)?)
+    crate::terminal::print(&render_plain(view, state, PLAIN_SIZE)?)
 }
 
 /// Renders a screen of the given size, without colours.
-fn screen(view: &View, state: &State, (width, height): (u16, u16)) -> anyhow::Result<String> {
+fn render_plain(view: &View, state: &State, (width, height): (u16, u16)) -> anyhow::Result<String> {
     let mut terminal = Terminal::new(TestBackend::new(width, height))?;
     terminal.draw(|frame| draw::screen(frame, view, state))?;
     let buffer = terminal.backend().buffer();

@@ -36,7 +36,7 @@ pub struct State {
     range: Duration,
     /// The scroll position: the index of the first visible panel.
     pub first_panel: usize,
-    paused: bool,
+    is_paused: bool,
     expression: Option<String>,
     /// The expression being typed, if the prompt is open.
     prompt_text: Option<String>,
@@ -44,7 +44,14 @@ pub struct State {
 
 impl State {
     pub fn new(range: Duration) -> State {
-        State { tab: 0, range, first_panel: 0, paused: false, expression: None, prompt_text: None }
+        State {
+            tab: 0,
+            range,
+            first_panel: 0,
+            is_paused: false,
+            expression: None,
+            prompt_text: None,
+        }
     }
 
     pub fn selection(&self) -> Selection {
@@ -60,7 +67,7 @@ impl State {
     }
 
     pub fn is_paused(&self) -> bool {
-        self.paused
+        self.is_paused
     }
 
     pub fn prompt_text(&self) -> Option<&str> {
@@ -98,7 +105,7 @@ impl State {
             KeyCode::Char('/') => {
                 self.prompt_text = Some(self.expression.clone().unwrap_or_default())
             }
-            KeyCode::Char(' ') => self.paused = !self.paused,
+            KeyCode::Char(' ') => self.is_paused = !self.is_paused,
             KeyCode::Tab | KeyCode::Right | KeyCode::Char('l') => {
                 self.select_tab((self.tab + 1) % tabs)
             }

@@ -6,10 +6,11 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use tachometer::query::{Labels, SampleRange};
 
-use super::feed::self_reports;
+use super::format::format_value;
+use super::poller::self_reports;
+use super::render_plain;
 use super::state::State;
 use super::view::{Alert, Component, Degradation, Health, Line, Panel, Threshold, View};
-use super::{figures, screen};
 
 fn line(name: &str, points: &[f64]) -> Line {
     Line {
@@ -62,7 +63,7 @@ fn view() -> View {
             severity: "warning".into(),
             summary: "Raft follower 2 lags".into(),
             labels: String::new(),
-            age: Some(12.0),
+            age: Some(Duration::from_secs(12)),
         }],
         tabs: vec!["Overview".into(), "Raft: Commits".into()],
         panels: vec![role, lag, Panel { title: "Nothing".into(), ..Panel::default() }],
@@ -71,7 +72,7 @@ fn view() -> View {
 }
 
 fn render(view: &View, state: &State) -> String {
-    screen(view, state, (110, 24)).unwrap()
+    render_plain(view, state, (110, 24)).unwrap()
 }
 
 #[test]
@@ -121,9 +122,10 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
     // With `rules` present, the process's status already takes its alerts into account.
     view.health.rules = Some(serde::de::IgnoredAny);
     assert_eq!(view.status(), "healthy", "the alert is silenced");
-    (view.alerts[0].state, view.alerts[0].has_pending) = ("pending".into(), true);
+    view.alerts[0].state = "pending".into();
+    view.alerts[0].has_pending = true;
     assert_eq!(view.status(), "pending");
-    view.health.degraded.push(Degradation { what: "the history is full".into() });
+    view.health.degraded.push(Degradation { description: "the history is full".into() });
     assert_eq!(view.status(), "degraded");
     view.alerts_error = Some("timed out".into());
     let text = render(&view, &State::new(Duration::from_secs(300)));
@@ -153,7 +155,7 @@ fn small_terminals_do_not_panic() {
     let mut state = State::new(Duration::from_secs(300));
     state.first_panel = 99;
     for size in [(1, 1), (10, 3), (40, 8), (300, 5)] {
-        screen(&view(), &state, size).unwrap();
+        render_plain(&view(), &state, size).unwrap();
     }
 }
 
@@ -211,28 +213,18 @@ fn replicas_reporting_on_all_nodes_get_one_row_each() {
 }
 
 #[test]
-fn figures_have_their_unit() {
-    let format_value = figures::format_value;
+fn values_are_formatted_with_their_unit() {
     assert_eq!(format_value(0.000_412, "seconds"), "412 µs");
     assert_eq!(format_value(90_061.5, "seconds"), "1day 1h 1m 1s");
     assert_eq!(format_value(-600.0, "seconds"), "-10m");
     assert_eq!(format_value(-1e30, "seconds"), "-1.00e30 s");
-    assert_eq!(
-        (format_value(1536.0, "bytes"), format_value(12.0, "bytes")),
-        ("1.50 KiB".into(), "12 B".into())
-    );
-    assert_eq!(
-        (format_value(0.051, "ratio"), format_value(1_234_567.0, "per_second")),
-        ("5.1 %".into(), "1.23M/s".into())
-    );
-    assert_eq!(
-        (
-            format_value(3.0, "number"),
-            format_value(-0.5, "number"),
-            format_value(f64::NAN, "number")
-        ),
-        ("3".into(), "-0.50".into(), "NaN".into())
-    );
+    assert_eq!(format_value(1536.0, "bytes"), "1.50 KiB");
+    assert_eq!(format_value(12.0, "bytes"), "12 B");
+    assert_eq!(format_value(0.051, "ratio"), "5.1 %");
+    assert_eq!(format_value(1_234_567.0, "per_second"), "1.23M/s");
+    assert_eq!(format_value(3.0, "number"), "3");
+    assert_eq!(format_value(-0.5, "number"), "-0.50");
+    assert_eq!(format_value(f64::NAN, "number"), "NaN");
 }
 
 #[test]
@@ -245,7 +237,7 @@ fn a_value_that_rounds_up_moves_to_the_next_unit_or_loses_a_decimal() {
         (1023.0, "bytes", "1023 B"),
         (1_048_575.0, "bytes", "1.00 MiB"),
     ] {
-        assert_eq!(figures::format_value(value, unit), expected);
+        assert_eq!(format_value(value, unit), expected);
     }
 }
 
@@ -268,7 +260,7 @@ fn shortened_names_stay_distinct() {
             .into(),
         ..Panel::default()
     }];
-    let text = screen(&view, &State::new(Duration::from_secs(300)), (80, 24)).unwrap();
+    let text = render_plain(&view, &State::new(Duration::from_secs(300)), (80, 24)).unwrap();
     assert!(
         text.contains("append_entries ok 1 ") && text.contains("append_entries ok 2 "),
         "{text}"

@@ -4,6 +4,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 
+use crate::time::unix_now;
+
 /// How long the process may take to respond before it is shown as unresponsive.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// If the engine's clock is manual and lags real time by more than this, the data is shown as a
@@ -40,10 +42,11 @@ pub struct Health {
     /// `healthy`, `warning`, `critical` or `failing`, or the engine's own status if it has no rules
     /// or checks.
     pub status: String,
-    /// The engine's state: `running`, or `by hand` for an opened history.
+    /// The engine's state: `running`, or `by hand` (a manual clock) under `tacho open`.
     pub state: String,
     /// A description of what is wrong, if anything is.
-    pub why: Option<String>,
+    #[serde(rename = "why")]
+    pub reason: Option<String>,
     /// The sequence number of the latest snapshot.
     pub generation: Option<u64>,
     /// The time of the response, or the end of a history opened with `tacho open`, in Unix seconds.
@@ -62,8 +65,8 @@ pub struct Health {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Degradation {
-    /// A description of the problem.
-    pub what: String,
+    #[serde(rename = "what")]
+    pub description: String,
 }
 
 impl View {
@@ -77,7 +80,9 @@ impl View {
         let is_problem = |alert: &&Alert| {
             alert.state == "firing" && !["none", "info"].contains(&&*alert.severity)
         };
-        match self.alerts.iter().find(is_problem).filter(|_| health.rules.is_none()) {
+        let ignored_alert =
+            if health.rules.is_none() { self.alerts.iter().find(is_problem) } else { None };
+        match ignored_alert {
             Some(alert) if ["page", "critical"].contains(&&*alert.severity) => "critical",
             Some(_) => "warning",
             None if self.alerts_error.is_some() || health.is_stale() => "unknown",
@@ -96,9 +101,10 @@ impl View {
 impl Health {
     /// Returns the process's current time, or the local time if it reported no valid one.
     pub fn now(&self) -> Duration {
-        let reported = self.generated_at.and_then(|at| Duration::try_from_secs_f64(at).ok());
-        let reported = reported.filter(|&at| at <= MAX_REPORTED_TIME);
-        reported.unwrap_or_else(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+        self.generated_at
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok())
+            .filter(|&time| time <= MAX_REPORTED_TIME)
+            .unwrap_or_else(unix_now)
     }
 
     /// Returns the end of an opened history and how long ago that was, or `None` for a live
@@ -154,16 +160,14 @@ pub struct Alert {
     /// The labels that all the alerts share, apart from name, severity and component. Empty if
     /// there is a node.
     pub labels: String,
-    /// The time since the oldest alert became active, in seconds.
-    pub age: Option<f64>,
+    /// The time since the oldest alert became active.
+    pub age: Option<Duration>,
 }
 
 /// A panel with its data.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Panel {
     pub title: String,
-    /// The question that the panel helps an operator to answer.
-    pub question: String,
     pub unit: String,
     /// The type of chart, such as `lines`, `heatmap` or `timeline`.
     pub kind: String,
@@ -172,7 +176,7 @@ pub struct Panel {
     pub states: Vec<(f64, String)>,
     pub lines: Vec<Line>,
     /// The number of series that were left out of `lines`, which holds only the worst series.
-    pub omitted: usize,
+    pub omitted_series: usize,
     /// The error of a failed query.
     pub error: Option<String>,
 }
@@ -210,7 +214,7 @@ pub struct Line {
 impl Panel {
     /// Whether an alert's threshold is met by the newest value of the line.
     pub fn exceeds_threshold(&self, line: &Line) -> bool {
-        let threshold = line.threshold.and_then(|nth| self.thresholds.get(nth));
+        let threshold = line.threshold.and_then(|index| self.thresholds.get(index));
         threshold.zip(line.last()).is_some_and(|(threshold, value)| threshold.is_met(value))
     }
 

@@ -46,9 +46,9 @@ pub(super) enum Order<'a> {
 }
 
 impl<'a> Order<'a> {
-    /// Returns which values are the worst for a panel's `nth` expression.
-    pub fn for_target(panel: &'a PanelSpec, nth: usize) -> Order<'a> {
-        match panel.thresholds.get(nth) {
+    /// Returns which values are the worst for the panel's expression at `index`.
+    pub fn for_target(panel: &'a PanelSpec, index: usize) -> Order<'a> {
+        match panel.thresholds.get(index) {
             Some(threshold) if threshold.operator.starts_with('<') => Order::Lowest,
             Some(_) => Order::Highest,
             None if panel.kind == "timeline" => Order::States(&panel.states),
@@ -82,38 +82,40 @@ impl<'a> Order<'a> {
     }
 
     /// An expression that selects the worst series of `expression`.
-    fn ranking(self, expression: &str) -> String {
+    fn ranking_query(self, expression: &str) -> String {
         match self {
             Order::Highest => format!("topk({WORST_SERIES}, {expression})"),
             Order::Lowest => format!("bottomk({WORST_SERIES}, {expression})"),
             Order::States(states) => {
                 // Replace each bad state by its rank, and all other states by 0.
-                let ranks = states.iter().map(|(state, _)| (state, self.badness(*state)));
-                let bad = ranks.filter(|(_, rank)| *rank > 0.0);
-                let bad: Vec<String> = bad
-                    .map(|(state, rank)| format!("(({expression}) == {state}) * 0 + {rank} or "))
-                    .collect();
-                format!("topk({WORST_SERIES}, {}({expression}) * 0)", bad.concat())
+                let mut bad_states = String::new();
+                for &(state, _) in states {
+                    let rank = self.badness(state);
+                    if rank > 0.0 {
+                        bad_states += &format!("(({expression}) == {state}) * 0 + {rank} or ");
+                    }
+                }
+                format!("topk({WORST_SERIES}, {bad_states}({expression}) * 0)")
             }
         }
     }
 }
 
-/// Restricts the selectors of `expression` to the label values of its worst series. `instant` must
-/// evaluate an instant query, and is used to find those series.
+/// Restricts the selectors of `expression` to the label values of its worst series. `run_query`
+/// must evaluate an instant query, and is used to find those series.
 ///
 /// Returns `None` if the restriction could change the values of the series, or if there are no
 /// labels to restrict by.
 pub(super) fn restrict(
     expression: &str,
     order: Order<'_>,
-    instant: impl FnOnce(&str) -> Option<Vec<InstantSample>>,
+    run_query: impl FnOnce(&str) -> Option<Vec<InstantSample>>,
 ) -> Option<String> {
     let mut words = expression.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     if words.any(|word| CROSS_SERIES.contains(&word)) {
         return None;
     }
-    let worst = instant(&order.ranking(expression))?;
+    let worst = run_query(&order.ranking_query(expression))?;
     let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (name, value) in worst.iter().flat_map(|sample| sample.labels.iter()) {
         values.entry(name).or_default().insert(value);
@@ -133,8 +135,14 @@ pub(super) fn restrict(
 
 /// Escapes the metacharacters of regular expressions.
 fn escape(text: &str) -> String {
-    let escaped = |c: char| r"\.+*?()|[]{}^$".contains(c).then_some('\\').into_iter().chain([c]);
-    text.chars().flat_map(escaped).collect()
+    let mut pattern = String::new();
+    for character in text.chars() {
+        if r"\.+*?()|[]{}^$".contains(character) {
+            pattern.push('\\');
+        }
+        pattern.push(character);
+    }
+    pattern
 }
 
 #[cfg(test)]
@@ -150,8 +158,8 @@ mod tests {
 
     #[test]
     fn selectors_are_restricted_to_the_worst_labels() {
-        let worst = |ranking: &str| {
-            assert_eq!(ranking, "bottomk(12, a - b)");
+        let worst = |ranking_query: &str| {
+            assert_eq!(ranking_query, "bottomk(12, a - b)");
             Some(vec![sample("x.1"), sample("y\"")])
         };
         let restricted = restrict("a - b", Order::Lowest, worst).unwrap();

@@ -12,9 +12,8 @@ use crate::fleet::fixtures::{Node, wait_for_number};
 fn a_failed_reload_reports_whether_the_targets_changed() {
     let node = Node::start();
     let address = node.listener.local_addr();
-    let source = |name: &str| {
-        format!("[sources.{name}]\ntype = 'page'\nurl = 'http://{address}/metrics'\n")
-    };
+    let source =
+        |name: &str| format!("[sources.{name}]\ntype = 'page'\nurl = 'http://{address}/metrics'\n");
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("fleet.toml");
     // Replace the file atomically, so that the fleet never reads an incomplete configuration.
@@ -29,7 +28,8 @@ fn a_failed_reload_reports_whether_the_targets_changed() {
     let fleet = process.wait_for_address();
 
     // A source without its token cannot be created, so the old target is not replaced.
-    let token = format!("bearer_token = {{ file = '{}' }}\n", directory.path().join("missing").display());
+    let token =
+        format!("bearer_token = {{ file = '{}' }}\n", directory.path().join("missing").display());
     write(source("a") + &source("b") + &source("locked") + &token);
     process.wait_for_line("was not applied: cannot scrape target locked");
     wait_for_number(&fleet, "fleet_configuration_reloads_total{result=\"refused\"}", 1.0);

@@ -27,7 +27,7 @@ pub struct Reading {
 }
 
 /// Formats a status line.
-pub fn line(descriptor: &Descriptor, reading: &Reading) -> String {
+pub fn format_line(descriptor: &Descriptor, reading: &Reading) -> String {
     let seconds = reading.elapsed.as_secs();
     let rate = format_integer(reading.per_second as u64);
     let mut line =
@@ -54,18 +54,13 @@ impl StatusPrinter {
         Self { is_terminal: io::stderr().is_terminal() }
     }
 
-    /// Prints new events, followed by the status line.
-    pub fn show(&self, descriptor: &Descriptor, events: &[TimedEvent], reading: &Reading) {
-        self.show_line(events, &line(descriptor, reading));
-    }
-
     /// Returns whether each line replaces the previous one.
     pub fn overwrites(&self) -> bool {
         self.is_terminal
     }
 
-    /// Like [`StatusPrinter::show`], with a preformatted line.
-    pub fn show_line(&self, events: &[TimedEvent], line: &str) {
+    /// Prints new events, followed by the status line.
+    pub fn show(&self, events: &[TimedEvent], line: &str) {
         let line = escape(line);
         let mut text = String::new();
         for entry in events {
@@ -114,11 +109,11 @@ mod tests {
         };
         let expected = "   12s   412,345 writes/s  leader 2     term 4    lag 1:1,250 3:-  \
                         commit p99  412 µs  64 retried";
-        assert_eq!(line(&DESCRIPTOR, &reading), expected);
+        assert_eq!(format_line(&DESCRIPTOR, &reading), expected);
     }
 
     #[test]
     fn a_line_without_metrics_leaves_the_latency_out() {
-        assert_eq!(line(&DESCRIPTOR, &Reading::default()), "    0s         0 writes/s  ");
+        assert_eq!(format_line(&DESCRIPTOR, &Reading::default()), "    0s         0 writes/s  ");
     }
 }

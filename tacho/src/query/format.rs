@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tachometer::query::{Answer, Distribution, Labels, METRIC_NAME, Sample, SampleRange};
 
 use crate::terminal::escape;
-use crate::text::format_duration;
+use crate::text::{format_duration, format_whole_seconds};
 
 /// Sparkline characters, from lowest to highest.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
@@ -24,8 +24,8 @@ const MAX_BARS: usize = 1 << 24;
 ///
 /// `times` is the result of the same query wrapped in `timestamp(…)`. If it is given, a column
 /// shows each sample's age at `at_ms`.
-pub fn format_answer(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
-    match answer {
+pub fn format_result(result: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
+    match result {
         Answer::Scalar { value, .. } => format!("{}\n", format_number(*value)),
         Answer::Text { value, .. } => format!("{}\n", escape(value)),
         Answer::Vector(samples) => {
@@ -48,8 +48,8 @@ pub fn format_answer(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> Str
             table(&rows)
         }
         Answer::Matrix(ranges) => {
-            let head = ["SERIES", "FIRST", "LAST", "MIN", "MAX", "POINTS", ""];
-            let mut rows = vec![head.map(str::to_owned).to_vec()];
+            let header = ["SERIES", "FIRST", "LAST", "MIN", "MAX", "POINTS", ""];
+            let mut rows = vec![header.map(str::to_owned).to_vec()];
             let times = all_times(ranges);
             let (times, note) = if times.len().saturating_mul(ranges.len()) <= MAX_BARS {
                 (&times[..], "")
@@ -63,8 +63,8 @@ pub fn format_answer(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> Str
 }
 
 /// Whether no series were found.
-pub fn is_empty(answer: &Answer) -> bool {
-    match answer {
+pub fn is_empty(result: &Answer) -> bool {
+    match result {
         Answer::Vector(samples) => samples.is_empty(),
         Answer::Matrix(ranges) => ranges.is_empty(),
         Answer::Scalar { .. } | Answer::Text { .. } => false,
@@ -84,8 +84,8 @@ pub fn no_match_message(at_ms: i64, newest_ms: i64) -> String {
 }
 
 /// Returns the evaluation time of an instant query, if its result contains it.
-pub fn evaluation_time(answer: &Answer) -> Option<i64> {
-    match answer {
+pub fn evaluation_time(result: &Answer) -> Option<i64> {
+    match result {
         Answer::Scalar { time_ms, .. } | Answer::Text { time_ms, .. } => Some(*time_ms),
         Answer::Vector(samples) => samples.first().map(|sample| sample.time_ms),
         Answer::Matrix(_) => None,
@@ -93,8 +93,8 @@ pub fn evaluation_time(answer: &Answer) -> Option<i64> {
 }
 
 /// Reads each series' timestamp, in Unix milliseconds, from the result of a `timestamp(…)` query.
-fn sample_timestamps(answer: &Answer) -> HashMap<Labels, i64> {
-    let Answer::Vector(samples) = answer else { return HashMap::new() };
+fn sample_timestamps(result: &Answer) -> HashMap<Labels, i64> {
+    let Answer::Vector(samples) = result else { return HashMap::new() };
     let time = |sample: &Sample| sample.as_float().map(|seconds| (seconds * 1000.0) as i64);
     samples
         .iter()
@@ -112,14 +112,14 @@ fn format_series(labels: &Labels) -> String {
 
 /// The times at which any series has a point.
 fn all_times(ranges: &[SampleRange]) -> Vec<i64> {
-    let times = |range: &SampleRange| {
-        let histograms = range.histograms.iter().map(|(time, _)| *time);
-        range.floats.iter().map(|(time, _)| *time).chain(histograms).collect::<Vec<_>>()
-    };
-    let mut all: Vec<i64> = ranges.iter().flat_map(times).collect();
-    all.sort_unstable();
-    all.dedup();
-    all
+    let mut times = Vec::new();
+    for range in ranges {
+        times.extend(range.floats.iter().map(|(time, _)| *time));
+        times.extend(range.histograms.iter().map(|(time, _)| *time));
+    }
+    times.sort_unstable();
+    times.dedup();
+    times
 }
 
 /// Returns the table cells for one series of a range result, with a sparkline over `times`.
@@ -129,8 +129,8 @@ fn range_row(range: &SampleRange, times: &[i64]) -> Vec<String> {
     let mut points: Vec<(i64, f64)> = range.floats.iter().copied().chain(counts).collect();
     points.sort_unstable_by_key(|point| point.0);
     let finite = || points.iter().map(|point| point.1).filter(|value| value.is_finite());
-    let (low, high) =
-        (finite().fold(f64::INFINITY, f64::min), finite().fold(f64::NEG_INFINITY, f64::max));
+    let low = finite().fold(f64::INFINITY, f64::min);
+    let high = finite().fold(f64::NEG_INFINITY, f64::max);
     let format_cell = |value: Option<f64>| value.map(format_number).unwrap_or_default();
     let extreme = |value: f64| format_cell(value.is_finite().then_some(value));
     vec![
@@ -140,16 +140,16 @@ fn range_row(range: &SampleRange, times: &[i64]) -> Vec<String> {
         extreme(low),
         extreme(high),
         points.len().to_string(),
-        bars(&points, times, low, high),
+        sparkline(&points, times, low, high),
     ]
 }
 
 /// Draws a bar for each time, or a blank where there is no value. `points` are pairs of a time and
 /// a value, sorted by time. The bars are scaled from `low` to `high`.
-fn bars(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
+fn sparkline(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
     let bar = |time: &i64| {
         let point = points.binary_search_by_key(time, |point| point.0).ok();
-        match point.map(|at| points[at].1) {
+        match point.map(|index| points[index].1) {
             Some(value) if value.is_finite() && high > low => {
                 // Halve the values, so that the difference of extreme values cannot overflow.
                 let fraction = (value / 2.0 - low / 2.0) / (high / 2.0 - low / 2.0);
@@ -222,24 +222,25 @@ fn age(ms: i64) -> String {
     match u64::try_from(ms) {
         Ok(0) => "0 s".to_owned(),
         Ok(ms) if ms < 60_000 => format_duration(Duration::from_millis(ms)),
-        Ok(ms) => humantime::format_duration(Duration::from_secs(ms / 1000)).to_string(),
+        Ok(ms) => format_whole_seconds(Duration::from_millis(ms)),
         // The age is negative if the process's clock is ahead.
         Err(_) => format!("-{}", format_duration(Duration::from_millis(ms.unsigned_abs()))),
     }
 }
 
 fn format_time(ms: i64) -> String {
-    let at =
-        u64::try_from(ms).ok().and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms)));
-    // RFC 3339 cannot express a year after 9999. The number below is the start of the year 10000.
-    match at.filter(|_| ms < 253_402_300_800_000) {
-        Some(at) => humantime::format_rfc3339_millis(at).to_string(),
-        None => format!("{} s", ms as f64 / 1000.0),
+    // RFC 3339 cannot express a year after 9999.
+    const YEAR_10000_MS: u64 = 253_402_300_800_000;
+    match u64::try_from(ms) {
+        Ok(ms) if ms < YEAR_10000_MS => {
+            humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string()
+        }
+        _ => format!("{} s", ms as f64 / 1000.0),
     }
 }
 
 /// Converts a result to the `data` field of the Prometheus API.
-pub fn to_api_json(answer: &Answer) -> Value {
+pub fn to_api_json(result: &Answer) -> Value {
     let point = |time: i64, value: Value| json!([time as f64 / 1000.0, value]);
     let float = |time: i64, value: f64| point(time, json!(format_exact(value)));
     let histogram = |time: i64, value: &Distribution| {
@@ -256,14 +257,9 @@ pub fn to_api_json(answer: &Answer) -> Value {
         let (count, sum) = (format_exact(value.count()), format_exact(value.sum()));
         point(time, json!({"count": count, "sum": sum, "buckets": buckets}))
     };
-    let metric = |labels: &Labels| -> Value {
-        labels
-            .iter()
-            .map(|(name, value)| (name.to_owned(), json!(value)))
-            .collect::<serde_json::Map<_, _>>()
-            .into()
-    };
-    let (kind, result) = match answer {
+    let metric = |labels: &Labels| Value::from_iter(labels.iter());
+
+    let (kind, json) = match result {
         Answer::Scalar { time_ms, value } => ("scalar", float(*time_ms, *value)),
         Answer::Text { time_ms, value } => ("string", point(*time_ms, json!(value))),
         Answer::Vector(samples) => {
@@ -296,7 +292,7 @@ pub fn to_api_json(answer: &Answer) -> Value {
             ("matrix", ranges.iter().map(to_json).collect())
         }
     };
-    json!({"resultType": kind, "result": result})
+    json!({"resultType": kind, "result": json})
 }
 
 /// Formats a number at full precision, as the API does.
@@ -339,7 +335,7 @@ mod tests {
             time_ms: 10_000,
             value: Sample::Float(value),
         };
-        let answer = Answer::Vector(vec![sample("n1", 1.0), sample("node two", -12.5)]);
+        let result = Answer::Vector(vec![sample("n1", 1.0), sample("node two", -12.5)]);
         let times = Answer::Vector(vec![InstantSample {
             labels: Labels::new([("node", "n1")]),
             time_ms: 10_000,
@@ -348,8 +344,8 @@ mod tests {
         let expected = "SERIES               VALUE     AGE\n\
                       up{node=\"n1\"}            1  1.25 s\n\
                       up{node=\"node two\"}  -12.5\n";
-        assert_eq!(format_answer(&answer, Some(&times), 10_000), expected);
-        assert!(!format_answer(&answer, None, 10_000).contains("AGE"));
+        assert_eq!(format_result(&result, Some(&times), 10_000), expected);
+        assert!(!format_result(&result, None, 10_000).contains("AGE"));
         assert_eq!(no_match_message(0, 0), "no series match at 1970-01-01T00:00:00.000Z\n");
         assert!(no_match_message(60_000, 0).contains("the data ends at 1970-01-01T00:00:00.000Z"));
         assert!(no_match_message(i64::MIN, 0).contains("no series"));
@@ -366,7 +362,7 @@ mod tests {
             range(&[(0, 0.0), (1, 7.0), (3, f64::INFINITY), (4, f64::NAN), (5, 3.5)]),
             range(&[(2, 1.0), (5, 1.0)]),
         ];
-        let output = format_answer(&Answer::Matrix(all.to_vec()), None, 5);
+        let output = format_result(&Answer::Matrix(all.to_vec()), None, 5);
         let lines: Vec<_> = output.lines().collect();
         assert!(lines[1].ends_with("  ▁█ ^ ▅"), "{output}");
         assert!(lines[2].ends_with("    ▄  ▄"), "{output}");

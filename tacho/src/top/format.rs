@@ -2,27 +2,18 @@
 
 use std::time::Duration;
 
-use crate::text::{decimals_for_three_figures, format_duration};
+use crate::text::{decimals_for_three_figures, format_duration, format_whole_seconds};
 
 const SI_PREFIXES: [&str; 5] = ["", "k", "M", "G", "T"];
 const BYTE_UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
 
-/// Formats a duration in whole seconds.
-pub fn format_whole_seconds(duration: Duration) -> String {
-    humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string()
-}
-
 /// Formats a value in its panel's unit.
 pub fn format_value(value: f64, unit: &str) -> String {
-    if !value.is_finite() {
-        let text = if value.is_nan() {
-            "NaN"
-        } else if value > 0.0 {
-            "+Inf"
-        } else {
-            "-Inf"
-        };
-        return text.to_owned();
+    if value.is_nan() {
+        return "NaN".to_owned();
+    }
+    if value.is_infinite() {
+        return if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
     match unit {
         "seconds" => format_signed_seconds(value),

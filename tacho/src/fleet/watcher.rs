@@ -1,8 +1,7 @@
 //! The watcher thread of `tacho fleet`.
 //!
-//! In each *tick*, the thread reloads the configuration, and records the state of scrape targets
-//! and peers. When the series of a *bundle* (a ready-made set of metrics) appear, the thread also
-//! enables that bundle's panels and rules.
+//! Every second, the thread reloads the configuration, and records the state of scrape targets and
+//! peers. When the series of a [`Bundle`] appear, the thread enables its panels and rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -11,7 +10,6 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use tachometer_engine::adapter::declare_bundle;
 
 use anyhow::Context;
 use tachometer::Snapshot;
@@ -23,19 +21,20 @@ use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
+use tachometer_engine::adapter::declare_bundle;
 use tachometer_support::input::read_file;
 
 use super::left_out::LeftOutReporter;
-use super::{Shared, WatchContext, bundle_rules, dashboard, peers, targets};
-
+use super::{Shared, WatcherContext, bundle_rules, peers, targets};
 use crate::terminal;
+use crate::time::now_ms;
 
-/// The interval between ticks.
-const TICK: Duration = Duration::from_secs(1);
-/// For this long after a target goes up or down, every tick takes a snapshot, so that alerts fire
+/// The interval between calls to [`Watcher::update`].
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// For this long after a target goes up or down, every update takes a snapshot, so that alerts fire
 /// on time instead of at the next poll.
 const EAGER_SNAPSHOT_WINDOW: Duration = Duration::from_secs(5);
-/// The interval between peer rankings. It is longer than `TICK`, because a ranking runs queries.
+/// The interval between peer rankings, which are expensive because they run queries.
 const RANK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A handle to the watcher thread.
@@ -47,18 +46,18 @@ pub(super) struct WatcherHandle {
 }
 
 impl WatcherHandle {
-    pub(super) fn start(shared: Arc<Shared>, context: WatchContext) -> anyhow::Result<Self> {
-        let (stop, stopped) = sync_channel(1);
+    pub(super) fn start(shared: Arc<Shared>, context: WatcherContext) -> anyhow::Result<Self> {
+        let (stop, stop_receiver) = sync_channel(1);
         let monitor = context.monitor.clone();
         let mut watcher = Watcher::new(shared, context);
         let run = move || {
             let engine = monitor.engine();
             loop {
-                watcher.tick(&engine.snapshot());
+                watcher.update(&engine.snapshot());
                 if watcher.needs_snapshot() {
                     engine.refresh();
                 }
-                match stopped.recv_timeout(TICK) {
+                match stop_receiver.recv_timeout(UPDATE_INTERVAL) {
                     Err(RecvTimeoutError::Timeout) => {}
                     Ok(()) | Err(RecvTimeoutError::Disconnected) => return,
                 }
@@ -77,7 +76,7 @@ impl WatcherHandle {
 
 struct Watcher {
     shared: Arc<Shared>,
-    context: WatchContext,
+    context: WatcherContext,
     /// The bundles for which no target has series yet.
     undeclared_bundles: Vec<Bundle>,
     /// The bundles for which neither a target nor the fleet itself has series yet. Their rules are
@@ -92,16 +91,15 @@ struct Watcher {
     up_changed_at: Option<Instant>,
     /// The generation (sequence number) of the last snapshot that was searched for bundles.
     generation: u64,
-    /// When the peers were last ranked by their slowness.
-    ranked_at: Option<Instant>,
+    peers_ranked_at: Option<Instant>,
     /// The last problem printed for each target.
     reported_problems: BTreeMap<String, String>,
     /// The query API's default settings.
-    settings: Settings,
+    query_settings: Settings,
 }
 
 impl Watcher {
-    fn new(shared: Arc<Shared>, context: WatchContext) -> Self {
+    fn new(shared: Arc<Shared>, context: WatcherContext) -> Self {
         Self {
             shared,
             context,
@@ -112,40 +110,43 @@ impl Watcher {
             up: BTreeMap::new(),
             up_changed_at: None,
             generation: 0,
-            ranked_at: None,
+            peers_ranked_at: None,
             reported_problems: BTreeMap::new(),
-            settings: Settings::default(),
+            query_settings: Settings::default(),
         }
     }
 
-    fn tick(&mut self, snapshot: &Snapshot) {
+    fn update(&mut self, snapshot: &Snapshot) {
         self.reload();
         let status = self.shared.sources.status();
-        if self.ranked_at.is_some() {
-            // `ranked_at` is `None` only in the first tick, which reports nothing so that the
-            // listener's address is printed first.
+        // The first update reports nothing, so that the listener's address is printed first.
+        let is_first_update = self.peers_ranked_at.is_none();
+        if !is_first_update {
             self.report_problems(&status);
             self.left_out.report(&self.shared.registry, &status);
         }
+
         self.context.recorder.record_targets(&status, &self.context.active_targets);
-        let polled = status.iter().filter(|target| target.polls > 0);
-        let up: BTreeMap<_, _> = polled.map(|target| (target.name.clone(), target.up)).collect();
+        let polled_targets = status.iter().filter(|target| target.polls > 0);
+        let up: BTreeMap<_, _> =
+            polled_targets.map(|target| (target.name.clone(), target.up)).collect();
         if up != self.up {
             self.up = up;
             self.up_changed_at = Some(Instant::now());
         }
         let nodes = self.context.recorder.record_nodes(snapshot, &status);
         *self.shared.nodes.lock() = nodes;
+
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
             self.declare_bundles(snapshot);
             self.update_rules(snapshot);
         }
-        if self.ranked_at.is_none_or(|ranked_at| ranked_at.elapsed() >= RANK_INTERVAL) {
-            self.ranked_at = Some(Instant::now());
+
+        if self.peers_ranked_at.is_none_or(|time| time.elapsed() >= RANK_INTERVAL) {
+            self.peers_ranked_at = Some(Instant::now());
             // Ignore errors. A failing backend is reported to the clients that query it.
-            let ranks =
-                peers::rank(&*self.shared.query_source, dashboard::now_ms(), &self.settings);
+            let ranks = peers::rank(&*self.shared.query_source, now_ms(), &self.query_settings);
             self.context.recorder.record_peers(&ranks.unwrap_or_default());
         }
     }
@@ -154,7 +155,7 @@ impl Watcher {
     /// is needed if a target has just gone up or down, or if a target is down and an alert is due
     /// to fire.
     fn needs_snapshot(&self) -> bool {
-        let is_due = |rules: &Rules| has_due_alert(rules, dashboard::now_ms());
+        let is_due = |rules: &Rules| has_due_alert(rules, now_ms());
         self.up_changed_at.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
             || (self.up.values().any(|up| !up)
                 && self.context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
@@ -166,9 +167,11 @@ impl Watcher {
         for target in status {
             if self.reported_problems.get(&target.name) != target.problem.as_ref() {
                 let message = target.problem.as_deref().unwrap_or("recovered");
-                terminal::note_line(format_args!("target {}: {message}", target.name));
+                terminal::log_line(format_args!("target {}: {message}", target.name));
             }
-            problems.extend(target.problem.clone().map(|problem| (target.name.clone(), problem)));
+            if let Some(problem) = &target.problem {
+                problems.insert(target.name.clone(), problem.clone());
+            }
         }
         self.reported_problems = problems;
     }
@@ -176,7 +179,7 @@ impl Watcher {
     /// Applies the configuration's targets if the file has changed.
     fn reload(&mut self) {
         let Some(file) = self.context.config_file.clone() else { return };
-        // If the read fails, an editor may be replacing the file, so retry at the next tick.
+        // If the read fails, an editor may be replacing the file, so retry at the next update.
         let Some(text) = read_config_text(&file) else { return };
         if self.context.config_text.as_ref() == Some(&text) {
             return;
@@ -191,11 +194,11 @@ impl Watcher {
         let file = file.display();
         let count = self.context.active_targets.len();
         match result {
-            Ok(()) => terminal::note_line(format_args!("{file} changed; {count} targets")),
+            Ok(()) => terminal::log_line(format_args!("{file} changed; {count} targets")),
             Err(error) if self.context.active_targets == previous_targets => {
-                terminal::note(format!("tacho: {file} changed, but was not applied: {error:#}"));
+                terminal::log(format!("tacho: {file} changed, but was not applied: {error:#}"));
             }
-            Err(error) => terminal::note(format!(
+            Err(error) => terminal::log(format!(
                 "tacho: {file} changed, but was only partly applied ({count} targets): {error:#}"
             )),
         }
@@ -207,16 +210,16 @@ impl Watcher {
         let (config, sections) = Config::load_all(Some(file))?;
         if sections != context.process_sections {
             context.process_sections = sections;
-            terminal::note_line(format_args!(
+            terminal::log_line(format_args!(
                 "{}: changes to process-wide sections, such as [budget] and [queries], take \
                  effect only after a restart",
                 file.display()
             ));
         }
-        let wanted = targets::merge(&context.targets, &config, context.interval)?;
-        targets::sync_sources(&self.shared.sources, &mut context.active_targets, &wanted, |source| {
-            context.recorder.with_type_check(source)
-        })
+        let configs =
+            targets::merge(&context.command_line_targets, &config, context.default_interval)?;
+        let sources = &self.shared.sources;
+        targets::sync_sources(sources, &mut context.active_targets, &configs, &context.recorder)
     }
 
     /// Declares the bundles for which a target has series, so that the dashboard shows their
@@ -235,8 +238,12 @@ impl Watcher {
 
     /// Loads the rules of the bundles that have series, adapted to the longest scrape interval.
     fn update_rules(&mut self, snapshot: &Snapshot) {
-        let WatchContext { monitor, uses_built_in_rules, active_targets, .. } = &self.context;
-        let Some(manager) = monitor.rules().filter(|_| *uses_built_in_rules) else { return };
+        let WatcherContext { monitor, uses_built_in_rules, active_targets, .. } = &self.context;
+        if !uses_built_in_rules {
+            return;
+        }
+        let Some(manager) = monitor.rules() else { return };
+
         let previous_state = (self.inactive_bundles.len(), self.rules_interval);
         if !self.inactive_bundles.is_empty() {
             let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
@@ -250,12 +257,10 @@ impl Watcher {
         let is_active = |bundle: &Bundle| {
             self.inactive_bundles.iter().all(|inactive| inactive.id() != bundle.id())
         };
-        match bundle_rules(
-            catalogue::declarations().into_iter().filter(is_active),
-            self.rules_interval,
-        ) {
+        let active_bundles = catalogue::declarations().into_iter().filter(is_active);
+        match bundle_rules(active_bundles, self.rules_interval) {
             Ok(rules) => manager.replace(rules),
-            Err(error) => terminal::note(format_args!("tacho: {error:#}")),
+            Err(error) => terminal::log(format_args!("tacho: {error:#}")),
         }
     }
 }
@@ -268,8 +273,8 @@ pub(super) fn read_config_text(file: &Path) -> Option<Vec<u8>> {
     }
     match read_file(file, MAX_CONFIG_BYTES) {
         // Represent an oversized file by a NUL byte, which differs from every valid configuration.
-        // The error is then reported exactly once: one tick sees a change and calls
-        // `Config::load_all`, which fails, and later ticks see no change.
+        // The error is then reported exactly once: one update sees a change and calls
+        // `Config::load_all`, which fails, and later updates see no change.
         Err(error) if error.kind() == ErrorKind::FileTooLarge => Some(vec![0]),
         result => result.ok(),
     }

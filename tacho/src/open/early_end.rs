@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tachometer::History;
 use tachometer::query::Source as _;
 use tachometer::rules::RuleFile;
 use tachometer::serve::rate_window;
 
-use super::{format_time, ms, rule_file};
+use super::{HistoryEnd, format_time, rule_file};
+use crate::time::to_ms;
 
 /// A history ends early if it ends more than this long before the latest history, and the gap is
 /// also longer than two of its own snapshot intervals.
@@ -18,36 +19,39 @@ const INTERVAL_ESTIMATE_METRICS: usize = 8;
 /// The time range, at the end of a history, from which its snapshot interval is estimated.
 const INTERVAL_ESTIMATE_SPAN: Duration = Duration::from_secs(300);
 
-/// Returns `true` if `history`, which ends at `end`, lacks snapshots that were due before `to`, the
-/// end of the latest history.
-pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow::Result<bool> {
-    if end + MAX_END_LAG >= to {
+/// Returns whether `history`, which ends at `end`, lacks snapshots that were due by `latest_end`.
+pub(super) fn is_early(
+    history: &History,
+    end: Duration,
+    latest_end: Duration,
+) -> anyhow::Result<bool> {
+    if end + MAX_END_LAG >= latest_end {
         return Ok(false);
     }
-    let span = (ms(end.saturating_sub(INTERVAL_ESTIMATE_SPAN)), ms(end));
+    let span = (to_ms(end.saturating_sub(INTERVAL_ESTIMATE_SPAN)), to_ms(end));
     let names = history.label_values("__name__", &[], span.0, span.1)?;
     // A rate window is four snapshot intervals long, so half a window is the two intervals by which
     // a history may trail. The window is zero for a metric with too few samples.
     let windows = names.iter().map(|name| rate_window(history, name, span, Duration::ZERO));
     let window = windows.filter(|window| !window.is_zero()).take(INTERVAL_ESTIMATE_METRICS).min();
-    Ok(end + window.unwrap_or_default() / 2 < to)
+    Ok(end + window.unwrap_or_default() / 2 < latest_end)
 }
 
-/// Returns a file with one alerting rule for each process in `early`, or `None` if `early` is
-/// empty. Each entry is a process's name and the Unix time at which its data ends.
-pub(super) fn alert_rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
-    early.sort_by_key(|(_, end)| *end);
-    let rule = |(nth, (name, end)): (usize, &(String, Duration))| -> Value {
-        let first = if nth == 0 { "first, " } else { "" };
-        json!({
+/// Returns a file with one alerting rule for each of `early_ends`, or `None` if there are none.
+pub(super) fn alert_rules(mut early_ends: Vec<HistoryEnd>) -> anyhow::Result<Option<RuleFile>> {
+    early_ends.sort_by_key(|end| end.time);
+    let mut rules = Vec::new();
+    for HistoryEnd { name, time: end } in early_ends {
+        let first = if rules.is_empty() { "first, " } else { "" };
+        rules.push(json!({
             "alert": "DataEnded",
             "expr": format!("vector(time() - {}) > {}", end.as_secs_f64(), MAX_END_LAG.as_secs()),
             "labels": { "instance": name, "component": name, "severity": "critical" },
             "annotations": {
-                "summary": format!("The data ends {first}at {}", format_time(*end)),
+                "summary": format!("The data ends {first}at {}", format_time(end)),
                 "description": "Other processes have data for another {{ $value | humanizeDuration }}.",
             },
-        })
-    };
-    rule_file("ended", early.iter().enumerate().map(rule).collect())
+        }));
+    }
+    rule_file("ended", rules)
 }

@@ -43,7 +43,7 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         // process may delete old segments and append to the newest at any time.
         let segment = match File::open(entry.path()) {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
-            opened => opened.with_context(|| format!("cannot read {}", entry.path().display()))?,
+            result => result.with_context(|| format!("cannot read {}", entry.path().display()))?,
         };
         let length = segment.metadata().with_context(failure)?.len();
         let mut header = tar::Header::new_gnu();
@@ -57,12 +57,12 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         "{} has no history; specify the history directory of a process",
         directory.display()
     );
-    let written = archive.into_inner().and_then(GzEncoder::finish).and_then(|out| {
+    let metadata = archive.into_inner().and_then(GzEncoder::finish).and_then(|out| {
         out.sync()?;
         out.commit_new()?;
         file.metadata()
     });
-    let bytes = written.with_context(create_failure)?.len();
+    let bytes = metadata.with_context(create_failure)?.len();
     Ok(format!(
         "{}: {segments} segments, {} KiB; open it with `tacho open`\n",
         file.display(),
@@ -75,19 +75,20 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     let failure = || {
         format!("cannot read {}; expected an archive from `tacho artifact pack`", file.display())
     };
-    let folder = tempfile::tempdir().context("cannot create a temporary directory")?;
+    let directory = tempfile::tempdir().context("cannot create a temporary directory")?;
     let input = File::open(file).with_context(failure)?;
     let scaled_size =
         input.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
     let limit = scaled_size.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
     let advice = "if you trust it, unpack it with tar and open the directory";
+
     // `tar` reads long names and extended headers into memory, whatever size they claim. The reader
     // is therefore limited: `remaining` is set to the header limit before each header is read, and
     // to the entry's size before its contents are read.
     let remaining = Cell::new(MAX_ARCHIVE_HEADER_BYTES);
     let mut archive =
         tar::Archive::new(LimitedReader { reader: GzDecoder::new(input), remaining: &remaining });
-    let mut total = 0u64;
+    let mut total_bytes = 0u64;
     for (index, entry) in archive.entries().with_context(failure)?.enumerate() {
         let mut entry = entry.with_context(failure)?;
         ensure!(
@@ -96,23 +97,30 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
             file.display()
         );
         // Count the header bytes that were just read, and the contents that follow them.
-        total = total
+        total_bytes = total_bytes
             .saturating_add(MAX_ARCHIVE_HEADER_BYTES - remaining.get())
             .saturating_add(entry.size());
-        ensure!(total <= limit, "{} unpacks to more than {limit} bytes; {advice}", file.display());
+        ensure!(
+            total_bytes <= limit,
+            "{} unpacks to more than {limit} bytes; {advice}",
+            file.display()
+        );
+
         remaining.set(entry.size());
         let path = entry.path().with_context(failure)?.into_owned();
         // Extract only segments, and ignore the directories in their paths.
         let name = path.file_name().filter(|name| name.to_string_lossy().ends_with(SEGMENT_SUFFIX));
-        let copied = match name.filter(|_| entry.header().entry_type().is_file()) {
-            Some(name) => File::create(folder.path().join(name))
-                .and_then(|mut out| io::copy(&mut entry, &mut out)),
-            None => io::copy(&mut entry, &mut io::sink()),
+        let copy_result = match name {
+            Some(name) if entry.header().entry_type().is_file() => {
+                File::create(directory.path().join(name))
+                    .and_then(|mut out| io::copy(&mut entry, &mut out))
+            }
+            _ => io::copy(&mut entry, &mut io::sink()),
         };
-        copied.with_context(failure)?;
+        copy_result.with_context(failure)?;
         remaining.set(MAX_ARCHIVE_HEADER_BYTES);
     }
-    Ok(folder)
+    Ok(directory)
 }
 
 /// A reader that subtracts the bytes it reads from `remaining`, and fails if too few remain.

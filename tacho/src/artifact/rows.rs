@@ -26,7 +26,7 @@ pub enum Row<'a> {
 /// as Raft terms, timestamps or log indices is meaningless.
 ///
 /// With `by_series`, each series gets its own row instead, and info metrics, state sets and the
-/// engine's own metrics are included.
+/// engine's self-monitoring metrics are included.
 pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     let mut rows: BTreeMap<String, (Unit, Row<'_>)> = BTreeMap::new();
     let families = run.metrics.iter().flat_map(|metrics| &metrics.families);
@@ -68,11 +68,21 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
 /// If the histogram has only explicit buckets (those whose bounds the application chose), the
 /// quantile is interpolated as in PromQL, and the maximum (`q` = 1) is `None`.
 pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
-    match histogram.explicit().filter(|_| histogram.max().is_none()) {
-        Some(_) if q >= 1.0 => None,
-        Some(explicit) => Some(explicit.quantile(q)? * histogram.unit().divisor() as f64),
-        None => Some(histogram.quantile(q)? as f64),
+    if let Some(explicit) = histogram.explicit()
+        && histogram.max().is_none()
+    {
+        if q >= 1.0 {
+            return None;
+        }
+        return Some(explicit.quantile(q)? * histogram.unit().divisor() as f64);
     }
+    Some(histogram.quantile(q)? as f64)
+}
+
+/// Returns `total` per second of `run`.
+pub fn per_second(total: f64, run: &Run) -> f64 {
+    // The lower bound avoids a division by zero.
+    total / run.duration.as_secs_f64().max(1e-9)
 }
 
 /// Merges another series of the same metric into its row.

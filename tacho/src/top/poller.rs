@@ -19,6 +19,7 @@ use super::view::{Health, Line, Panel, View};
 use super::worst::{self, Order};
 use crate::access::{credentials_error, explain_error};
 use crate::limits::MAX_TOP_RESPONSE_VALUES;
+use crate::time::to_ms;
 
 /// The maximum number of series that are kept for one expression.
 const MAX_LINES: usize = 64;
@@ -26,25 +27,25 @@ const MAX_LINES: usize = 64;
 /// such a chart is expensive, so it has fewer than the usual [`POINTS`].
 const COARSE_POINTS: i64 = 10;
 
-/// The times at which a chart is evaluated. `start`, `end` and `step` are in milliseconds.
+/// The times at which a chart is evaluated.
 #[derive(Clone, Copy)]
 struct Grid {
-    start: i64,
-    end: i64,
-    step: i64,
+    start_ms: i64,
+    end_ms: i64,
+    step_ms: i64,
     points: i64,
 }
 
 impl Grid {
     fn new(now: Duration, range: Duration, points: i64) -> Grid {
-        let ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let (end, step) = (ms(now), (ms(range) / points).max(1));
-        Grid { start: end - step * (points - 1), end, step, points }
+        let end_ms = to_ms(now);
+        let step_ms = (to_ms(range) / points).max(1);
+        Grid { start_ms: end_ms - step_ms * (points - 1), end_ms, step_ms, points }
     }
 }
 
 #[derive(Debug, Deserialize)]
-struct Reply<T> {
+struct Response<T> {
     data: T,
 }
 
@@ -60,9 +61,8 @@ fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
 
 /// A connection to a process, with its cached bundle declarations.
 #[derive(Debug)]
-pub struct Feed {
+pub struct Poller {
     backend: Backend,
-    url: String,
     bundles: Option<Vec<Bundle>>,
     /// Panels for the metrics of a service that has no bundle of its own.
     default_bundle: Option<Bundle>,
@@ -72,17 +72,14 @@ pub struct Feed {
     last_view: View,
 }
 
-impl Feed {
-    pub fn new(backend: Backend, url: &str) -> Feed {
+impl Poller {
+    pub fn new(backend: Backend, url: &str) -> Poller {
         let last_view = View { url: url.to_owned(), ..View::default() };
-        Feed {
-            backend,
-            url: url.to_owned(),
-            bundles: None,
-            default_bundle: None,
-            now: Duration::ZERO,
-            last_view,
-        }
+        Poller { backend, bundles: None, default_bundle: None, now: Duration::ZERO, last_view }
+    }
+
+    fn url(&self) -> &str {
+        &self.last_view.url
     }
 
     /// Polls the process and returns the current view.
@@ -91,14 +88,15 @@ impl Feed {
     ///
     /// Fails with advice if the process does not respond.
     pub fn poll(&mut self, selection: &Selection) -> anyhow::Result<View> {
-        let failed = |error: BackendError| explain_error(&self.url, &error);
-        let (status, health) = self.backend.get("/health", &[]).map_err(failed)?;
+        let explain = |error: BackendError| explain_error(self.url(), &error);
+        let (status, health) = self.backend.get("/health", &[]).map_err(explain)?;
         let health = match parse::<Health>(&health) {
             Ok(health) if status != 404 => health,
-            _ if matches!(status, 401 | 403) => return Err(credentials_error(&self.url)),
+            _ if matches!(status, 401 | 403) => return Err(credentials_error(self.url())),
             _ => Health { status: "unknown".to_owned(), ..Health::default() },
         };
         self.now = health.now();
+
         // Fetch the bundles again if the process may have restarted, because it may now declare
         // different ones. A restart resets the generation, which is the snapshot's sequence number.
         let has_restarted = health.generation < self.last_view.health.generation;
@@ -110,27 +108,28 @@ impl Feed {
         let declared = self.bundles.as_deref().unwrap_or_default();
         self.default_bundle =
             bundles::default_bundle(declared, || self.get_json("/api/v1/metadata").ok());
+
         let alerts = self.alerts();
-        let mut view = View {
-            url: self.url.clone(),
+        let view = View {
+            url: self.url().to_owned(),
             poll_error: None,
             since_last_response: Duration::ZERO,
             health,
             alerts: alerts
                 .as_ref()
-                .map(|all| group_by_cause(&all.alerts, self.now))
+                .map(|response| group_by_cause(&response.alerts, self.now))
                 .unwrap_or_default(),
             alerts_error: alerts.err().map(|error| error.to_string()),
             tabs: self.tabs(),
-            panels: Vec::new(),
-            query_result: None,
+            panels: self
+                .panel_specs(selection.tab)
+                .map(|spec| self.panel(spec, selection))
+                .collect(),
+            query_result: selection
+                .expression
+                .as_ref()
+                .map(|text| self.run_user_query(text, selection)),
         };
-        let specs: Vec<PanelSpec> = self.panel_specs(selection.tab).cloned().collect();
-        view.panels = specs.iter().map(|panel| self.panel(panel, selection)).collect();
-        view.query_result = selection
-            .expression
-            .as_ref()
-            .map(|expression| self.run_user_query(expression, selection));
         self.last_view.clone_from(&view);
         Ok(view)
     }
@@ -144,24 +143,24 @@ impl Feed {
 
     fn get_json<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let (status, text) =
-            self.backend.get(path, &[]).map_err(|error| explain_error(&self.url, &error))?;
+            self.backend.get(path, &[]).map_err(|error| explain_error(self.url(), &error))?;
         if status != 200 {
             return Err(anyhow!(
                 "{}{path} returned status {status}\nThe process must serve the dashboard (feature \
                  `page`), as `tacho raft` does.",
-                self.url
+                self.url()
             ));
         }
-        let reply: Reply<T> = parse(&text).map_err(|error| {
-            anyhow!("{}{path} returned an unexpected response: {error}", self.url)
+        let response: Response<T> = parse(&text).map_err(|error| {
+            anyhow!("{}{path} returned an unexpected response: {error}", self.url())
         })?;
-        Ok(reply.data)
+        Ok(response.data)
     }
 
     /// Fetches the active alerts. A process without rules responds with 404.
     fn alerts(&self) -> anyhow::Result<Alerts> {
         match self.backend.get("/api/v1/alerts", &[])? {
-            (200, text) => Ok(parse::<Reply<Alerts>>(&text)?.data),
+            (200, text) => Ok(parse::<Response<Alerts>>(&text)?.data),
             (404, _) => Ok(Alerts { alerts: Vec::new() }),
             (status, _) => Err(anyhow!("/api/v1/alerts returned status {status}")),
         }
@@ -188,7 +187,9 @@ impl Feed {
             None => Box::new(
                 sections().flat_map(|section| &section.panels).filter(|panel| panel.headline),
             ),
-            Some(nth) => Box::new(sections().skip(nth).take(1).flat_map(|section| &section.panels)),
+            Some(index) => {
+                Box::new(sections().skip(index).take(1).flat_map(|section| &section.panels))
+            }
         }
     }
 
@@ -196,82 +197,62 @@ impl Feed {
     fn panel(&self, spec: &PanelSpec, selection: &Selection) -> Panel {
         let mut panel = Panel {
             title: spec.title.clone(),
-            question: spec.question.clone(),
             unit: spec.unit.clone(),
             kind: spec.kind.clone(),
             thresholds: spec.thresholds.clone(),
             states: spec.states.clone(),
-            lines: Vec::new(),
-            omitted: 0,
-            error: None,
+            ..Panel::default()
         };
-        let fine = Grid::new(self.now, selection.range, POINTS);
+        let fine_grid = Grid::new(self.now, selection.range, POINTS);
+        let coarse_grid = Grid::new(self.now, selection.range, COARSE_POINTS);
         let histogram_count =
-            spec.histogram.as_ref().map_or(0, |name| self.count_series(name, fine));
-        let coarse = Grid::new(self.now, selection.range, COARSE_POINTS);
-        // The expressions of alerts come first, one for each threshold.
-        let alert_count = spec.thresholds.len();
-        for (nth, target) in spec.targets.iter().enumerate() {
+            spec.histogram.as_ref().map_or(0, |name| self.count_series(name, fine_grid));
+        let has_only_alerts = spec.targets.len() <= spec.thresholds.len();
+
+        for (index, target) in spec.targets.iter().enumerate() {
+            // The expressions of alerts come first, one for each threshold.
+            let is_alert = index < spec.thresholds.len();
+            let order = Order::for_target(spec, index);
+            let grid =
+                if !is_alert && histogram_count > MAX_LINES { coarse_grid } else { fine_grid };
             // `$window` is left in the expression for the process to substitute, because the rate
             // window depends on the resolution of the process's history.
-            let order = Order::for_target(spec, nth);
-            let grid =
-                if nth >= alert_count && histogram_count > MAX_LINES { coarse } else { fine };
+            let mut expression = target.expression.clone();
             // A quantile over all of the histograms is a single series, so it needs no count query.
-            let is_merged = nth >= alert_count && histogram_count > 0 && target.is_quantile();
-            let total = if is_merged { 1 } else { self.count_series(&target.expression, grid) };
-            let restricted = (total > MAX_LINES)
-                .then(|| self.restrict_to_worst(&target.expression, order, grid));
-            let expression = restricted.flatten().unwrap_or_else(|| target.expression.clone());
-            // Lines are normally named by the labels in which they differ. If only the worst series
-            // are shown, they may all have the same group or node. The names then always include
-            // the panel's declared labels and the group, node and replica.
-            let declared_labels = spec.labels.iter().map(|label| &*label.name);
-            let name_labels =
-                declared_labels.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
-            match self.lines(
-                &expression,
-                &target.legend,
-                &name_labels.collect::<Vec<_>>(),
-                grid,
-                order,
-            ) {
-                Ok((mut lines, line_count)) => {
-                    if nth < alert_count {
-                        for line in &mut lines {
-                            line.threshold = Some(nth);
-                        }
+            let is_merged = !is_alert && histogram_count > 0 && target.is_quantile();
+            let series_count = if is_merged { 1 } else { self.count_series(&expression, grid) };
+
+            let mut name_labels = Vec::new();
+            if series_count > MAX_LINES {
+                let run_query = |query: &str| self.instant_query(query, grid);
+                expression = worst::restrict(&expression, order, run_query).unwrap_or(expression);
+                // Lines are normally named only by the labels in which they differ. That would hide
+                // a group or node that all of the worst series share.
+                name_labels.extend(spec.labels.iter().map(|label| &*label.name));
+                name_labels.extend(["group", "node", "replica"]);
+            }
+
+            match self.lines(&expression, &target.legend, &name_labels, grid, order) {
+                Ok((lines, mut total)) => {
+                    if series_count > MAX_LINES {
+                        total = total.max(series_count);
                     }
-                    // Count the omitted series. Skip an alert's expression if the panel also has
-                    // other expressions, because the alert's series are then normally hidden.
-                    if nth >= alert_count || spec.targets.len() == alert_count {
-                        let line_count =
-                            if total > MAX_LINES { total.max(line_count) } else { line_count };
-                        panel.omitted += line_count - lines.len();
+                    // Beside other lines, an alert's series are normally hidden, so they do not
+                    // count as omitted.
+                    if !is_alert || has_only_alerts {
+                        panel.omitted_series += total - lines.len();
                     }
-                    panel.lines.append(&mut lines);
+                    let threshold = is_alert.then_some(index);
+                    panel.lines.extend(lines.into_iter().map(|line| Line { threshold, ..line }));
                 }
                 Err(error) => panel.error = Some(error),
             }
         }
-        // If the panel also has other lines, prefix each alert's lines with the name of the alert.
-        if spec.targets.len() > alert_count {
-            for line in &mut panel.lines {
-                let threshold = line.threshold.and_then(|nth| spec.thresholds.get(nth));
-                if let Some(threshold) = threshold {
-                    line.name = format!("{} {}", threshold.alert, line.name).trim_end().to_owned();
-                }
-            }
+
+        if !has_only_alerts {
+            prefix_alert_names(&mut panel);
         }
-        // List lines beyond a threshold first. Hide alert expressions that are within their
-        // thresholds, unless the panel has no other lines.
-        let has_plain_lines = panel.lines.iter().any(|line| line.threshold.is_none());
-        let mut lines = std::mem::take(&mut panel.lines);
-        lines.retain(|line| {
-            line.threshold.is_none() || !has_plain_lines || panel.exceeds_threshold(line)
-        });
-        lines.sort_by_key(|line| !panel.exceeds_threshold(line));
-        panel.lines = lines;
+        prioritize_exceeded_thresholds(&mut panel);
         panel
     }
 
@@ -279,17 +260,28 @@ impl Feed {
     fn run_user_query(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
         let grid = Grid::new(self.now, selection.range, POINTS);
         let (lines, line_count) = self.lines(expression, "", &[], grid, Order::Highest)?;
-        let omitted = line_count - lines.len();
+        let omitted_series = line_count - lines.len();
         let title = expression.to_owned();
         let unit = "number".to_owned();
-        Ok(Panel { title, unit, kind: "lines".to_owned(), lines, omitted, ..Panel::default() })
+        Ok(Panel {
+            title,
+            unit,
+            kind: "lines".to_owned(),
+            lines,
+            omitted_series,
+            ..Panel::default()
+        })
     }
 
     /// Evaluates `expression` at the end of `grid`, with the same rate window as the chart.
-    fn instant(&self, expression: &str, grid: Grid) -> Option<Vec<InstantSample>> {
-        let times = [grid.end, grid.end - grid.start, grid.step];
-        let [time, range, step] = times.map(|ms| (ms as f64 / 1_000.0).to_string());
-        let form = [("query", expression), ("time", &time), ("range", &range), ("step", &step)];
+    fn instant_query(&self, expression: &str, grid: Grid) -> Option<Vec<InstantSample>> {
+        let seconds = |ms: i64| (ms as f64 / 1_000.0).to_string();
+        let form = [
+            ("query", expression),
+            ("time", &seconds(grid.end_ms)),
+            ("range", &seconds(grid.end_ms - grid.start_ms)),
+            ("step", &seconds(grid.step_ms)),
+        ];
         match parse_answer(&self.backend.get("/api/v1/query", &form).ok()?.1).ok()? {
             Answer::Vector(samples) => Some(samples),
             _ => None,
@@ -299,16 +291,11 @@ impl Feed {
     /// The number of series that `expression` has now. Errors are ignored here, because the range
     /// query reports them.
     fn count_series(&self, expression: &str, grid: Grid) -> usize {
-        let samples = self.instant(&format!("count({expression})"), grid).unwrap_or_default();
+        let samples = self.instant_query(&format!("count({expression})"), grid).unwrap_or_default();
         match samples.first().map(|sample| &sample.value) {
             Some(Sample::Float(count)) => *count as usize,
             _ => 0,
         }
-    }
-
-    /// Rewrites `expression` to select its worst series, and as few other series as possible.
-    fn restrict_to_worst(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
-        worst::restrict(expression, order, |ranking| self.instant(ranking, grid))
     }
 
     /// Returns up to [`MAX_LINES`] lines of `expression`, worst first according to `order`, and the
@@ -319,11 +306,11 @@ impl Feed {
         expression: &str,
         legend: &str,
         labels: &[&str],
-        Grid { start, end, step, points }: Grid,
+        Grid { start_ms, end_ms, step_ms, points }: Grid,
         order: Order<'_>,
     ) -> Result<(Vec<Line>, usize), String> {
-        let answer = self.backend.range(expression, (start, end), step);
-        let series = match answer.map_err(|error| error.to_string())? {
+        let result = self.backend.range(expression, (start_ms, end_ms), step_ms);
+        let series = match result.map_err(|error| error.to_string())? {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
@@ -333,23 +320,44 @@ impl Feed {
         // report about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
-        let mut differing = differing_labels(&series);
-        differing.extend(labels.iter().map(|&label| label.to_owned()));
+        let mut name_labels = differing_labels(&series);
+        name_labels.extend(labels.iter().map(|&label| label.to_owned()));
         let line = |range: &SampleRange| {
             let mut points = vec![None; points as usize];
             for (time, value) in &range.floats {
-                let nth = usize::try_from((time - start) / step).unwrap_or(usize::MAX);
-                if let Some(point) = points.get_mut(nth) {
+                let index = usize::try_from((time - start_ms) / step_ms).unwrap_or(usize::MAX);
+                if let Some(point) = points.get_mut(index) {
                     *point = Some(*value);
                 }
             }
-            Line { name: line_name(range, legend, &differing), points, threshold: None }
+            Line { name: line_name(range, legend, &name_labels), points, threshold: None }
         };
         let mut lines: Vec<Line> = series.iter().map(line).collect();
         order.sort(&mut lines);
         lines.truncate(MAX_LINES);
         Ok((lines, series.len()))
     }
+}
+
+/// Prefixes the name of each line that plots an alert's expression with the name of the alert.
+fn prefix_alert_names(panel: &mut Panel) {
+    for line in &mut panel.lines {
+        if let Some(index) = line.threshold {
+            let alert = &panel.thresholds[index].alert;
+            line.name = format!("{alert} {}", line.name).trim_end().to_owned();
+        }
+    }
+}
+
+/// Moves the lines that exceed a threshold to the top. Removes the lines that are within their
+/// threshold, unless every line of the panel has a threshold.
+fn prioritize_exceeded_thresholds(panel: &mut Panel) {
+    let mut lines = std::mem::take(&mut panel.lines);
+    if lines.iter().any(|line| line.threshold.is_none()) {
+        lines.retain(|line| line.threshold.is_none() || panel.exceeds_threshold(line));
+    }
+    lines.sort_by_key(|line| !panel.exceeds_threshold(line));
+    panel.lines = lines;
 }
 
 /// If several replicas each report on all nodes, keeps only each replica's report on itself, as the
@@ -384,7 +392,7 @@ fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
 
 /// Names a series by the legend, plus the distinguishing labels that the legend does not use. A
 /// lone series needs no labels.
-fn line_name(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -> String {
+fn line_name(series: &SampleRange, legend: &str, name_labels: &BTreeSet<String>) -> String {
     let mut name = legend.to_owned();
     let mut in_legend = BTreeSet::new();
     for (label, value) in series.labels.iter() {
@@ -398,7 +406,7 @@ fn line_name(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -
     let extra_labels = series
         .labels
         .iter()
-        .filter(|(label, _)| differing.contains(*label) && !in_legend.contains(label));
+        .filter(|(label, _)| name_labels.contains(*label) && !in_legend.contains(label));
     for (label, value) in extra_labels {
         let part = match label {
             "__name__" => value.to_owned(),
