@@ -37,7 +37,14 @@ pub(crate) enum Route {
     Call(Call),
     /// The event stream, with the client's `Last-Event-ID`.
     Events(Option<String>),
-    /// A response that depends only on the request, such as an error or a dashboard file.
+    /// A dashboard file. It is not compressed during routing, because a listener at its connection
+    /// limit may still reject the request.
+    Asset {
+        asset: Asset,
+        coding: Coding,
+        if_none_match: String,
+    },
+    /// A response that is cheap to produce, such as an error.
     Immediate(Reply),
 }
 
@@ -185,7 +192,7 @@ impl Request<'_> {
             && let Some(asset) = Asset::from_path(path, &config.prefix)
         {
             let if_none_match = self.joined_header("if-none-match");
-            return Ok(Route::Immediate(asset.reply(self.coding()?, &if_none_match)));
+            return Ok(Route::Asset { asset, coding: self.coding()?, if_none_match });
         }
         Ok(match path {
             "/health/live" => Route::Health(Probe::Live),

@@ -68,6 +68,7 @@ impl Service {
                 let reason = "events are streamed, which requires a listener or a router";
                 Reply::error(Code::NotImplemented, reason)
             }
+            Route::Asset { asset, coding, if_none_match } => asset.reply(coding, &if_none_match),
             Route::Immediate(reply) => reply,
         }
     }

@@ -292,3 +292,15 @@ fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     drop(viewer);
     assert_eq!(wakes_after_a_snapshot(), 1);
 }
+
+#[test]
+#[cfg(feature = "page")]
+fn reading_a_request_does_not_compress_the_dashboard() {
+    let mut service = service();
+    service.config.serves_api = true;
+    let now = Instant::now();
+    let request = b"GET / HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n";
+    let mut connection = connect(request, AMPLE_CAPACITY, now);
+    connection.step(now, &service);
+    assert!(matches!(connection.route, Some(Route::Asset { coding: Coding::Gzip, .. })));
+}
