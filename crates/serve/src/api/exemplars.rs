@@ -16,12 +16,10 @@ impl Api {
         if end < start {
             return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
         }
-        let mut selectors: Vec<Vec<Matcher>> = Vec::new();
-        // Collect every selector: returning `false` makes `any_selector` visit the next one.
-        query(form)?.any_selector(|matchers, _| {
-            selectors.push(matchers.to_vec());
-            false
-        });
+        let query = query(form)?;
+        let selectors: Vec<&[Matcher]> =
+            query.selectors().into_iter().map(|(matchers, _)| matchers).collect();
+
         let latest = self.engine.latest();
         let columns = latest.columns();
         let series =

@@ -103,8 +103,8 @@ fn selector(text: &str) -> Result<Vec<Matcher>, String> {
 }
 
 /// Whether `labels` satisfy all matchers of at least one selector.
-pub(super) fn matches_any(selectors: &[Vec<Matcher>], labels: &Labels) -> bool {
-    selectors.iter().any(|selector| selector.iter().all(|matcher| matcher.matches(labels)))
+pub(super) fn matches_any(selectors: &[impl AsRef<[Matcher]>], labels: &Labels) -> bool {
+    selectors.iter().any(|selector| selector.as_ref().iter().all(|matcher| matcher.matches(labels)))
 }
 
 /// Returns the `limit` parameter, or `usize::MAX` if it is missing or 0.
