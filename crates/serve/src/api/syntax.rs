@@ -3,7 +3,7 @@
 
 use super::parameters::query;
 use super::write::{decimal_number, to_json};
-use super::{Data, Form};
+use super::{ApiError, Data, Form};
 use serde_json::{Value, json};
 use tachometer_query::Matcher;
 use tachometer_query::syntax::Inspect;
@@ -16,21 +16,21 @@ pub(super) fn format(form: &Form) -> Data {
 }
 
 pub(super) fn parse(form: &Form) -> Data {
-    Ok(to_json(tree(query(form)?.root()))?)
+    Ok(to_json(tree(query(form)?.root())?)?)
 }
 
 /// Converts `node` and its children to Prometheus's JSON syntax tree.
-fn tree(node: &Node) -> Value {
-    match node {
+fn tree(node: &Node) -> Result<Value, ApiError> {
+    Ok(match node {
         Node::Number(value) => {
             let mut text = String::new();
             decimal_number(&mut text, *value);
             json!({ "type": "numberLiteral", "val": text })
         }
         Node::Text(text) => json!({ "type": "stringLiteral", "val": text }),
-        Node::Selector(expr) => selector(expr, "vectorSelector"),
+        Node::Selector(expr) => selector(expr, "vectorSelector")?,
         Node::Matrix(expr, range_ms) => {
-            let mut tree = selector(expr, "matrixSelector");
+            let mut tree = selector(expr, "matrixSelector")?;
             tree["range"] = json!(range_ms);
             tree
         }
@@ -38,7 +38,7 @@ fn tree(node: &Node) -> Value {
             let (timestamp, start_or_end) = at_modifier(&expr.shift);
             json!({
                 "type": "subquery",
-                "expr": tree(&expr.inner),
+                "expr": tree(&expr.inner)?,
                 "range": expr.range_ms,
                 "offset": expr.shift.offset_ms,
                 "step": expr.step_ms.unwrap_or(0),
@@ -46,16 +46,16 @@ fn tree(node: &Node) -> Value {
                 "startOrEnd": start_or_end,
             })
         }
-        Node::Paren(inner) => json!({ "type": "parenExpr", "expr": tree(inner) }),
-        Node::Negate(inner) => json!({ "type": "unaryExpr", "op": "-", "expr": tree(inner) }),
+        Node::Paren(inner) => json!({ "type": "parenExpr", "expr": tree(inner)? }),
+        Node::Negate(inner) => json!({ "type": "unaryExpr", "op": "-", "expr": tree(inner)? }),
         Node::Binary(expr) => {
             let both_are_vectors =
                 [&expr.lhs, &expr.rhs].iter().all(|side| side.returns() == Type::Vector);
             json!({
                 "type": "binaryExpr",
                 "op": expr.op.name(),
-                "lhs": tree(&expr.lhs),
-                "rhs": tree(&expr.rhs),
+                "lhs": tree(&expr.lhs)?,
+                "rhs": tree(&expr.rhs)?,
                 "matching": both_are_vectors.then(|| matching(expr)),
                 "bool": expr.return_bool,
             })
@@ -65,8 +65,8 @@ fn tree(node: &Node) -> Value {
             json!({
                 "type": "aggregation",
                 "op": expr.op.name(),
-                "expr": tree(&expr.inner),
-                "param": expr.param.as_ref().map(tree),
+                "expr": tree(&expr.inner)?,
+                "param": expr.param.as_ref().map(tree).transpose()?,
                 "without": !is_by,
                 "grouping": labels,
             })
@@ -76,7 +76,7 @@ fn tree(node: &Node) -> Value {
             let types: Vec<_> = types.iter().map(|kind| kind.word()).collect();
             json!({
                 "type": "call",
-                "args": args.iter().map(tree).collect::<Vec<_>>(),
+                "args": args.iter().map(tree).collect::<Result<Vec<_>, _>>()?,
                 "func": {
                     "name": name,
                     "argTypes": types,
@@ -85,7 +85,7 @@ fn tree(node: &Node) -> Value {
                 },
             })
         }
-    }
+    })
 }
 
 /// Returns whether the clause is `by` or `on` (rather than `without` or `ignoring`), and its
@@ -117,13 +117,19 @@ fn matching(Binary { op, matching, .. }: &Binary) -> Value {
 }
 
 /// Converts a selector to a node whose `type` is `kind`.
-fn selector(expr: &Selector, kind: &str) -> Value {
+fn selector(expr: &Selector, kind: &str) -> Result<Value, ApiError> {
+    if !expr.or_matchers.is_empty() {
+        let reason = "the syntax tree cannot represent `or` inside a selector; write each \
+                      alternative as a separate selector";
+        return Err(ApiError::parameter("query", reason));
+    }
+
     let matcher =
         |m: &Matcher| json!({ "name": m.name(), "value": m.value(), "type": m.op().as_str() });
     // If the metric name precedes the braces, Prometheus lists its matcher last.
     let (name, label_matchers) = expr.matchers.split_at(usize::from(expr.is_named));
     let (timestamp, start_or_end) = at_modifier(&expr.shift);
-    json!({
+    Ok(json!({
         "type": kind,
         "name": name.first().map_or("", |name| name.value()),
         "offset": expr.shift.offset_ms,
@@ -132,7 +138,7 @@ fn selector(expr: &Selector, kind: &str) -> Value {
         "startOrEnd": start_or_end,
         "anchored": expr.boundary == Boundary::Anchored,
         "smoothed": expr.boundary == Boundary::Smoothed,
-    })
+    }))
 }
 
 /// Returns the argument of the `@` modifier, either as a time in milliseconds or as the word

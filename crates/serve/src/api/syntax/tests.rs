@@ -5,7 +5,7 @@ use tachometer_query::Query;
 use tachometer_query::syntax::Inspect;
 
 fn parse_tree(text: &str) -> Value {
-    tree(Query::parse(text).unwrap().root())
+    tree(Query::parse(text).unwrap().root()).unwrap()
 }
 
 fn selector_json(name: &str) -> Value {
@@ -34,6 +34,15 @@ fn selectors_include_matchers_and_time_modifiers() {
         (&subquery["range"], &subquery["step"], &subquery["startOrEnd"], &subquery["expr"]),
         (&json!(3_600_000), &json!(60_000), &json!("end"), &selector_json("up"))
     );
+}
+
+#[test]
+fn selectors_with_alternatives_are_rejected() {
+    for text in ["{a='1' or b='2'}", "1 + sum(rate(up{a='1' or b='2'}[1m]))"] {
+        let error = tree(Query::parse(text).unwrap().root()).unwrap_err();
+        assert_eq!(error.into_reply().code.number(), 400, "{text}");
+    }
+    assert_eq!(parse_tree("{a='1'} or {b='2'}")["op"], "or");
 }
 
 #[test]
