@@ -2,7 +2,7 @@
 
 use super::schema::Shape;
 use std::path::{Path, PathBuf};
-use toml::{Table, Value};
+use toml::de::{DeTable, DeValue};
 
 /// Returns the existing files that match `path`, sorted. The components of `path` may contain `*`
 /// and `?`.
@@ -53,26 +53,26 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
 /// Resolves the paths of the input files in `table` against the configuration file's `directory`.
 /// `shape` identifies the keys that hold such paths. If a path matches nothing in `directory`, it
 /// is left unchanged, and so stays relative to the working directory.
-pub(super) fn resolve_paths(directory: &Path, shape: Shape, table: &mut Table) {
+pub(super) fn resolve_paths(directory: &Path, shape: Shape, table: &mut DeTable<'_>) {
     for (key, value) in table.iter_mut() {
-        if let Some(shape) = shape.get(key) {
-            resolve_value(directory, shape, value);
+        if let Some(shape) = shape.get(key.get_ref()) {
+            resolve_value(directory, shape, value.get_mut());
         }
     }
 }
 
-fn resolve_value(directory: &Path, shape: Shape, value: &mut Value) {
+fn resolve_value(directory: &Path, shape: Shape, value: &mut DeValue<'_>) {
     match (value, shape) {
-        (Value::Table(table), _) => resolve_paths(directory, shape, table),
-        (Value::Array(items), _) => {
-            for item in items {
-                resolve_value(directory, shape, item);
+        (DeValue::Table(table), _) => resolve_paths(directory, shape, table),
+        (DeValue::Array(items), _) => {
+            for item in items.iter_mut() {
+                resolve_value(directory, shape, item.get_mut());
             }
         }
-        (Value::String(path), Shape::InputFile) => {
-            let joined = directory.join(&*path);
+        (DeValue::String(path), Shape::InputFile) => {
+            let joined = directory.join(&**path);
             if !matching_files(&joined).is_empty() {
-                *path = joined.to_string_lossy().into_owned();
+                *path = joined.to_string_lossy().into_owned().into();
             }
         }
         _ => {}

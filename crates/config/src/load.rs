@@ -2,7 +2,7 @@
 
 use super::check::Inputs;
 use super::files::resolve_paths;
-use super::overrides::{apply_environment, attribute_error};
+use super::overrides::{apply_variables, attribute_error, overriding_variables};
 use super::schema::Setting as _;
 use super::shared::discard_shared;
 use super::{Config, ConfigError, Schema, SharedConfig};
@@ -11,6 +11,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use tachometer_support::input::{read_at_most, text::decoded};
 use tachometer_support::limits::MAX_CONFIG_BYTES;
+use toml::de::{DeTable, Deserializer};
 
 /// A configuration that has been read and checked.
 struct Loaded {
@@ -41,12 +42,7 @@ impl Config {
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
-        // Without overrides, no `toml::Table` is needed. A table cannot hold every `u64`.
-        let schema = toml::from_str::<Schema>(text);
-        let (config, shared) =
-            schema.map_err(|error| ConfigError::from_toml_error(text, &error))?.into_views();
-        config.check_sections(Inputs::Skip).map_err(|error| error.with_position_in(text))?;
-        Ok((config, shared))
+        parse(text, None, None, std::iter::empty()).map(|loaded| (loaded.config, loaded.shared))
     }
 
     /// Loads the configuration file at `path` and applies overrides from the environment.
@@ -162,16 +158,32 @@ fn parse(
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Loaded, ConfigError> {
     let to_config_error = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
-    // Deserialize `text` directly first, only to report its errors with line numbers. The
-    // `toml::Table` that is deserialized below no longer has them.
-    toml::from_str::<Schema>(text).map_err(to_config_error)?;
-    let mut table: toml::Table = toml::from_str(text).map_err(to_config_error)?;
+    let deserialize =
+        |document| Schema::deserialize(Deserializer::from(document)).map_err(to_config_error);
+
+    // Deserialize the unchanged document first, so that errors quote values as they were written.
+    let mut document = DeTable::parse(text).map_err(to_config_error)?;
+    let mut schema = deserialize(document.clone())?;
     if let Some(directory) = directory {
-        resolve_paths(directory, Schema::SHAPE, &mut table);
+        resolve_paths(directory, Schema::SHAPE, document.get_mut());
+        schema = deserialize(document.clone())?;
     }
-    let overrides = apply_environment(&mut table, environment)?;
-    let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
-    let (mut config, shared) = Schema::deserialize(table).map_err(to_config_error)?.into_views();
+    let listener = document.get_ref().get("listener");
+    let mut has_address =
+        listener.is_some_and(|section| section.get_ref().get("address").is_some());
+
+    // Build a `toml::Table` only if a key is overridden, because a table cannot hold every `u64`.
+    let variables = overriding_variables(environment);
+    let mut overrides = Vec::new();
+    if !variables.is_empty() {
+        let mut table =
+            toml::Table::deserialize(Deserializer::from(document)).map_err(to_config_error)?;
+        overrides = apply_variables(&mut table, variables)?;
+        has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
+        schema = Schema::deserialize(table).map_err(to_config_error)?;
+    }
+
+    let (mut config, shared) = schema.into_views();
     if !has_address && let Some(address) = address {
         address.clone_into(&mut config.listener.address);
     }

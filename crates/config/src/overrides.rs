@@ -24,29 +24,38 @@ pub(super) struct Override {
     path: Vec<String>,
 }
 
-/// Sets the keys of `table` that the variables in `environment` override, and returns the variables
-/// that were applied.
-pub(super) fn apply_environment(
-    table: &mut Table,
+/// Returns the names and values of the variables in `environment` that override a key. They are
+/// sorted by name, so that a section is set before the keys in it.
+pub(super) fn overriding_variables(
     environment: impl Iterator<Item = (OsString, OsString)>,
-) -> Result<Vec<Override>, ConfigError> {
-    // Sort by name, so that a section is set before the keys in it.
-    let mut environment: Vec<_> = environment.collect();
-    environment.sort();
-    let mut overrides = Vec::new();
+) -> Vec<(String, OsString)> {
+    let mut variables = Vec::new();
     for (name, value) in environment {
         let Ok(name) = name.into_string() else { continue };
-        if !name.starts_with(PREFIX) || name == PREFIX || IGNORED_VARIABLES.contains(&name.as_str())
-        {
-            continue;
+        let is_setting = name.starts_with(PREFIX)
+            && name != PREFIX
+            && !IGNORED_VARIABLES.contains(&name.as_str())
+            && !value.to_str().is_some_and(|value| is_service_variable(&name, value));
+        if is_setting && !value.is_empty() {
+            variables.push((name, value));
         }
+    }
+    variables.sort();
+    variables
+}
+
+/// Sets the key of `table` that each of `variables` refers to.
+pub(super) fn apply_variables(
+    table: &mut Table,
+    variables: Vec<(String, OsString)>,
+) -> Result<Vec<Override>, ConfigError> {
+    let mut overrides = Vec::new();
+    for (name, value) in variables {
         let Ok(value) = value.into_string() else {
             return Err(ConfigError::new(format!("the variable {name} is not valid UTF-8")));
         };
-        if !value.is_empty() && !is_service_variable(&name, &value) {
-            let path = apply_variable(table, &name, &value)?;
-            overrides.push(Override { name, path });
-        }
+        let path = apply_variable(table, &name, &value)?;
+        overrides.push(Override { name, path });
     }
     Ok(overrides)
 }

@@ -4,6 +4,7 @@ mod budget;
 mod connections;
 mod environment;
 mod keys;
+mod large_numbers;
 mod listener;
 mod peaks;
 mod queries;
