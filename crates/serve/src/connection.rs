@@ -79,6 +79,7 @@ pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     /// Whether the connection has a query that is queued, running or being sent.
     pub(crate) has_query: bool,
     pub(crate) outbox: Outbox,
+    pub(crate) service: Arc<Service>,
     state: State,
     /// Bytes of the next request, and of any pipelined ones.
     input: Vec<u8>,
@@ -112,7 +113,7 @@ enum State {
 }
 
 impl<S: Stream + ?Sized> Connection<S> {
-    pub(crate) fn new(stream: Box<S>, now: Instant, service: &Service) -> Self {
+    pub(crate) fn new(stream: Box<S>, now: Instant, service: Arc<Service>) -> Self {
         Connection {
             stream,
             deadline: now + service.config.limits.request_time,
@@ -128,6 +129,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             responses_started: 0,
             last_active: now,
             requester: None,
+            service,
         }
     }
 
@@ -142,34 +144,34 @@ impl<S: Stream + ?Sized> Connection<S> {
     }
 
     /// Makes progress until the stream blocks or one request is ready.
-    pub(crate) fn step(&mut self, now: Instant, service: &Service) -> Progress {
+    pub(crate) fn step(&mut self, now: Instant) -> Progress {
         match self.state {
-            State::Reading => self.read_request(now, service),
+            State::Reading => self.read_request(now),
             State::Pending => Progress::Waiting,
-            State::Evaluating { .. } => self.poll_disconnect(now, service),
-            State::Sending => self.send_response(now, service),
-            State::Streaming(_) => self.send_events(now, service),
+            State::Evaluating { .. } => self.poll_disconnect(now),
+            State::Sending => self.send_response(now),
+            State::Streaming(_) => self.send_events(now),
             State::Live(_) => self.send_live(),
             State::Closing => self.discard_input(),
         }
     }
 
     /// Responds to the current request, and records the response in the listener's metrics.
-    pub(crate) fn respond(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
-        service.metrics.record_response(self.request_info.path_label, reply.code);
+    pub(crate) fn respond(&mut self, reply: Reply, now: Instant) -> Progress {
+        self.service.metrics.record_response(self.request_info.path_label, reply.code);
         self.responses_started += 1;
         if self.request_info.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
-            service.metrics.record_closed(Limit::Requests);
+            self.service.metrics.record_closed(Limit::Requests);
             self.request_info.keep_alive = false;
         }
-        self.start_response(reply, now, service)
+        self.start_response(reply, now)
     }
 
     /// Responds with status 503 and closes the connection.
-    pub(crate) fn reject_over_limit(&mut self, now: Instant, service: &Service) -> Progress {
-        service.metrics.record_refused();
+    pub(crate) fn reject_over_limit(&mut self, now: Instant) -> Progress {
+        self.service.metrics.record_refused();
         self.request_info = RequestInfo::UNKNOWN;
-        self.start_response(Reply::overloaded("too many open connections"), now, service)
+        self.start_response(Reply::overloaded("too many open connections"), now)
     }
 
     /// Marks the connection as waiting, until `deadline`, for the pool to handle `call`. Returns a
@@ -186,40 +188,34 @@ impl<S: Stream + ?Sized> Connection<S> {
     }
 
     /// Sends the response to `call`, unless the client has stopped waiting for it.
-    pub(crate) fn deliver(
-        &mut self,
-        call: Call,
-        reply: Reply,
-        now: Instant,
-        service: &Service,
-    ) -> Progress {
+    pub(crate) fn deliver(&mut self, call: Call, reply: Reply, now: Instant) -> Progress {
         if self.requester.take().is_none() {
             return Progress::Waiting;
         }
         match self.state {
             State::Evaluating { is_first_tick } if !is_first_tick || reply.code != Code::Ok => {
-                self.respond(reply, now, service)
+                self.respond(reply, now)
             }
             // This is a dashboard's successful first tick, or any later tick.
-            _ => self.send_tick(call, reply, now, service),
+            _ => self.send_tick(call, reply, now),
         }
     }
 
     /// Handles the current state's timeout, if the deadline has passed.
-    pub(crate) fn expire(&mut self, now: Instant, service: &Service) -> Progress {
+    pub(crate) fn expire(&mut self, now: Instant) -> Progress {
         if now < self.deadline {
             return Progress::Waiting;
         }
         let is_flushed = self.outbox.buffer.is_empty();
         match self.state {
-            State::Reading if self.is_extra => self.reject_over_limit(now, service),
+            State::Reading if self.is_extra => self.reject_over_limit(now),
             State::Reading if self.input.is_empty() => {
-                service.metrics.record_closed(Limit::Idle);
+                self.service.metrics.record_closed(Limit::Idle);
                 Progress::Ended
             }
             State::Reading => {
                 let reason = "timed out while reading the request";
-                self.reject_invalid(Code::RequestTimeout, reason, now, service)
+                self.reject_invalid(Code::RequestTimeout, reason, now)
             }
             State::Pending => Progress::Waiting,
             State::Evaluating { .. } => {
@@ -227,18 +223,18 @@ impl<S: Stream + ?Sized> Connection<S> {
                 // Close the connection after responding. The call's result may still arrive, and
                 // could otherwise be mistaken for the result of a later call.
                 self.request_info.keep_alive = false;
-                self.respond(expired_call_error(self.read_closed).into_reply(), now, service)
+                self.respond(expired_call_error(self.read_closed).into_reply(), now)
             }
             State::Streaming(_) if is_flushed => {
                 self.outbox.buffer.extend_from_slice(HEARTBEAT);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
-                self.send_events(now, service)
+                self.send_events(now)
             }
             // Between ticks, `take_due_tick` maintains the deadline.
             State::Live(_) if is_flushed && self.requester.is_none() => Progress::Waiting,
             // The client is not reading, or the data source hangs while a tick is evaluated.
             State::Sending | State::Streaming(_) | State::Live(_) => {
-                service.metrics.record_closed(Limit::Write);
+                self.service.metrics.record_closed(Limit::Write);
                 Progress::Ended
             }
             State::Closing => Progress::Ended,
@@ -247,25 +243,19 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     /// Rejects an invalid request and closes the connection, because it is unknown where the next
     /// request would start.
-    fn reject_invalid(
-        &mut self,
-        code: Code,
-        reason: &str,
-        now: Instant,
-        service: &Service,
-    ) -> Progress {
+    fn reject_invalid(&mut self, code: Code, reason: &str, now: Instant) -> Progress {
         self.request_info = RequestInfo::UNKNOWN;
-        self.respond(Reply::error(code, reason), now, service)
+        self.respond(Reply::error(code, reason), now)
     }
 
-    fn start_response(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
+    fn start_response(&mut self, reply: Reply, now: Instant) -> Progress {
         self.outbox = Outbox::new(reply, self.request_info);
         self.state = State::Sending;
         self.deadline = now + HTTP_WRITE_TIMEOUT;
-        self.send_response(now, service)
+        self.send_response(now)
     }
 
-    fn send_response(&mut self, now: Instant, service: &Service) -> Progress {
+    fn send_response(&mut self, now: Instant) -> Progress {
         match self.outbox.send(&mut self.stream) {
             Ok(()) if self.outbox.load_next_chunk() => return Progress::Again,
             Ok(()) => {}
@@ -273,14 +263,14 @@ impl<S: Stream + ?Sized> Connection<S> {
             Err(_) => return Progress::Ended,
         }
         if self.outbox.scrape_id.is_some() {
-            service.metrics.record_scrape(self.last_active.elapsed());
+            self.service.metrics.record_scrape(self.last_active.elapsed());
         }
         // This releases the response's memory reservation.
         self.outbox = Outbox::default();
         self.has_query = false;
         self.last_active = now;
         if self.request_info.keep_alive {
-            let request_time = service.config.limits.request_time;
+            let request_time = self.service.config.limits.request_time;
             let timeout = if self.input.is_empty() { HTTP_IDLE_TIMEOUT } else { request_time };
             self.state = State::Reading;
             self.deadline = now + timeout;
@@ -292,13 +282,13 @@ impl<S: Stream + ?Sized> Connection<S> {
         Progress::Again
     }
 
-    fn read_request(&mut self, now: Instant, service: &Service) -> Progress {
-        let limits = &service.config.limits;
+    fn read_request(&mut self, now: Instant) -> Progress {
+        let limits = self.service.config.limits;
         loop {
             // If the request's length is known, wait for all of it, so that the headers are not
             // parsed again for each part of the body. Otherwise, parse as soon as there is input.
             if self.input.len() >= self.request_len.unwrap_or(1) {
-                match parse(&self.input, &service.config) {
+                match parse(&self.input, &self.service.config) {
                     Parsed::Complete { request_info, route, len } => {
                         self.input.drain(..len);
                         self.input.shrink_to(limits.header_bytes);
@@ -311,18 +301,18 @@ impl<S: Stream + ?Sized> Connection<S> {
                     }
                     Parsed::Partial { len } => self.request_len = len,
                     Parsed::Invalid(code, reason) => {
-                        return self.reject_invalid(code, reason, now, service);
+                        return self.reject_invalid(code, reason, now);
                     }
                 }
             }
             let max_len = self.request_len.unwrap_or(limits.header_bytes);
             if self.input.len() >= max_len {
                 let reason = "the request line and headers are too long";
-                return self.reject_invalid(Code::HeaderTooLarge, reason, now, service);
+                return self.reject_invalid(Code::HeaderTooLarge, reason, now);
             }
             if self.read_closed && self.request_len.is_some() {
                 let reason = "the request body is shorter than its Content-Length";
-                return self.reject_invalid(Code::BadRequest, reason, now, service);
+                return self.reject_invalid(Code::BadRequest, reason, now);
             }
             if self.read_closed {
                 return Progress::Ended;
@@ -340,8 +330,8 @@ impl<S: Stream + ?Sized> Connection<S> {
     }
 
     /// Detects a disconnect during a call. Any input is buffered for the next request.
-    fn poll_disconnect(&mut self, now: Instant, service: &Service) -> Progress {
-        let max_len = service.config.limits.header_bytes;
+    fn poll_disconnect(&mut self, now: Instant) -> Progress {
+        let max_len = self.service.config.limits.header_bytes;
         while !self.read_closed && self.input.len() < max_len {
             let progress = self.read_input(max_len);
             if progress != Progress::Again {

@@ -9,6 +9,7 @@ use crate::scrape::{ScrapeKey, ScrapeRenderer, TimedSnapshot};
 use crate::service::Service;
 use crate::transport::Stream;
 use std::io::{self, ErrorKind, Read, Write};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry};
 use tachometer_support::limits::{
@@ -66,8 +67,17 @@ const SECOND: Duration = Duration::from_secs(1);
 const AMPLE_CAPACITY: usize = 9999;
 
 fn connect(input: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
+    connect_to(Arc::new(service()), input, capacity, now)
+}
+
+fn connect_to(
+    service: Arc<Service>,
+    input: &[u8],
+    capacity: usize,
+    now: Instant,
+) -> Connection<Client> {
     let client = Client { input: input.to_vec(), capacity, ..Client::default() };
-    Connection::new(Box::new(client), now, &service())
+    Connection::new(Box::new(client), now, service)
 }
 
 /// Returns a service whose engine has stopped.
@@ -77,32 +87,27 @@ fn service() -> Service {
 }
 
 /// Steps the connection once. If the step reads a request, responds to the request.
-fn step(connection: &mut Connection<Client>, now: Instant, service: &Service) -> Progress {
-    let progress = connection.step(now, service);
+fn step(connection: &mut Connection<Client>, now: Instant) -> Progress {
+    let progress = connection.step(now);
     match connection.route.take() {
-        Some(Route::Events(last_id)) => connection.open_events(last_id.as_deref(), now, service),
-        Some(route) => connection.respond(service.reply(route, None), now, service),
+        Some(Route::Events(last_id)) => connection.open_events(last_id.as_deref(), now),
+        Some(route) => connection.respond(connection.service.reply(route, None), now),
         None => progress,
     }
 }
 
 /// Steps the connection and responds to its requests until it blocks or ends.
 fn run(connection: &mut Connection<Client>, now: Instant) -> Progress {
-    let service = service();
     loop {
-        match step(connection, now, &service) {
+        match step(connection, now) {
             Progress::Again => {}
             progress => return progress,
         }
     }
 }
 
-fn received(connection: &mut Connection<Client>) -> String {
+fn received(connection: &Connection<Client>) -> String {
     String::from_utf8(connection.stream.received.clone()).unwrap()
-}
-
-fn expire(connection: &mut Connection<Client>, now: Instant) -> Progress {
-    connection.expire(now, &service())
 }
 
 #[test]
@@ -119,13 +124,13 @@ fn slow_request_does_not_extend_the_deadline() {
             break;
         }
     }
-    assert_eq!(expire(&mut connection, now), Progress::Again);
-    assert!(received(&mut connection).starts_with("HTTP/1.1 408 "));
+    assert_eq!(connection.expire(now), Progress::Again);
+    assert!(received(&connection).starts_with("HTTP/1.1 408 "));
     // The remaining input is discarded, until the linger timeout.
     connection.stream.input = vec![b'x'; 100_000];
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert!(connection.stream.input.is_empty());
-    assert_eq!(expire(&mut connection, now + HTTP_LINGER), Progress::Ended);
+    assert_eq!(connection.expire(now + HTTP_LINGER), Progress::Ended);
 }
 
 #[test]
@@ -133,7 +138,7 @@ fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
     let mut now = Instant::now();
     let mut connection = connect(GET, AMPLE_CAPACITY, now);
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert_eq!(expire(&mut connection, now + HTTP_IDLE_TIMEOUT - SECOND), Progress::Waiting);
+    assert_eq!(connection.expire(now + HTTP_IDLE_TIMEOUT - SECOND), Progress::Waiting);
     now += HTTP_IDLE_TIMEOUT / 2;
     connection.stream.input = b"GET".to_vec();
     assert_eq!(run(&mut connection, now), Progress::Waiting);
@@ -141,9 +146,9 @@ fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
 
     let mut idle = connect(GET, AMPLE_CAPACITY, now);
     run(&mut idle, now);
-    let before_timeout = received(&mut idle);
-    assert_eq!(expire(&mut idle, now + HTTP_IDLE_TIMEOUT), Progress::Ended);
-    assert_eq!(received(&mut idle), before_timeout);
+    let before_timeout = received(&idle);
+    assert_eq!(idle.expire(now + HTTP_IDLE_TIMEOUT), Progress::Ended);
+    assert_eq!(received(&idle), before_timeout);
 }
 
 #[test]
@@ -152,27 +157,26 @@ fn client_that_does_not_read_is_dropped_at_the_write_timeout() {
     // The client sends three requests, but accepts only 10 bytes of the first response.
     let mut connection = connect(&GET.repeat(3), 10, now);
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert_eq!(received(&mut connection).len(), 10);
+    assert_eq!(received(&connection).len(), 10);
     // Partial progress does not extend the deadline.
     connection.stream.capacity = 10;
     let late = now + HTTP_WRITE_TIMEOUT - SECOND;
     assert_eq!(run(&mut connection, late), Progress::Waiting);
-    assert_eq!(expire(&mut connection, late), Progress::Waiting);
-    assert_eq!(expire(&mut connection, now + HTTP_WRITE_TIMEOUT), Progress::Ended);
-    assert_eq!(received(&mut connection).len(), 20, "the second request must not be answered");
+    assert_eq!(connection.expire(late), Progress::Waiting);
+    assert_eq!(connection.expire(now + HTTP_WRITE_TIMEOUT), Progress::Ended);
+    assert_eq!(received(&connection).len(), 20, "the second request must not be answered");
 }
 
 #[test]
 fn each_step_handles_one_request_until_the_request_limit() {
     let now = Instant::now();
-    let service = service();
     let request_count = MAX_HTTP_REQUESTS as usize + 5;
     let mut connection = connect(&GET.repeat(request_count), usize::MAX, now);
-    assert_eq!(step(&mut connection, now, &service), Progress::Again);
-    assert_eq!(received(&mut connection).matches("HTTP/1.1 200 OK").count(), 1);
+    assert_eq!(step(&mut connection, now), Progress::Again);
+    assert_eq!(received(&connection).matches("HTTP/1.1 200 OK").count(), 1);
 
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    let responses = received(&mut connection);
+    let responses = received(&connection);
     assert_eq!(responses.matches("HTTP/1.1 200 OK").count(), MAX_HTTP_REQUESTS as usize);
     assert_eq!(responses.matches("Connection: close").count(), 1);
     assert!(connection.stream.is_shut_down);
@@ -221,42 +225,36 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     let service = Service::new(&engine, ListenerBuilder::default().rules(&manager)).unwrap();
     let mut now = Instant::now();
     let request = b"GET /api/v1/events HTTP/1.1\r\nHost: h\r\n\r\n";
-    let mut connection = connect(request, AMPLE_CAPACITY, now);
-    assert_eq!(step(&mut connection, now, &service), Progress::Waiting);
+    let mut connection = connect_to(Arc::new(service), request, AMPLE_CAPACITY, now);
+    assert_eq!(step(&mut connection, now), Progress::Waiting);
     assert!(
-        connection.is_event_stream()
-            && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
+        connection.is_event_stream() && received(&connection).ends_with("\r\n\r\nretry: 1000\n\n")
     );
     for _ in 0..3 {
         assert_eq!(connection.deadline, now + HTTP_EVENT_HEARTBEAT);
         now += HTTP_EVENT_HEARTBEAT;
-        assert_eq!(connection.expire(now, &service), Progress::Waiting);
+        assert_eq!(connection.expire(now), Progress::Waiting);
     }
-    assert!(received(&mut connection).ends_with("retry: 1000\n\n:\n\n:\n\n:\n\n"));
+    assert!(received(&connection).ends_with("retry: 1000\n\n:\n\n:\n\n:\n\n"));
     engine.refresh();
-    assert_eq!(connection.step(now, &service), Progress::Waiting);
+    assert_eq!(connection.step(now), Progress::Waiting);
     assert!(
-        received(&mut connection)
-            .contains("data: {\"generation\":1,\"at\":\"1970-01-01T00:00:01Z\"}")
+        received(&connection).contains("data: {\"generation\":1,\"at\":\"1970-01-01T00:00:01Z\"}")
     );
     // The client stops reading, and new events do not extend its deadline.
     connection.stream.capacity = 0;
     engine.refresh();
-    assert_eq!(connection.step(now, &service), Progress::Waiting);
+    assert_eq!(connection.step(now), Progress::Waiting);
     let deadline = now + HTTP_WRITE_TIMEOUT;
     engine.refresh();
-    assert_eq!(connection.step(deadline - SECOND, &service), Progress::Waiting);
-    assert_eq!(
-        (connection.deadline, connection.expire(deadline, &service)),
-        (deadline, Progress::Ended)
-    );
+    assert_eq!(connection.step(deadline - SECOND), Progress::Waiting);
+    assert_eq!((connection.deadline, connection.expire(deadline)), (deadline, Progress::Ended));
 }
 
 #[test]
 #[cfg(feature = "page")]
 fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     use crate::events::Subscriber;
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
     #[derive(Default)]
@@ -282,12 +280,14 @@ fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     assert_eq!(wakes_after_a_snapshot(), 0);
 
     let now = Instant::now();
-    let mut viewer = connect(b"GET /api/v1/live HTTP/1.0\r\n\r\n", AMPLE_CAPACITY, now);
-    viewer.step(now, &service);
+    let request = b"GET /api/v1/live HTTP/1.0\r\n\r\n";
+    let service = Arc::new(service);
+    let mut viewer = connect_to(service.clone(), request, AMPLE_CAPACITY, now);
+    viewer.step(now);
     let Some(Route::Call(call)) = viewer.route.take() else { panic!("not a call") };
     viewer.await_call(&call, now + SECOND);
     let tick = service.dispatcher.handle_inline(&call, None);
-    assert_eq!(viewer.deliver(call, tick, now, &service), Progress::Waiting);
+    assert_eq!(viewer.deliver(call, tick, now), Progress::Waiting);
     assert_eq!(wakes_after_a_snapshot(), 1);
     drop(viewer);
     assert_eq!(wakes_after_a_snapshot(), 1);
@@ -300,7 +300,7 @@ fn reading_a_request_does_not_compress_the_dashboard() {
     service.config.serves_api = true;
     let now = Instant::now();
     let request = b"GET / HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n";
-    let mut connection = connect(request, AMPLE_CAPACITY, now);
-    connection.step(now, &service);
+    let mut connection = connect_to(Arc::new(service), request, AMPLE_CAPACITY, now);
+    connection.step(now);
     assert!(matches!(connection.route, Some(Route::Asset { coding: Coding::Gzip, .. })));
 }

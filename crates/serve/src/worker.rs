@@ -57,7 +57,7 @@ pub(crate) struct Worker {
     runnable: Vec<usize>,
     /// The pending scrapes, oldest first.
     scrapes: Vec<ScrapeBatch>,
-    service: Service,
+    service: Arc<Service>,
     /// `None` if there is neither a query API nor a custom endpoint.
     pool: Option<Pool>,
 }
@@ -102,7 +102,7 @@ impl Worker {
             next_token: FIRST_CONNECTION,
             runnable: Vec::new(),
             scrapes: Vec::new(),
-            service,
+            service: Arc::new(service),
             pool,
         })
     }
@@ -152,7 +152,7 @@ impl Worker {
         ready.sort_unstable();
         ready.dedup();
         for &id in &ready {
-            self.with_connection(id, |connection, service| connection.step(now, service));
+            self.with_connection(id, |connection| connection.step(now));
         }
         let mut calls = Vec::new();
         for id in ready {
@@ -160,10 +160,13 @@ impl Worker {
                 None => {}
                 Some(Route::Scrape(key)) => self.queue_scrape(id, key),
                 Some(Route::Call(call)) => calls.push((id, call)),
-                Some(route) => self.with_connection(id, |connection, service| match route {
-                    Route::Events(last) => connection.open_events(last.as_deref(), now, service),
-                    route => connection.respond(service.reply(route, None), now, service),
-                }),
+                Some(Route::Events(last_id)) => {
+                    self.with_connection(id, |client| client.open_events(last_id.as_deref(), now));
+                }
+                Some(route) => {
+                    let reply = self.service.reply(route, None);
+                    self.with_connection(id, |connection| connection.respond(reply, now));
+                }
             }
         }
         self.deliver_results(now);
@@ -171,7 +174,7 @@ impl Worker {
         self.answer_scrapes();
         self.submit_ticks(now);
         for id in self.ids_where(|connection| connection.deadline <= now) {
-            self.with_connection(id, |connection, service| connection.expire(now, service));
+            self.with_connection(id, |connection| connection.expire(now));
         }
         // Relaxed: the value is only a statistic.
         self.service.metrics.totals.open.store(self.connections.len() as u64, Ordering::Relaxed);
@@ -216,7 +219,7 @@ impl Worker {
                     self.service.metrics.record_refused();
                 }
             }
-            let mut connection = Connection::new(stream, now, &self.service);
+            let mut connection = Connection::new(stream, now, self.service.clone());
             if is_extra {
                 connection.is_extra = true;
                 extras.insert(id);
@@ -252,7 +255,7 @@ impl Worker {
         } else if matches!(route, Route::Health(_)) {
             self.connections.get_mut(&id)?.request_info.keep_alive = false;
         } else {
-            self.with_connection(id, |extra, service| extra.reject_over_limit(now, service));
+            self.with_connection(id, |extra| extra.reject_over_limit(now));
             return None;
         }
         Some(route)
@@ -276,8 +279,8 @@ impl Worker {
     /// Passes the result of each finished call to the connection that made the call.
     fn deliver_results(&mut self, now: Instant) {
         while let Some((job, reply)) = self.pool.as_ref().and_then(Pool::next_finished) {
-            self.with_connection(job.connection, |connection, service| {
-                connection.deliver(job.call, reply, now, service)
+            self.with_connection(job.connection, |connection| {
+                connection.deliver(job.call, reply, now)
             });
         }
     }
@@ -312,7 +315,7 @@ impl Worker {
                 self.runnable.push(id);
                 continue;
             };
-            self.with_connection(id, |refused, service| refused.respond(refusal, now, service));
+            self.with_connection(id, |refused| refused.respond(refusal, now));
         }
     }
 
@@ -362,8 +365,8 @@ impl Worker {
             // Read the clock again, so that rendering does not count towards the write timeout.
             let now = Instant::now();
             for id in batch.connections {
-                self.with_connection(id, |connection, service| {
-                    connection.respond(service.scrape_reply(&scrape), now, service)
+                self.with_connection(id, |connection| {
+                    connection.respond(connection.service.scrape_reply(&scrape), now)
                 });
             }
         }
@@ -397,12 +400,8 @@ impl Worker {
     }
 
     /// Applies `action` to a connection if it still exists, and handles the resulting progress.
-    fn with_connection(
-        &mut self,
-        id: usize,
-        action: impl FnOnce(&mut Connection, &Service) -> Progress,
-    ) {
-        match self.connections.get_mut(&id).map(|connection| action(connection, &self.service)) {
+    fn with_connection(&mut self, id: usize, action: impl FnOnce(&mut Connection) -> Progress) {
+        match self.connections.get_mut(&id).map(action) {
             None | Some(Progress::Waiting) => {}
             Some(Progress::Again) => self.runnable.push(id),
             Some(Progress::Ended) => drop(self.connections.remove(&id)),

@@ -8,7 +8,6 @@ use crate::live::{LiveStream, Pace};
 use crate::metrics::Limit;
 use crate::outbox::Outbox;
 use crate::reply::Reply;
-use crate::service::Service;
 use crate::transport::Stream;
 use std::io::ErrorKind;
 use std::time::Instant;
@@ -16,26 +15,21 @@ use tachometer_support::limits::{HTTP_EVENT_HEARTBEAT, HTTP_WRITE_TIMEOUT};
 
 impl<S: Stream + ?Sized> Connection<S> {
     /// Responds to the pending request with a stream of the alert events after `last_id`.
-    pub(crate) fn open_events(
-        &mut self,
-        last_id: Option<&str>,
-        now: Instant,
-        service: &Service,
-    ) -> Progress {
-        match service.open_events(last_id) {
+    pub(crate) fn open_events(&mut self, last_id: Option<&str>, now: Instant) -> Progress {
+        match self.service.open_events(last_id) {
             Ok(events) => {
                 self.outbox = Outbox::event_stream();
                 self.state = State::Streaming(events);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
-                self.send_events(now, service)
+                self.send_events(now)
             }
-            Err(reply) => self.respond(reply, now, service),
+            Err(reply) => self.respond(reply, now),
         }
     }
 
     /// Sends events until there are no more or the stream blocks. Input is not read, so a
     /// disconnect is detected by the next write.
-    pub(super) fn send_events(&mut self, now: Instant, service: &Service) -> Progress {
+    pub(super) fn send_events(&mut self, now: Instant) -> Progress {
         let State::Streaming(events) = &mut self.state else { return Progress::Again };
         loop {
             match self.outbox.send(&mut self.stream) {
@@ -54,7 +48,7 @@ impl<S: Stream + ?Sized> Connection<S> {
                 ReadOutcome::Lagged => break,
             }
         }
-        service.metrics.record_closed(Limit::Slow);
+        self.service.metrics.record_closed(Limit::Slow);
         Progress::Ended
     }
 
@@ -64,20 +58,14 @@ impl<S: Stream + ?Sized> Connection<S> {
     }
 
     /// Sends the result of a tick, or an error in its place. The first tick starts the stream.
-    pub(super) fn send_tick(
-        &mut self,
-        call: Call,
-        tick: Reply,
-        now: Instant,
-        service: &Service,
-    ) -> Progress {
+    pub(super) fn send_tick(&mut self, call: Call, tick: Reply, now: Instant) -> Progress {
         if let State::Live(live) = &mut self.state {
             // Keep the call, so that it can be repeated for the next tick.
             live.next_call = Some(call);
         } else {
-            service.metrics.record_response(self.request_info.path_label, tick.code);
+            self.service.metrics.record_response(self.request_info.path_label, tick.code);
             self.outbox = Outbox::event_stream();
-            self.state = State::Live(LiveStream::new(call, now, service));
+            self.state = State::Live(LiveStream::new(call, now, &self.service));
         }
         self.has_query = false;
         // One `data:` line holds all of the JSON, because newlines in strings are escaped.
