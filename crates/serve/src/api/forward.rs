@@ -7,7 +7,7 @@
 
 use super::parameters::{client_settings, limit, metadata_limits, parse_range, time, time_range};
 use super::{ApiError, Call, Endpoint, Form, excerpt, label_in_path};
-use crate::backend::{Backend, BackendError, Shape};
+use crate::backend::{Backend, BackendError, describe_body, read::Shape};
 use crate::metrics::Code;
 use crate::reply::Reply;
 use tachometer_query::{Settings, is_label_name};
@@ -95,17 +95,19 @@ pub(super) fn answer(
         let reason = format!("the query exceeds {MAX_QUERY_BYTES} bytes; split it");
         return Err(ApiError::parameter("query", reason));
     }
-    let mut time_limit = settings.time_limit;
-    let timeout;
+    let mut timeout = settings.time_limit;
+    let timeout_text;
     if shape == Shape::QueryResult {
         // Make the backend time out when this request does.
-        time_limit = client_settings(settings, form)?.time_limit;
-        timeout = format!("{}ms", time_limit.as_millis().max(1));
-        parameters.push(("timeout", &timeout));
+        timeout = client_settings(settings, form)?.time_limit;
+        timeout_text = format!("{}ms", timeout.as_millis().max(1));
+        parameters.push(("timeout", &timeout_text));
     }
-    let is_post = call.endpoint.accepts_post();
-    match backend.fetch_text(&call.path, &parameters, is_post, time_limit, |text| shape.check(text))
-    {
+    let check = |body: String| match shape.check(&body) {
+        Ok(()) => Ok(body),
+        Err(reason) => Err(format!("{reason}: {}", describe_body(&body))),
+    };
+    match backend.fetch(&call.path, &parameters, timeout, check) {
         Ok(body) => Ok(Some(Reply::json(Code::Ok, body))),
         Err(failure) => match (failure.error, failure.body) {
             (BackendError::Answered { status, .. }, Some(body)) => {

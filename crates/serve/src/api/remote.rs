@@ -5,7 +5,7 @@
 //! with periodic queries (*probes*), for choosing windows and for reporting to the dashboard.
 
 use super::{Call, Form, Remote, RemoteResult, forward};
-use crate::backend::Backend;
+use crate::backend::{Backend, read};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::runtime::EngineHandle;
@@ -68,6 +68,7 @@ impl Remote for RemoteBackend {
     }
 
     fn alerts(&self) -> Option<String> {
-        self.backend.alerts(HTTP_LIVE_TIME_LIMIT)
+        let parse = |body: String| read::alerts(&body);
+        self.backend.fetch("/api/v1/alerts", &[], HTTP_LIVE_TIME_LIMIT, parse).ok()
     }
 }

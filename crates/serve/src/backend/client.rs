@@ -1,6 +1,7 @@
 //! Sends HTTP requests to a backend and classifies its responses.
 
 use super::{Backend, BackendError, read};
+use crate::calls::Endpoint;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::escape;
 use tachometer_net::client::{Client, Failure, FailureKind, Method};
@@ -39,9 +40,9 @@ impl Server {
     /// the response's status and body.
     pub(super) fn send(
         &self,
+        method: Method,
         path: &str,
         pairs: &[(&str, &str)],
-        is_post: bool,
         timeout: Duration,
     ) -> Result<(u16, Vec<u8>), BackendError> {
         let to_backend_error = |Failure { kind, message: reason }| {
@@ -56,7 +57,7 @@ impl Server {
         let configured = self.parameters.iter().map(|(name, value)| (&**name, &**value));
         let form = form(configured.chain(pairs.iter().copied()));
         let accept = ("accept", "application/json");
-        let response = if is_post {
+        let response = if method == Method::POST {
             let content_type = ("content-type", "application/x-www-form-urlencoded");
             self.client.send(Method::POST, path, &[accept, content_type], form.as_bytes(), timeout)
         } else {
@@ -110,46 +111,23 @@ impl Server {
 }
 
 impl Backend {
-    /// Returns the backend's pending and firing alerts as a JSON array, or `None` if the request
-    /// fails.
-    pub(crate) fn alerts(&self, timeout: Duration) -> Option<String> {
-        let mut alerts = None;
-        let read = |text: &str| read::alerts(text).map(|found| alerts = Some(found));
-        let is_post = false;
-        self.fetch_text("/api/v1/alerts", &[], is_post, timeout, read).ok()?;
-        alerts
-    }
-
-    /// Sends a request, validates a successful response with `check`, and returns its body. The
-    /// outcome is recorded in the metrics. `timeout` is capped at the backend's configured timeout.
-    pub(crate) fn fetch_text(
+    /// Sends a request to the API endpoint at `path`, as a POST if the endpoint accepts one, and
+    /// converts the body with `parse`. If `parse` fails, the response counts as malformed.
+    ///
+    /// The outcome is recorded in the metrics. `timeout` is capped at the configured timeout.
+    pub(crate) fn fetch<T>(
         &self,
         path: &str,
         form: &[(&str, &str)],
-        is_post: bool,
-        timeout: Duration,
-        check: impl FnOnce(&str) -> Result<(), String>,
-    ) -> Result<String, FetchError> {
-        self.fetch(path, form, is_post, timeout, |body| {
-            check(&body).map_err(|reason| format!("{reason}: {}", describe_body(&body)))?;
-            Ok(body)
-        })
-    }
-
-    /// Like [`Backend::fetch_text`], but converts the body with `parse`. If `parse` fails, the
-    /// response counts as malformed.
-    pub(super) fn fetch<T>(
-        &self,
-        path: &str,
-        form: &[(&str, &str)],
-        is_post: bool,
         timeout: Duration,
         parse: impl FnOnce(String) -> Result<T, String>,
     ) -> Result<T, FetchError> {
         let started = Instant::now();
         let timeout = timeout.min(self.server.time_limit);
-        let sent = self.server.send(path, form, is_post, timeout);
-        let response = sent.map_err(FetchError::from).and_then(|(status, body)| {
+        let accepts_post = Endpoint::from_path(path).is_some_and(Endpoint::accepts_post);
+        let method = if accepts_post { Method::POST } else { Method::GET };
+        let response = self.server.send(method, path, form, timeout);
+        let response = response.map_err(FetchError::from).and_then(|(status, body)| {
             let body = self.server.classify(status, body)?;
             parse(body).map_err(|reason| FetchError::from(self.server.malformed(reason)))
         });
@@ -170,7 +148,7 @@ fn excerpt(text: &str) -> String {
 }
 
 /// Describes an unexpected response body, as the end of an error message.
-fn describe_body(text: &str) -> String {
+pub(crate) fn describe_body(text: &str) -> String {
     match text.trim() {
         "" => "with an empty body".to_owned(),
         text if text.starts_with('<') => format!("an HTML page: {}", excerpt(&title(text))),

@@ -34,13 +34,13 @@ mod builder;
 mod client;
 mod error;
 pub(crate) mod metrics;
-mod read;
+pub(crate) mod read;
 mod source;
 mod spacing;
 
 pub use builder::BackendBuilder;
+pub(crate) use client::describe_body;
 pub use error::BackendError;
-pub(crate) use read::Shape;
 
 use client::Server;
 use std::fmt;
@@ -48,6 +48,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Error, Registry};
+use tachometer_net::client::Method;
 use tachometer_query::{Answer, Times};
 
 /// Parses a JSON response from `/api/v1/query` or `/api/v1/query_range` that was obtained without a
@@ -179,8 +180,8 @@ impl Backend {
             None => ("/api/v1/query", vec![]),
             Some(Times::Instant(time)) => ("/api/v1/query", vec![("time", seconds(time))]),
             Some(Times::Range { start_ms, end_ms, step_ms }) => {
-                let all = [("start", start_ms), ("end", end_ms), ("step", step_ms)];
-                ("/api/v1/query_range", all.map(|(name, ms)| (name, seconds(ms))).into())
+                let range = [("start", start_ms), ("end", end_ms), ("step", step_ms)];
+                ("/api/v1/query_range", range.map(|(name, ms)| (name, seconds(ms))).into())
             }
         };
         let timeout = timeout.min(self.time_limit());
@@ -190,8 +191,7 @@ impl Backend {
         form.extend(lookback.map(|text| ("lookback_delta", text)));
         let form = form.iter().map(|(name, value)| (*name, &**value));
         let form: Vec<_> = [("query", query)].into_iter().chain(form).collect();
-        let is_post = true;
-        let response = self.fetch(path, &form, is_post, timeout, |body| read::answer(&body));
+        let response = self.fetch(path, &form, timeout, |body| read::answer(&body));
         response.map_err(|failure| failure.error)
     }
 
@@ -214,14 +214,12 @@ impl Backend {
         path: &str,
         parameters: &[(&str, &str)],
     ) -> Result<(u16, String), BackendError> {
-        let is_post = false;
-        let (status, body) = self.server.send(path, parameters, is_post, self.time_limit())?;
+        let (status, body) = self.server.send(Method::GET, path, parameters, self.time_limit())?;
         let text = String::from_utf8(body);
         Ok((status, text.map_err(|_| self.server.malformed(format!("{path} is not UTF-8")))?))
     }
 
-    /// Returns a client that records its calls in `registry`, if the engine records its own
-    /// self-monitoring metrics there.
+    /// Returns a client that records its calls in `registry`, if self-monitoring is enabled.
     pub(crate) fn with_metrics(self, registry: &Registry) -> Result<Backend, Error> {
         Ok(Backend { metrics: register_own_metrics(registry, metrics::Calls::register)?, ..self })
     }

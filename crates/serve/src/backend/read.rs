@@ -39,7 +39,7 @@ pub(super) fn error(text: &str) -> Option<(String, String)> {
 }
 
 /// Extracts the alerts of a response, as a JSON array.
-pub(super) fn alerts(text: &str) -> Result<String, String> {
+pub(crate) fn alerts(text: &str) -> Result<String, String> {
     let read = |data: Json<'_>, _: &Allowance| {
         let alerts = field(data, "alerts")?;
         list(alerts, "alerts").map(|_| alerts.to_string())

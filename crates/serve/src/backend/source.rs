@@ -48,8 +48,7 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
-        let is_post = true;
-        self.fetch_names("/api/v1/labels", is_post, matchers, (from_ms, to_ms))
+        self.fetch_names("/api/v1/labels", matchers, from_ms, to_ms)
     }
 
     fn label_values(
@@ -61,17 +60,14 @@ impl Source for Backend {
     ) -> Result<Vec<String>, QueryError> {
         check_label_name(name)?;
         let path = format!("/api/v1/label/{name}/values");
-        // The Prometheus API accepts only GET for this path.
-        let is_post = false;
-        self.fetch_names(&path, is_post, matchers, (from_ms, to_ms))
+        self.fetch_names(&path, matchers, from_ms, to_ms)
     }
 
     /// Returns the backend's metadata, or an empty list if the request fails.
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let form: Vec<_> = metric.map(|metric| ("metric", metric)).into_iter().collect();
-        let is_post = false;
         let parse = |body: String| read::metadata(&body);
-        self.fetch("/api/v1/metadata", &form, is_post, self.time_limit(), parse).unwrap_or_default()
+        self.fetch("/api/v1/metadata", &form, self.time_limit(), parse).unwrap_or_default()
     }
 
     /// Evaluates the query on the backend, with the backend's own limits. The backend also uses its
@@ -127,9 +123,9 @@ impl Backend {
     fn fetch_names(
         &self,
         path: &str,
-        is_post: bool,
         matchers: &[Matcher],
-        (from_ms, to_ms): (i64, i64),
+        from_ms: i64,
+        to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
         let [start, end] = [from_ms, to_ms].map(client::seconds);
         let selector = selector(matchers)?;
@@ -137,7 +133,7 @@ impl Backend {
         if !matchers.is_empty() {
             form.push(("match[]", &selector));
         }
-        let names = self.fetch(path, &form, is_post, self.time_limit(), |body| read::names(&body));
+        let names = self.fetch(path, &form, self.time_limit(), |body| read::names(&body));
         Ok(names.map_err(|failure| failure.error)?)
     }
 }
