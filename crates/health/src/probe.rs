@@ -5,12 +5,12 @@ use tachometer_engine::Engine;
 
 /// Returns the current report without its components, and a JSON body. The body is the full report
 /// if `with_details` is set, and otherwise a summary for clients without credentials.
-pub fn answer(health: &Health, with_details: bool) -> (HealthReport, String) {
+pub fn report_with_json(health: &Health, with_details: bool) -> (HealthReport, String) {
     health.shared.report_with_json(with_details)
 }
 
 /// Returns whether `health` was started for `engine`.
-pub fn monitors(health: &Health, engine: &Engine) -> bool {
+pub fn belongs_to(health: &Health, engine: &Engine) -> bool {
     health.shared.engine.refers_to(engine)
 }
 

@@ -25,12 +25,19 @@ const STYLE: &str = "text/css; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
 const IMAGE: &str = "image/svg+xml";
 
-/// A file's name, content type and content.
-type File = (&'static str, &'static str, &'static [u8]);
+struct File {
+    name: &'static str,
+    content_type: &'static str,
+    content: &'static [u8],
+}
 
 macro_rules! files {
     ($($name:literal is $content_type:expr),+ $(,)?) => {
-        &[$(($name, $content_type, include_bytes!(concat!("assets/", $name)))),+]
+        &[$(File {
+            name: $name,
+            content_type: $content_type,
+            content: include_bytes!(concat!("assets/", $name)),
+        }),+]
     };
 }
 
@@ -97,7 +104,7 @@ impl Asset {
             "/" | "/graph" => Some(Asset::Index { root: "./".to_owned() }),
             _ => {
                 let name = path.strip_prefix("/page/")?;
-                FILES.iter().position(|file| file.0 == name).map(Asset::File)
+                FILES.iter().position(|file| file.name == name).map(Asset::File)
             }
         }
     }
@@ -106,7 +113,7 @@ impl Asset {
     pub(super) fn reply(&self, coding: Coding, if_none_match: &str) -> Reply {
         let (content_type, compressed) = match self {
             Asset::Index { root } => (HTML, compress(INDEX.replace(ROOT, root).as_bytes(), coding)),
-            Asset::File(index) => (FILES[*index].1, compressed_file(*index, coding)),
+            Asset::File(index) => (FILES[*index].content_type, compressed_file(*index, coding)),
         };
         let Some(Compressed { bytes, etag }) = compressed else {
             return Reply::error(Code::Unavailable, "not enough memory to compress the dashboard");
@@ -116,9 +123,8 @@ impl Asset {
         let reply = if tags.any(|tag| tag == "*" || tag == etag) {
             Reply::new(Code::NotModified, String::new())
         } else {
-            coding.add_header(
-                Reply::new(Code::Ok, Body::Bytes(bytes)).with_header("Content-Type", content_type),
-            )
+            let reply = Reply::new(Code::Ok, Body::Bytes(bytes));
+            coding.add_header(reply.with_header("Content-Type", content_type))
         };
         reply
             .with_header("ETag", etag)
@@ -148,7 +154,9 @@ fn compressed_file(index: usize, coding: Coding) -> Option<Compressed> {
     /// Indexed by file and coding.
     static CACHE: [[OnceLock<Option<Compressed>>; Coding::ALL.len()]; FILES.len()] =
         [const { [const { OnceLock::new() }; Coding::ALL.len()] }; FILES.len()];
-    CACHE.get(index)?[coding as usize].get_or_init(|| compress(FILES[index].2, coding)).clone()
+    CACHE.get(index)?[coding as usize]
+        .get_or_init(|| compress(FILES[index].content, coding))
+        .clone()
 }
 
 #[cfg(all(test, feature = "page"))]

@@ -61,7 +61,7 @@ impl ListenerBuilder {
     /// Returns the same errors as [`router`]. Also fails if a setting is invalid.
     pub fn router(self, engine: &Engine) -> Result<Router, Error> {
         let responder = self.responder(engine)?;
-        let config = &responder.0.config;
+        let config = &responder.service.config;
         let has_api = config.serves_api || config.serves_alerts;
         let mut paths = vec!["/metrics", "/health", "/health/live", "/health/ready", "/stats"];
         if has_api {
@@ -104,15 +104,14 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
             Err(_) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         }
     }
-    // A query keeps running only while the weak reference `requester` can be upgraded. When the
-    // client disconnects, the server drops this future and therefore `guard`, which cancels the
-    // query.
+    // When the client disconnects, the server drops this future and therefore `guard`, which
+    // cancels the query.
     let guard = Arc::new(());
-    let requester = Arc::downgrade(&guard);
+    let cancel_token = Arc::downgrade(&guard);
     let respond = move || {
         let (request_info, mut route) = route(&responder, &parts);
         route.set_body(form);
-        responder.answer(request_info.path_label, route, Some(requester))
+        responder.handle(request_info.path_label, route, Some(cancel_token))
     };
     match tokio::task::spawn_blocking(respond).await {
         Ok(answer) => to_response(answer),
@@ -129,7 +128,7 @@ fn route(responder: &Responder, parts: &Parts) -> (request::RequestInfo, Route) 
         target: parts.uri.path_and_query().map_or("/", |target| target.as_str()),
         headers: headers.collect(),
     };
-    request.route(&responder.0.config)
+    request.route(&responder.service.config)
 }
 
 fn to_response(answer: Answer) -> Response {

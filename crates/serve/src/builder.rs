@@ -8,9 +8,9 @@ mod endpoints;
 use super::Listener;
 #[cfg(feature = "promql")]
 use super::api::QueryConfig;
+use super::config::{Config, is_plain_path};
 use super::formats::OPENMETRICS;
 use super::network::Network;
-use super::settings::{Config, is_plain_path};
 #[cfg(feature = "tls")]
 use std::path::Path;
 use std::path::PathBuf;
@@ -42,7 +42,7 @@ pub struct ListenerBuilder {
     #[cfg(feature = "promql")]
     pub(super) queries: QueryConfig,
     /// The networks from which clients may connect. If the list is empty, any client may connect.
-    allowed: Vec<Network>,
+    allow_list: Vec<Network>,
     /// The permissions of the Unix socket file. Defaults to `0o600`.
     socket_mode: Option<u32>,
     /// The paths of the certificate and of the private key.
@@ -97,8 +97,8 @@ impl ListenerBuilder {
         media_type: &str,
         encoder: impl Fn() -> Box<dyn Encoder> + Send + Sync + 'static,
     ) -> Self {
-        let added = self.config.formats.add(media_type, encoder);
-        self.keep_first_error(added)
+        let result = self.config.formats.add(media_type, encoder);
+        self.keep_first_error(result)
     }
 
     /// Sums the counters and histograms of `metrics` over `label` in `/metrics`, like PromQL's
@@ -159,7 +159,7 @@ impl ListenerBuilder {
         /// Sets the timeout for receiving a request, from its first byte to its last, including the
         /// TLS handshake. Defaults to
         /// [`HTTP_HEADER_TIMEOUT`](tachometer_support::limits::HTTP_HEADER_TIMEOUT).
-        request_time(max: Duration) => config.limits.request_time;
+        request_time(max: Duration) => config.limits.request_timeout;
         /// Sets how many distinct scrape responses (by format, content encoding and filter) are
         /// rendered at a time. Further scrapes wait.
         ///
@@ -174,7 +174,7 @@ impl ListenerBuilder {
     /// are counted and closed before anything is read. The list does not apply to a Unix socket,
     /// where the file's permissions control access.
     pub fn allow(mut self, network: Network) -> Self {
-        self.allowed.push(network);
+        self.allow_list.push(network);
         self
     }
 
@@ -205,8 +205,8 @@ impl ListenerBuilder {
             }
             Ok(Secret::new(encode_basic_credentials(&user, password)))
         });
-        let added = pair.map(|pair| self.config.auth.basic.push(Arc::new(pair)));
-        self.keep_first_error(added)
+        let result = pair.map(|pair| self.config.auth.basic.push(Arc::new(pair)));
+        self.keep_first_error(result)
     }
 
     /// Requires authentication, and accepts `token` in an `Authorization: Bearer …` header.
@@ -232,8 +232,8 @@ impl ListenerBuilder {
             }
             Ok(Secret::new(token.trim()))
         });
-        let added = token.map(|token| self.config.auth.bearer.push(Arc::new(token)));
-        self.keep_first_error(added)
+        let result = token.map(|token| self.config.auth.bearer.push(Arc::new(token)));
+        self.keep_first_error(result)
     }
 
     /// Sets whether `/health` and the paths below it also require credentials.

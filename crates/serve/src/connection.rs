@@ -5,14 +5,13 @@
 //! | `Reading` | a complete request, including any form in its body | `Pending` |
 //! | `Reading` | an invalid, oversized or late request | `Sending` |
 //! | `Pending` | `respond` | `Sending` |
-//! | `Pending` | `open_events` | `Streaming` |
+//! | `Pending` | `open_events` | `StreamingEvents` |
 //! | `Pending` | `await_call` | `Evaluating` |
-//! | `Evaluating` | `deliver` | `Sending`, or `Live` for a dashboard's first tick |
+//! | `Evaluating` | `deliver` | `Sending`, or `StreamingDashboard` for a dashboard's first update |
 //! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
-//! `Streaming` and `Live` last until the connection ends. A *call* is a request that the thread
-//! pool handles, and a *tick* is an update of the dashboard. A `Live` connection repeats its call
-//! for each tick.
+//! `StreamingEvents` and `StreamingDashboard` last until the connection ends. A `StreamingDashboard` connection repeats its API
+//! call for each update.
 //!
 //! Every state that waits for the client or the pool has a deadline, so a stalled connection always
 //! ends:
@@ -22,24 +21,24 @@
 //! - `Evaluating`: the query timeout plus a grace period, shortened if the client half-closes. The
 //!   client then gets an error and the connection closes. Leaving this state cancels the call.
 //! - `Sending`: the write timeout.
-//! - `Streaming`: the write timeout while there is data to send, and otherwise the time of the next
+//! - `StreamingEvents`: the write timeout while there is data to send, and otherwise the time of the next
 //!   heartbeat.
 //! - `Closing`: the linger timeout. Remaining input is discarded in this state, so that a TCP reset
 //!   does not overtake the response.
 //!
 //! The stream is non-blocking and readiness is edge-triggered. `Progress::Waiting` means that the
-//! stream returned `WouldBlock`. After `Progress::Again` the stream has not blocked, so the worker
-//! (the listener's event loop) must call `step` again without waiting for an event. Each step
+//! stream returned `WouldBlock`. After `Progress::Again` the stream has not blocked, so the event loop
+//! must call `step` again without waiting for an event. Each step
 //! handles at most one request, so a client that pipelines requests cannot starve other clients.
 //!
 //! Time is an argument and the stream is a trait, so tests need neither sockets nor sleeps.
 
 mod streams;
 
-use crate::calls::{ApiError, Call, Lane};
+use crate::dispatch::{ApiCall, ApiError, Queue};
 use crate::events::{EventStream, HEARTBEAT};
-use crate::live::LiveStream;
-use crate::metrics::{Code, Limit};
+use crate::live::DashboardStream;
+use crate::metrics::{CloseReason, Code};
 use crate::outbox::Outbox;
 use crate::reply::Reply;
 use crate::request::{Parsed, RequestInfo, Route, parse};
@@ -57,7 +56,7 @@ const READ_BYTES: usize = 8 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
-    /// Nothing to do until the stream is ready, the worker responds or the deadline passes.
+    /// Nothing to do until the stream is ready, the event loop responds or the deadline passes.
     Waiting,
     /// More work may be possible. Step again after the other connections.
     Again,
@@ -67,14 +66,14 @@ pub(crate) enum Progress {
 
 pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     pub(crate) stream: Box<S>,
-    /// When the current state times out or, between dashboard ticks, when the next tick is due.
+    /// When the current state times out or, between dashboard updates, when the next update is due.
     pub(crate) deadline: Instant,
     /// Whether the connection was accepted beyond the connection limit. Such a connection may send
     /// one request, so that a listener at its limit still answers health probes.
-    pub(crate) is_extra: bool,
+    pub(crate) is_excess: bool,
     /// The properties of the current request that determine how its response is sent.
     pub(crate) request_info: RequestInfo,
-    /// The route of a request that has just been read. The worker takes it and must respond.
+    /// The route of a request that has just been read. The event loop takes it and must respond.
     pub(crate) route: Option<Route>,
     /// Whether the connection has a query that is queued, running or being sent.
     pub(crate) has_query: bool,
@@ -87,28 +86,26 @@ pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     /// incomplete.
     request_len: Option<usize>,
     /// Whether the client has closed its write half.
-    read_closed: bool,
+    is_read_closed: bool,
     responses_started: u32,
     /// When the connection was accepted, or last finished reading a request or sending a response.
     last_active: Instant,
     /// Set while the pool is handling a call for this connection. The pool holds a `Weak` reference
     /// to the value, so dropping the value cancels the call.
-    requester: Option<Arc<()>>,
+    cancel_guard: Option<Arc<()>>,
 }
 
 enum State {
     Reading,
-    /// A request has been read, and the worker has yet to act on it.
+    /// A request has been read, and the event loop has yet to act on it.
     Pending,
-    /// The pool is handling a call. `is_first_tick` is set if the call starts a dashboard's stream.
+    /// The pool is handling a call. `opens_dashboard` is set if the call starts a dashboard's stream.
     Evaluating {
-        is_first_tick: bool,
+        opens_dashboard: bool,
     },
     Sending,
-    /// Sending alert events.
-    Streaming(EventStream),
-    /// Sending dashboard ticks.
-    Live(LiveStream),
+    StreamingEvents(EventStream),
+    StreamingDashboard(DashboardStream),
     Closing,
 }
 
@@ -116,8 +113,8 @@ impl<S: Stream + ?Sized> Connection<S> {
     pub(crate) fn new(stream: Box<S>, now: Instant, service: Arc<Service>) -> Self {
         Connection {
             stream,
-            deadline: now + service.config.limits.request_time,
-            is_extra: false,
+            deadline: now + service.config.limits.request_timeout,
+            is_excess: false,
             request_info: RequestInfo::UNKNOWN,
             route: None,
             has_query: false,
@@ -125,22 +122,22 @@ impl<S: Stream + ?Sized> Connection<S> {
             state: State::Reading,
             input: Vec::new(),
             request_len: None,
-            read_closed: false,
+            is_read_closed: false,
             responses_started: 0,
             last_active: now,
-            requester: None,
+            cancel_guard: None,
             service,
         }
     }
 
     /// Whether the client has yet to send a complete request.
-    pub(crate) fn awaits_request(&self) -> bool {
+    pub(crate) fn is_awaiting_request(&self) -> bool {
         matches!(self.state, State::Reading)
     }
 
     /// Returns when the connection became idle, or `None` if it is in use.
     pub(crate) fn idle_since(&self) -> Option<Instant> {
-        (self.awaits_request() && self.input.is_empty()).then_some(self.last_active)
+        (self.is_awaiting_request() && self.input.is_empty()).then_some(self.last_active)
     }
 
     /// Makes progress until the stream blocks or one request is ready.
@@ -150,8 +147,8 @@ impl<S: Stream + ?Sized> Connection<S> {
             State::Pending => Progress::Waiting,
             State::Evaluating { .. } => self.poll_disconnect(now),
             State::Sending => self.send_response(now),
-            State::Streaming(_) => self.send_events(now),
-            State::Live(_) => self.send_live(),
+            State::StreamingEvents(_) => self.send_events(now),
+            State::StreamingDashboard(_) => self.flush_updates(),
             State::Closing => self.discard_input(),
         }
     }
@@ -161,7 +158,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         self.service.metrics.record_response(self.request_info.path_label, reply.code);
         self.responses_started += 1;
         if self.request_info.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
-            self.service.metrics.record_closed(Limit::Requests);
+            self.service.metrics.record_closed(CloseReason::Requests);
             self.request_info.keep_alive = false;
         }
         self.start_response(reply, now)
@@ -176,28 +173,27 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     /// Marks the connection as waiting, until `deadline`, for the pool to handle `call`. Returns a
     /// reference that can be upgraded only while the client is waiting.
-    pub(crate) fn await_call(&mut self, call: &Call, deadline: Instant) -> Weak<()> {
+    pub(crate) fn await_call(&mut self, call: &ApiCall, deadline: Instant) -> Weak<()> {
         if let State::Pending = self.state {
-            self.state = State::Evaluating {
-                is_first_tick: call.is_tick() && !self.request_info.omits_body,
-            };
+            let opens_dashboard = call.is_dashboard_update() && !self.request_info.omits_body;
+            self.state = State::Evaluating { opens_dashboard };
         }
-        self.has_query = call.lane() == Lane::Queries;
+        self.has_query = call.queue() == Queue::Queries;
         self.deadline = deadline;
-        Arc::downgrade(self.requester.insert(Arc::new(())))
+        Arc::downgrade(self.cancel_guard.insert(Arc::new(())))
     }
 
     /// Sends the response to `call`, unless the client has stopped waiting for it.
-    pub(crate) fn deliver(&mut self, call: Call, reply: Reply, now: Instant) -> Progress {
-        if self.requester.take().is_none() {
+    pub(crate) fn deliver(&mut self, call: ApiCall, reply: Reply, now: Instant) -> Progress {
+        if self.cancel_guard.take().is_none() {
             return Progress::Waiting;
         }
         match self.state {
-            State::Evaluating { is_first_tick } if !is_first_tick || reply.code != Code::Ok => {
+            State::Evaluating { opens_dashboard } if !opens_dashboard || reply.code != Code::Ok => {
                 self.respond(reply, now)
             }
-            // This is a dashboard's successful first tick, or any later tick.
-            _ => self.send_tick(call, reply, now),
+            // This is a dashboard's successful first update, or any later update.
+            _ => self.send_update(call, reply, now),
         }
     }
 
@@ -208,9 +204,9 @@ impl<S: Stream + ?Sized> Connection<S> {
         }
         let is_flushed = self.outbox.buffer.is_empty();
         match self.state {
-            State::Reading if self.is_extra => self.reject_over_limit(now),
+            State::Reading if self.is_excess => self.reject_over_limit(now),
             State::Reading if self.input.is_empty() => {
-                self.service.metrics.record_closed(Limit::Idle);
+                self.service.metrics.record_closed(CloseReason::Idle);
                 Progress::Ended
             }
             State::Reading => {
@@ -219,22 +215,24 @@ impl<S: Stream + ?Sized> Connection<S> {
             }
             State::Pending => Progress::Waiting,
             State::Evaluating { .. } => {
-                self.requester = None;
+                self.cancel_guard = None;
                 // Close the connection after responding. The call's result may still arrive, and
                 // could otherwise be mistaken for the result of a later call.
                 self.request_info.keep_alive = false;
-                self.respond(expired_call_error(self.read_closed).into_reply(), now)
+                self.respond(expired_call_error(self.is_read_closed).into_reply(), now)
             }
-            State::Streaming(_) if is_flushed => {
+            State::StreamingEvents(_) if is_flushed => {
                 self.outbox.buffer.extend_from_slice(HEARTBEAT);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
                 self.send_events(now)
             }
-            // Between ticks, `take_due_tick` maintains the deadline.
-            State::Live(_) if is_flushed && self.requester.is_none() => Progress::Waiting,
-            // The client is not reading, or the data source hangs while a tick is evaluated.
-            State::Sending | State::Streaming(_) | State::Live(_) => {
-                self.service.metrics.record_closed(Limit::Write);
+            // Between updates, `take_due_update` maintains the deadline.
+            State::StreamingDashboard(_) if is_flushed && self.cancel_guard.is_none() => {
+                Progress::Waiting
+            }
+            // The client is not reading, or the data source hangs while an update is evaluated.
+            State::Sending | State::StreamingEvents(_) | State::StreamingDashboard(_) => {
+                self.service.metrics.record_closed(CloseReason::Write);
                 Progress::Ended
             }
             State::Closing => Progress::Ended,
@@ -270,8 +268,8 @@ impl<S: Stream + ?Sized> Connection<S> {
         self.has_query = false;
         self.last_active = now;
         if self.request_info.keep_alive {
-            let request_time = self.service.config.limits.request_time;
-            let timeout = if self.input.is_empty() { HTTP_IDLE_TIMEOUT } else { request_time };
+            let request_timeout = self.service.config.limits.request_timeout;
+            let timeout = if self.input.is_empty() { HTTP_IDLE_TIMEOUT } else { request_timeout };
             self.state = State::Reading;
             self.deadline = now + timeout;
         } else {
@@ -310,18 +308,18 @@ impl<S: Stream + ?Sized> Connection<S> {
                 let reason = "the request line and headers are too long";
                 return self.reject_invalid(Code::HeaderTooLarge, reason, now);
             }
-            if self.read_closed && self.request_len.is_some() {
+            if self.is_read_closed && self.request_len.is_some() {
                 let reason = "the request body is shorter than its Content-Length";
                 return self.reject_invalid(Code::BadRequest, reason, now);
             }
-            if self.read_closed {
+            if self.is_read_closed {
                 return Progress::Ended;
             }
             let was_idle = self.input.is_empty() && self.responses_started > 0;
             let progress = self.read_input(max_len);
             // The first byte of a later request replaces the idle timeout with the request timeout.
             if was_idle && !self.input.is_empty() {
-                self.deadline = now + limits.request_time;
+                self.deadline = now + limits.request_timeout;
             }
             if progress != Progress::Again {
                 return progress;
@@ -332,12 +330,12 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// Detects a disconnect during a call. Any input is buffered for the next request.
     fn poll_disconnect(&mut self, now: Instant) -> Progress {
         let max_len = self.service.config.limits.header_bytes;
-        while !self.read_closed && self.input.len() < max_len {
+        while !self.is_read_closed && self.input.len() < max_len {
             let progress = self.read_input(max_len);
             if progress != Progress::Again {
                 return progress;
             }
-            if self.read_closed {
+            if self.is_read_closed {
                 // A client that closed only its write half can still read, so give the call a
                 // short time to finish.
                 self.deadline = self.deadline.min(now + HTTP_LEAVE_PATIENCE);
@@ -350,16 +348,16 @@ impl<S: Stream + ?Sized> Connection<S> {
     fn discard_input(&mut self) -> Progress {
         self.input.clear();
         let progress = self.read_input(READ_BYTES);
-        if self.read_closed { Progress::Ended } else { progress }
+        if self.is_read_closed { Progress::Ended } else { progress }
     }
 
     /// Reads from the stream once, so that `input` grows to at most `max_len` bytes. The caller
     /// must ensure that `input` is shorter than `max_len`.
     fn read_input(&mut self, max_len: usize) -> Progress {
         let mut buffer = [0; READ_BYTES];
-        let wanted = READ_BYTES.min(max_len - self.input.len());
-        match self.stream.read(&mut buffer[..wanted]) {
-            Ok(0) => self.read_closed = true,
+        let read_len = READ_BYTES.min(max_len - self.input.len());
+        match self.stream.read(&mut buffer[..read_len]) {
+            Ok(0) => self.is_read_closed = true,
             Ok(len) => self.input.extend_from_slice(&buffer[..len]),
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,

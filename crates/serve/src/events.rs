@@ -34,7 +34,7 @@ pub(super) trait Subscriber: Send + Sync {
 pub(super) type LazyEvent = Box<dyn Fn() -> String + Send>;
 
 /// The event log of one listener.
-pub(super) struct Events {
+pub(super) struct EventLog {
     /// The prefix of each event ID. It differs between runs of the process, so that an ID from an
     /// earlier run is not mistaken for a current one.
     run_id: String,
@@ -46,10 +46,9 @@ pub(super) struct Events {
 #[derive(Default)]
 struct Inner {
     ring: VecDeque<Arc<str>>,
-    /// The total size of the events in the ring, in bytes.
-    bytes: usize,
-    /// The sequence number of the next event. The newest event in the ring is `next - 1`.
-    next: u64,
+    ring_bytes: usize,
+    /// The sequence number of the next event.
+    next_sequence: u64,
     /// The sequence number at which the events of the latest rule evaluation start.
     evaluation_start: u64,
     /// The number of `generation` events so far.
@@ -61,37 +60,37 @@ struct Inner {
 
 impl Inner {
     /// Returns the sequence number of the oldest event in the ring.
-    fn oldest(&self) -> u64 {
-        self.next - self.ring.len() as u64
+    fn oldest_sequence(&self) -> u64 {
+        self.next_sequence - self.ring.len() as u64
     }
 
     /// Appends an event, and drops the oldest events while the ring exceeds its limits. The newest
     /// event is always kept.
     fn push(&mut self, text: String) {
-        self.bytes += text.len();
+        self.ring_bytes += text.len();
         self.ring.push_back(text.into());
-        self.next += 1;
+        self.next_sequence += 1;
         while self.ring.len() > MAX_RULE_EVENTS
-            || (self.bytes > MAX_RULE_EVENT_BYTES && self.ring.len() > 1)
+            || (self.ring_bytes > MAX_RULE_EVENT_BYTES && self.ring.len() > 1)
         {
-            self.bytes -= self.ring.pop_front().map_or(0, |text| text.len());
+            self.ring_bytes -= self.ring.pop_front().map_or(0, |text| text.len());
         }
     }
 }
 
-impl Events {
-    pub(super) fn new() -> Events {
+impl EventLog {
+    pub(super) fn new() -> EventLog {
         let run_id = format!("{:x}", unix_now().as_millis());
-        Events { run_id, dashboard_guard: Arc::default(), inner: Mutex::default() }
+        EventLog { run_id, dashboard_guard: Arc::default(), inner: Mutex::default() }
     }
 
     /// Appends the events of one rule evaluation. Wakes the subscribers if an event stream or a
     /// dashboard is open.
     pub(super) fn publish(&self, changes: Vec<String>, generation: Option<LazyEvent>) {
         let mut inner = self.inner.lock();
-        inner.evaluation_start = inner.next;
+        inner.evaluation_start = inner.next_sequence;
         for text in changes {
-            let sequence_number = inner.next;
+            let sequence_number = inner.next_sequence;
             inner.push(format!("id: {}-{sequence_number}\n{text}", self.run_id));
         }
         if generation.is_some() {
@@ -131,18 +130,18 @@ impl Events {
             return None;
         }
         inner.open_streams += 1;
-        let oldest = inner.oldest();
-        let (next, missed) = match last_id.map(|id| self.sequence_number(id)) {
-            None => (inner.next, None),
-            Some(Some(last)) if last < inner.next => {
-                let missed = oldest.saturating_sub(last + 1);
-                (oldest.max(last + 1), (missed > 0).then(|| missed.to_string()))
+        let oldest_sequence = inner.oldest_sequence();
+        let (next_sequence, missed) = match last_id.map(|id| self.sequence_number(id)) {
+            None => (inner.next_sequence, None),
+            Some(Some(last_sequence)) if last_sequence < inner.next_sequence => {
+                let missed = oldest_sequence.saturating_sub(last_sequence + 1);
+                (oldest_sequence.max(last_sequence + 1), (missed > 0).then(|| missed.to_string()))
             }
             // The ID is invalid or from another run. Replay the ring, and report an unknown number
             // of missed events.
-            Some(_) => (oldest, Some("null".to_owned())),
+            Some(_) => (oldest_sequence, Some("null".to_owned())),
         };
-        Some(EventStream { events: self.clone(), next, generation_count: 0, missed })
+        Some(EventStream { events: self.clone(), next_sequence, generation_count: 0, missed })
     }
 
     /// Returns the sequence number in an event ID of this run.
@@ -162,9 +161,9 @@ pub(super) enum ReadOutcome {
 
 /// One client's position in the event log.
 pub(super) struct EventStream {
-    pub(super) events: Arc<Events>,
+    pub(super) events: Arc<EventLog>,
     /// The sequence number of the next event to read.
-    next: u64,
+    next_sequence: u64,
     /// The value of `Inner::generation_count` when this stream last read a `generation` event.
     generation_count: u64,
     /// If a `missed` event has yet to be sent, the number of missed events as JSON, which is `null`
@@ -178,31 +177,33 @@ impl EventStream {
     /// have read them.
     pub(super) fn is_lagging(&self) -> bool {
         let inner = self.events.inner.lock();
-        self.next < inner.oldest() && self.next < inner.evaluation_start
+        self.next_sequence < inner.oldest_sequence() && self.next_sequence < inner.evaluation_start
     }
 
     /// Appends up to one batch of pending events to `out`.
     pub(super) fn read_batch(&mut self, out: &mut Vec<u8>) -> ReadOutcome {
         let inner = self.events.inner.lock();
-        let oldest = inner.oldest();
-        if self.next < oldest {
-            if self.next < inner.evaluation_start {
+        let oldest_sequence = inner.oldest_sequence();
+        if self.next_sequence < oldest_sequence {
+            if self.next_sequence < inner.evaluation_start {
                 return ReadOutcome::Lagged;
             }
-            self.missed = Some((oldest - self.next).to_string());
-            self.next = oldest;
+            self.missed = Some((oldest_sequence - self.next_sequence).to_string());
+            self.next_sequence = oldest_sequence;
         }
         if let Some(missed) = self.missed.take() {
             let event = format!("event: missed\ndata: {{\"missed\":{missed}}}\n\n");
             out.extend_from_slice(event.as_bytes());
         }
-        while self.next < inner.next && out.len() < HTTP_EVENT_BATCH_BYTES {
-            let text = &inner.ring[(self.next - oldest) as usize];
+        while self.next_sequence < inner.next_sequence && out.len() < HTTP_EVENT_BATCH_BYTES {
+            let text = &inner.ring[(self.next_sequence - oldest_sequence) as usize];
             out.extend_from_slice(text.as_bytes());
-            self.next += 1;
+            self.next_sequence += 1;
         }
         // Send a `generation` event only after all changes up to that snapshot.
-        if self.next == inner.next && self.generation_count < inner.generation_count {
+        if self.next_sequence == inner.next_sequence
+            && self.generation_count < inner.generation_count
+        {
             self.generation_count = inner.generation_count;
             let text = inner.latest_generation.as_ref().map(|serialize| serialize());
             out.extend_from_slice(text.unwrap_or_default().as_bytes());

@@ -1,6 +1,6 @@
 //! The formats of `/metrics`, each with a media type and an encoder.
 
-use super::accept::{self, MediaType};
+use super::negotiation::{self, MediaType};
 use std::sync::Arc;
 use tachometer_engine::Error;
 #[cfg(feature = "json")]
@@ -76,7 +76,7 @@ impl Formats {
 
     /// Returns the index of the format that a client with this `Accept` header prefers.
     pub(super) fn choose(&self, accept: &str) -> usize {
-        accept::preferred_format(accept, self.0.iter().map(|format| &format.media))
+        negotiation::preferred_format(accept, self.0.iter().map(|format| &format.media))
     }
 
     /// Creates an encoder for the format at `index`.

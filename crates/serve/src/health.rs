@@ -6,13 +6,14 @@ use crate::reply::Reply;
 use crate::request::Probe;
 use crate::service::Service;
 use std::fmt;
-use tachometer_engine::Engine;
+use std::sync::Arc;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
+use tachometer_engine::{Engine, Snapshot};
 
 /// The health of the application's components. With the `health` feature, this trait is implemented
 /// for `tachometer_health::Health`.
-pub(crate) trait NodeHealth: fmt::Debug + Send + Sync {
+pub(crate) trait HealthProvider: fmt::Debug + Send + Sync {
     /// Whether this health monitor was started for `engine`.
     fn belongs_to(&self, engine: &Engine) -> bool;
 
@@ -21,19 +22,20 @@ pub(crate) trait NodeHealth: fmt::Debug + Send + Sync {
 }
 
 #[cfg(feature = "health")]
-impl NodeHealth for tachometer_health::Health {
+impl HealthProvider for tachometer_health::Health {
     fn belongs_to(&self, engine: &Engine) -> bool {
-        tachometer_health::probe::monitors(self, engine)
+        tachometer_health::probe::belongs_to(self, engine)
     }
 
     fn probe(&self, probe: Probe) -> (bool, String) {
-        let (report, json) = tachometer_health::probe::answer(self, probe == Probe::Report);
+        let (report, json) =
+            tachometer_health::probe::report_with_json(self, probe == Probe::Report);
         (if probe == Probe::Ready { report.ready } else { report.ok }, json)
     }
 }
 
 /// Responds to `probe`, with status 503 if the probe fails. The liveness probe considers only the
-/// engine. The other probes use the listener's [`NodeHealth`], if it has one.
+/// engine. The other probes use the listener's [`HealthProvider`], if it has one.
 pub(crate) fn reply(service: &Service, probe: Probe) -> Reply {
     let (is_healthy, json) = match &service.config.health {
         Some(health) if probe != Probe::Live => health.probe(probe),
@@ -42,12 +44,17 @@ pub(crate) fn reply(service: &Service, probe: Probe) -> Reply {
     Reply::json(if is_healthy { Code::Ok } else { Code::Unavailable }, json + "\n")
 }
 
-/// Like [`NodeHealth::probe`], but considers only the engine.
+/// Returns the latest snapshot, or `None` if the engine has taken none or was dropped.
+pub(crate) fn latest_snapshot(engine: &EngineHandle) -> Option<Arc<Snapshot>> {
+    // Generation 0 is a placeholder, which the engine returns until it has taken a snapshot.
+    engine.if_alive().map(EngineHandle::latest).filter(|snapshot| snapshot.generation() > 0)
+}
+
+/// Like [`HealthProvider::probe`], but considers only the engine.
 fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     let engine_status = engine.current_status();
-    let latest = engine.if_alive().map(EngineHandle::latest);
-    // Generation 0 is a placeholder, which the engine returns until it has taken a snapshot.
-    let latest = latest.as_ref().filter(|snapshot| snapshot.generation() > 0);
+    let latest = latest_snapshot(engine);
+    let latest = latest.as_ref();
     let interval = engine.if_alive().map(EngineHandle::interval);
     let reason = engine_status.why(interval.unwrap_or_default());
     // A deliberately stopped engine is not ready, but the process is still live.

@@ -6,14 +6,14 @@
 //!
 //! # Implementation
 //!
-//! `worker` accepts connections and handles their events. `transport` wraps a plain or encrypted
+//! `event_loop` accepts connections and handles their events. `transport` wraps a plain or encrypted
 //! (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one client.
-//! `request` parses and routes requests with the help of `accept`, `query` and `auth`. `service`
-//! produces a `reply` for each route, and `calls` runs the slow requests on a thread pool. `scrape`
+//! `request` parses and routes requests with the help of `negotiation`, `query_string` and `auth`. `service`
+//! produces a `reply` for each route, and `dispatch` runs the slow requests on a thread pool. `scrape`
 //! encodes snapshots in one of the `formats`, `outbox` buffers responses, and `metrics` records the
 //! listener's metrics.
 //!
-//! In each turn of its event loop, the worker first reads from all clients and then takes one
+//! In each iteration, the event loop first reads from all clients and then takes one
 //! snapshot for all pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one
 //! encoding pass per format and content encoding. Each scrape still receives a snapshot that was
 //! started after its request arrived.
@@ -25,7 +25,6 @@
     allow(dead_code, reason = "only queries, rules and health use some items")
 )]
 
-mod accept;
 #[cfg(feature = "promql")]
 mod api;
 mod assets;
@@ -35,24 +34,26 @@ mod axum;
 #[cfg(feature = "backend")]
 pub mod backend;
 mod builder;
-mod calls;
 mod coding;
+mod config;
 mod connection;
+mod dashboard;
+mod dispatch;
+mod event_loop;
 mod events;
 mod formats;
 mod health;
 mod json;
-mod live;
 mod metrics;
+mod negotiation;
 mod network;
 mod outbox;
-mod query;
+mod query_string;
 mod reply;
 mod request;
 mod responder;
 mod scrape;
 mod service;
-mod settings;
 mod stats;
 #[cfg(test)]
 mod tests;
@@ -63,12 +64,11 @@ mod transport;
 mod unix;
 #[cfg(feature = "promql")]
 mod window;
-mod worker;
 
 #[cfg(feature = "axum")]
 pub use self::axum::router;
 pub use builder::{ListenerBuilder, configure};
-pub use calls::{EndpointAnswer, EndpointError, EndpointRequest};
+pub use dispatch::{EndpointAnswer, EndpointError, EndpointRequest};
 pub use metrics::self_monitoring_declarations;
 pub use network::{InvalidNetwork, Network};
 pub use responder::{Answer, Responder};
@@ -161,10 +161,10 @@ impl fmt::Display for Address {
 #[must_use = "the listener stops when it is dropped"]
 pub struct Listener {
     address: Address,
-    /// Wakes the worker so that it notices a request to stop.
+    /// Wakes the event loop so that it notices a request to stop.
     waker: Arc<Waker>,
     thread: tachometer_support::worker::Worker,
-    /// If the worker thread fails, health reports show the failure for as long as this is held.
+    /// If the listener thread fails, health reports show the failure for as long as this is held.
     _failure: Arc<Condition>,
 }
 
@@ -226,7 +226,7 @@ impl Listener {
     pub fn stop(&self) {
         if !self.thread.is_forked() {
             self.thread.mailbox().stop();
-            // This fails only if the worker has already exited.
+            // This fails only if the event loop has already exited.
             let _ = self.waker.wake();
             self.thread.join();
         }

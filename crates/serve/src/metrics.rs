@@ -9,7 +9,7 @@ use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 
 tachometer_engine::labels! {
     /// The endpoint of a request. The set is fixed, so clients cannot create series.
-    pub(super) enum Path("path") {
+    pub(super) enum PathLabel("path") {
         Root = "/",
         Metrics = "/metrics",
         /// Includes `/health/live` and `/health/ready`.
@@ -49,7 +49,7 @@ tachometer_engine::labels! {
     }
 
     /// The limit that made the listener close a connection.
-    pub(super) enum Limit("limit") {
+    pub(super) enum CloseReason("limit") {
         /// The connection was idle for too long.
         Idle = "idle",
         /// The response was not sent in time.
@@ -82,7 +82,7 @@ pub(super) struct Totals {
     pub(super) scrapes: AtomicU64,
     /// Connections refused because of the connection limit.
     pub(super) refused: AtomicU64,
-    /// Connections closed because they reached a [`Limit`].
+    /// Connections closed because they reached a [`CloseReason`].
     pub(super) closed: AtomicU64,
     /// The number of open connections.
     pub(super) open: AtomicU64,
@@ -93,17 +93,17 @@ tachometer_engine::bundle! {
     struct Handles("tachometer_http_") {
         "Listener":
         /// Requests by path and status code.
-        requests: EnumFamily<Counter, (Path, Code)> = "requests_total";
+        requests: EnumFamily<Counter, (PathLabel, Code)> = "requests_total";
         /// Time from a scrape request to the last byte of its response.
         scrape: Histogram = "scrape_duration_seconds", unit(Unit::Nanoseconds);
         /// Connections refused because of the connection limit.
         refused: Counter = "connections_refused_total";
         /// Connections closed because they reached a limit.
-        closed: EnumFamily<Counter, Limit> = "connections_closed_total";
+        closed: EnumFamily<Counter, CloseReason> = "connections_closed_total";
     }
 }
 
-/// Returns the declarations of this crate's own metrics.
+/// Returns the declarations of this crate's self-monitoring metrics.
 pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![
         Handles::declaration(),
@@ -124,7 +124,7 @@ impl ListenerMetrics {
         self.scrape_failures.occurred(Level::Warn, format_args!("scrapes fail: {reason}"));
     }
 
-    pub(super) fn record_response(&self, path: Path, code: Code) {
+    pub(super) fn record_response(&self, path: PathLabel, code: Code) {
         self.totals.requests.fetch_add(1, Ordering::Relaxed);
         if !matches!(code, Code::Ok | Code::NotModified) {
             self.totals.errors.fetch_add(1, Ordering::Relaxed);
@@ -149,7 +149,7 @@ impl ListenerMetrics {
         }
     }
 
-    pub(super) fn record_closed(&self, limit: Limit) {
+    pub(super) fn record_closed(&self, limit: CloseReason) {
         self.totals.closed.fetch_add(1, Ordering::Relaxed);
         if let Some(handles) = &self.handles {
             handles.closed.at(limit).inc();

@@ -26,7 +26,7 @@ pub(crate) struct Outbox {
     /// The chunks that have yet to be generated.
     chunks: Option<Chunks>,
     /// The number of bytes of `buffer` and `shared_body` that have been sent.
-    sent: usize,
+    sent_bytes: usize,
     /// This response's share of the memory budget for requests.
     _reservation: Option<Arc<Reservation>>,
 }
@@ -37,7 +37,7 @@ impl Outbox {
         // Omit `Content-Length` from a 304 response. The header would have to give the length of
         // the unmodified file, not of the empty body.
         let length = (reply.code != Code::NotModified).then(|| reply.body.length());
-        let mut out = Outbox {
+        let mut outbox = Outbox {
             buffer: format_head(&reply, length, request_info.keep_alive),
             scrape_id: reply.scrape_id,
             _reservation: reply.reservation,
@@ -45,13 +45,13 @@ impl Outbox {
         };
         match reply.body {
             _ if request_info.omits_body => {}
-            Body::Bytes(bytes) if bytes.len() <= MAX_INLINE_BYTES && out.scrape_id.is_none() => {
-                out.buffer.extend_from_slice(&bytes);
+            Body::Bytes(bytes) if bytes.len() <= MAX_INLINE_BYTES && outbox.scrape_id.is_none() => {
+                outbox.buffer.extend_from_slice(&bytes);
             }
-            Body::Bytes(bytes) => out.shared_body = Some(bytes),
-            Body::Streaming { chunks, .. } => out.chunks = Some(chunks),
+            Body::Bytes(bytes) => outbox.shared_body = Some(bytes),
+            Body::Streaming { chunks, .. } => outbox.chunks = Some(chunks),
         }
-        out
+        outbox
     }
 
     /// Starts a response of server-sent events, which ends when the connection closes.
@@ -67,7 +67,7 @@ impl Outbox {
     }
 
     /// Generates the next chunk, or returns `false` if there is none. The caller sends the chunk in
-    /// a later turn of the event loop, so that other clients are served in between.
+    /// a later iteration of the event loop, so that other clients are served in between.
     pub(crate) fn load_next_chunk(&mut self) -> bool {
         let Some(chunk) = self.chunks.as_mut().and_then(Iterator::next) else { return false };
         self.buffer = chunk;
@@ -81,8 +81,8 @@ impl Outbox {
         loop {
             let shared_body = self.shared_body.as_ref().map_or(&[][..], |shared_body| shared_body);
             // Send `buffer` first, and then `shared_body`.
-            let remaining = match self.sent.checked_sub(self.buffer.len()) {
-                None => &self.buffer[self.sent..],
+            let remaining = match self.sent_bytes.checked_sub(self.buffer.len()) {
+                None => &self.buffer[self.sent_bytes..],
                 Some(offset) => &shared_body[offset..],
             };
             if remaining.is_empty() {
@@ -90,7 +90,7 @@ impl Outbox {
             }
             match stream.write(remaining) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
-                Ok(sent) => self.sent += sent,
+                Ok(len) => self.sent_bytes += len,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
@@ -99,7 +99,7 @@ impl Outbox {
         stream.flush()?;
         self.buffer.clear();
         self.shared_body = None;
-        self.sent = 0;
+        self.sent_bytes = 0;
         Ok(())
     }
 }

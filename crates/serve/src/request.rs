@@ -1,20 +1,20 @@
 //! Parses and routes requests, without any I/O.
 
 use crate::assets::Asset;
-use crate::calls::Call;
 use crate::coding::Coding;
-use crate::metrics::{Code, Path};
+use crate::config::Config;
+use crate::dispatch::ApiCall;
+use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
 use crate::scrape::ScrapeKey;
-use crate::settings::Config;
-use crate::{accept, query};
+use crate::{negotiation, query_string};
 use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
 /// The properties of a request that determine how its response is sent and counted.
 #[derive(Clone, Copy)]
 pub(crate) struct RequestInfo {
     /// The `path` label under which the request is counted.
-    pub(crate) path_label: Path,
+    pub(crate) path_label: PathLabel,
     /// Whether the method is `HEAD`.
     pub(crate) omits_body: bool,
     /// Whether the connection stays open after the response.
@@ -24,17 +24,17 @@ pub(crate) struct RequestInfo {
 impl RequestInfo {
     /// Stands in for a request that is invalid or has not arrived.
     pub(crate) const UNKNOWN: RequestInfo =
-        RequestInfo { path_label: Path::Other, omits_body: false, keep_alive: false };
+        RequestInfo { path_label: PathLabel::Other, omits_body: false, keep_alive: false };
 }
 
-/// What a request asks for.
+/// The resource that a request is for.
 pub(crate) enum Route {
     Index,
     Scrape(ScrapeKey),
     Health(Probe),
     Stats,
     /// A potentially slow request to the query API or a custom endpoint.
-    Call(Call),
+    Call(ApiCall),
     /// The event stream, with the client's `Last-Event-ID`.
     Events(Option<String>),
     /// A dashboard file. It is not compressed during routing, because a listener at its connection
@@ -104,8 +104,8 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
         headers: parsed.headers.iter().map(|header| (header.name, header.value)).collect(),
     };
     let is_http_10 = parsed.version == Some(0);
-    let hosts = request.header_values("host").count();
-    if hosts > 1 || (hosts == 0 && !is_http_10) {
+    let host_count = request.header_values("host").count();
+    if host_count > 1 || (host_count == 0 && !is_http_10) {
         let reason = "an HTTP/1.1 request must have exactly one Host header";
         return Parsed::Invalid(Code::BadRequest, reason);
     }
@@ -142,10 +142,10 @@ pub(crate) struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Determines what the request asks for. Keep-alive is off in the returned [`RequestInfo`].
+    /// Routes the request. Keep-alive is off in the returned [`RequestInfo`].
     pub(crate) fn route(&self, config: &Config) -> (RequestInfo, Route) {
         let (path, query) = split_target(self.target, &config.prefix);
-        let label = path.map_or(Path::Other, |path| config.path_label(path));
+        let label = path.map_or(PathLabel::Other, |path| config.path_label(path));
         let route = self.try_route(label, path.unwrap_or_default(), query, config);
         let request_info =
             RequestInfo { path_label: label, omits_body: self.method == "HEAD", keep_alive: false };
@@ -153,20 +153,20 @@ impl Request<'_> {
     }
 
     /// Returns the route for `path`, or the response that refuses the request. `label` is the
-    /// path's label in the listener's metrics, and is [`Path::Other`] if nothing is served there.
+    /// path's label in the listener's metrics, and is [`PathLabel::Other`] if nothing is served there.
     fn try_route(
         &self,
-        label: Path,
+        label: PathLabel,
         path: &str,
         query: &str,
         config: &Config,
     ) -> Result<Route, Reply> {
-        let is_public = label == Path::Health && !config.auth.protect_health;
+        let is_public = label == PathLabel::Health && !config.auth.protect_health;
         let is_authorized = config.auth.allows(self.header_values("authorization").next());
         if !is_public && !is_authorized {
             return Err(config.auth.challenge());
         }
-        if label == Path::Other {
+        if label == PathLabel::Other {
             let prefix = &config.prefix;
             let hint = if config.has_dashboard() { " (the dashboard)" } else { "" };
             let reason = format!(
@@ -177,7 +177,7 @@ impl Request<'_> {
         }
         if let Some(endpoint) = config.endpoint(path) {
             self.check_method(endpoint.accepts_post())?;
-            return Ok(Route::Call(Call {
+            return Ok(Route::Call(ApiCall {
                 endpoint,
                 path: path.to_owned(),
                 query: query.to_owned(),
@@ -206,7 +206,8 @@ impl Request<'_> {
                 Route::Events(id.map(|id| String::from_utf8_lossy(id).into_owned()))
             }
             "/metrics" => Route::Scrape(ScrapeKey {
-                query: query::parse(query).map_err(|why| Reply::error(Code::BadRequest, &why))?,
+                options: query_string::parse(query)
+                    .map_err(|error| Reply::error(Code::BadRequest, &error))?,
                 format: config.formats.choose(&self.joined_header("accept")),
                 coding: self.coding()?,
             }),
@@ -226,7 +227,7 @@ impl Request<'_> {
 
     /// Returns the client's preferred content coding, or a 406 response if it accepts none.
     fn coding(&self) -> Result<Coding, Reply> {
-        accept::preferred_coding(&self.joined_header("accept-encoding")).ok_or_else(|| {
+        negotiation::preferred_coding(&self.joined_header("accept-encoding")).ok_or_else(|| {
             let reason = "Accept-Encoding rejects every supported encoding, including identity";
             Reply::error(Code::NotAcceptable, reason).with_header("Vary", "Accept, Accept-Encoding")
         })
@@ -264,8 +265,8 @@ impl Request<'_> {
     }
 
     fn header_values(&self, name: &str) -> impl Iterator<Item = &[u8]> {
-        let named = self.headers.iter().filter(move |header| header.0.eq_ignore_ascii_case(name));
-        named.map(|(_, value)| *value)
+        let headers = self.headers.iter().filter(move |(key, _)| key.eq_ignore_ascii_case(name));
+        headers.map(|(_, value)| *value)
     }
 
     /// Returns all values of a header as one comma-separated list.
@@ -286,7 +287,7 @@ fn parse_length(value: &[u8]) -> Option<usize> {
 fn split_target<'a>(target: &'a str, prefix: &str) -> (Option<&'a str>, &'a str) {
     let target = match target.split_once("://") {
         Some((scheme, rest)) if !scheme.contains('/') => {
-            rest.find(['/', '?']).map_or("/", |at| &rest[at..])
+            rest.find(['/', '?']).map_or("/", |index| &rest[index..])
         }
         _ => target,
     };

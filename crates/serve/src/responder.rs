@@ -1,8 +1,8 @@
 //! Serves the endpoints from an application's own HTTP server.
 
 use crate::ListenerBuilder;
-use crate::calls::Requester;
-use crate::metrics::{Code, Path};
+use crate::dispatch::CancelToken;
+use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
 use crate::request::{Request, Route};
 use crate::service::Service;
@@ -37,7 +37,9 @@ use tachometer_engine::{Engine, Error};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone)]
-pub struct Responder(pub(crate) Arc<Service>);
+pub struct Responder {
+    pub(crate) service: Arc<Service>,
+}
 
 tachometer_engine::debug! { Responder {} }
 
@@ -127,23 +129,25 @@ impl Responder {
         headers: impl IntoIterator<Item = (&'a str, &'a [u8])>,
         body: Vec<u8>,
     ) -> Answer {
-        let mut request = Request { method, target, headers: Vec::new() };
-        for (name, value) in headers {
-            request.headers.push((name, value));
-        }
-        let (request_info, mut route) = request.route(&self.0.config);
+        let headers: Vec<_> = headers.into_iter().collect();
+        let (request_info, mut route) =
+            Request { method, target, headers }.route(&self.service.config);
         route.set_body(body);
-        self.answer(request_info.path_label, route, None)
+        self.handle(request_info.path_label, route, None)
     }
 
-    /// Handles a routed request, and records it in the metrics under the label `path`. A query
-    /// fails soon after `requester` signals that the client has stopped waiting.
-    pub(crate) fn answer(&self, path: Path, route: Route, requester: Requester) -> Answer {
+    /// Handles a routed request, and records it in the metrics under the label `path`.
+    pub(crate) fn handle(
+        &self,
+        path: PathLabel,
+        route: Route,
+        cancel_token: CancelToken,
+    ) -> Answer {
         let started = Instant::now();
-        let reply = self.0.reply(route, requester);
-        self.0.metrics.record_response(path, reply.code);
+        let reply = self.service.reply(route, cancel_token);
+        self.service.metrics.record_response(path, reply.code);
         if reply.scrape_id.is_some() {
-            self.0.metrics.record_scrape(started.elapsed());
+            self.service.metrics.record_scrape(started.elapsed());
         }
         Answer::new(reply)
     }

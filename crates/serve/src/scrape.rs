@@ -1,11 +1,11 @@
 //! Scrape responses. A snapshot is encoded once per format and coding, and shared by all scrapers.
 
 use crate::coding::Coding;
+use crate::config::Config;
 use crate::formats::Formats;
 use crate::metrics::Code;
-use crate::query::Query;
+use crate::query_string::ScrapeOptions;
 use crate::reply::{Body, Reply};
-use crate::settings::Config;
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -28,14 +28,14 @@ pub(super) struct ScrapeKey {
     /// An index into the listener's [`Formats`].
     pub(super) format: usize,
     pub(super) coding: Coding,
-    pub(super) query: Query,
+    pub(super) options: ScrapeOptions,
 }
 
 impl ScrapeKey {
     /// Whether both keys produce the same response from a given snapshot.
     pub(super) fn is_same_response(&self, other: &ScrapeKey) -> bool {
         (self.format, self.coding) == (other.format, other.coding)
-            && self.query.filter == other.query.filter
+            && self.options.filter == other.options.filter
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) struct ScrapeRenderer {
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The number of responses rendered so far, which is also the ID of the latest one.
-    pub(super) rendered: u64,
+    pub(super) render_count: u64,
 }
 
 /// The last response for each format and coding. Cleared when another request needs the memory.
@@ -120,21 +120,21 @@ impl ScrapeRenderer {
             encoders: HashMap::new(),
             sums: LabelSums::new(engine, &config.sum_over),
             cache,
-            rendered: 0,
+            render_count: 0,
         }
     }
 
     /// Returns the response for `key`, after summing the snapshot's series as configured.
     pub(super) fn render(
         &mut self,
-        timed: &TimedSnapshot,
+        input: &TimedSnapshot,
         key: &ScrapeKey,
     ) -> Result<Scrape, ScrapeError> {
         let snapshot = match &mut self.sums {
-            Some(sums) => sums.of(&timed.snapshot),
-            None => timed.snapshot.clone(),
+            Some(sums) => sums.of(&input.snapshot),
+            None => input.snapshot.clone(),
         };
-        let summed = TimedSnapshot { snapshot, taken_at: timed.taken_at };
+        let summed = TimedSnapshot { snapshot, taken_at: input.taken_at };
         self.render_with_coding(key.coding, &summed, key)
     }
 
@@ -143,36 +143,38 @@ impl ScrapeRenderer {
     fn render_with_coding(
         &mut self,
         coding: Coding,
-        timed: &TimedSnapshot,
+        input: &TimedSnapshot,
         key: &ScrapeKey,
     ) -> Result<Scrape, ScrapeError> {
-        let is_cacheable = key.query.filter.is_empty();
+        let is_cacheable = key.options.filter.is_empty();
         if is_cacheable
             && let Some(cached) = self.cache.entries.lock().get(&(key.format, coding))
-            && cached.generation == timed.snapshot.generation()
+            && cached.generation == input.snapshot.generation()
         {
-            return Ok(Scrape { taken_at: timed.taken_at, ..cached.clone() });
+            return Ok(Scrape { taken_at: input.taken_at, ..cached.clone() });
         }
         let scrape = if coding == Coding::Identity {
             // Custom encoders are application code and may panic. The panic hook reports the panic.
-            let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(timed, key)));
+            let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(input, key)));
             encoded.unwrap_or(Err(ScrapeError::EncoderPanicked))?
         } else {
-            let plain = self.render_with_coding(Coding::Identity, timed, key)?;
-            let Some(compressed) = coding.compress(&plain.bytes) else { return Ok(plain) };
+            let uncompressed = self.render_with_coding(Coding::Identity, input, key)?;
+            let Some(compressed) = coding.compress(&uncompressed.bytes) else {
+                return Ok(uncompressed);
+            };
             let (bytes, reservation) = reserve_memory(compressed)?;
-            Scrape { id: self.rendered + 1, bytes, coding, reservation, ..plain }
+            Scrape { id: self.render_count + 1, bytes, coding, reservation, ..uncompressed }
         };
-        self.rendered += 1;
+        self.render_count += 1;
         if is_cacheable {
             self.cache.entries.lock().insert((key.format, coding), scrape.clone());
         }
         Ok(scrape)
     }
 
-    fn encode(&mut self, timed: &TimedSnapshot, key: &ScrapeKey) -> Result<Scrape, ScrapeError> {
-        let TimedSnapshot { snapshot, taken_at } = timed;
-        let filter = &key.query.filter;
+    fn encode(&mut self, input: &TimedSnapshot, key: &ScrapeKey) -> Result<Scrape, ScrapeError> {
+        let TimedSnapshot { snapshot, taken_at } = input;
+        let filter = &key.options.filter;
         let (bytes, content_type) = if filter.is_empty() {
             // Take the encoder out of the map while it runs. A panic could corrupt the encoder's
             // state, and this way the panic also drops the encoder.
@@ -192,7 +194,7 @@ impl ScrapeRenderer {
         };
         let (bytes, reservation) = reserve_memory(bytes)?;
         Ok(Scrape {
-            id: self.rendered + 1,
+            id: self.render_count + 1,
             bytes,
             content_type,
             coding: Coding::Identity,

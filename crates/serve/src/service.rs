@@ -2,13 +2,13 @@
 //! share this code.
 
 use crate::ListenerBuilder;
-use crate::calls::{Dispatcher, Requester};
-use crate::events::{EventStream, Events};
-use crate::metrics::{Code, ListenerMetrics, Path};
+use crate::config::Config;
+use crate::dispatch::{CancelToken, Dispatcher};
+use crate::events::{EventLog, EventStream};
+use crate::metrics::{Code, ListenerMetrics, PathLabel};
 use crate::reply::Reply;
 use crate::request::Route;
 use crate::scrape::{Scrape, ScrapeError, ScrapeKey, ScrapeRenderer, TimedSnapshot};
-use crate::settings::Config;
 use crate::{configure, health, json, stats};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,7 +24,7 @@ pub(crate) struct Service {
     pub(crate) metrics: ListenerMetrics,
     pub(crate) dispatcher: Arc<Dispatcher>,
     /// The log of alert events, if rules are served.
-    pub(crate) events: Option<Arc<Events>>,
+    pub(crate) events: Option<Arc<EventLog>>,
     /// Locked during encoding, so that a concurrent scrape can reuse the result.
     renderer: Mutex<ScrapeRenderer>,
 }
@@ -48,22 +48,21 @@ impl Service {
         })
     }
 
-    /// Handles a request on the current thread. A query fails soon after `requester` signals that
-    /// the client has stopped waiting.
+    /// Handles a request on the current thread.
     ///
-    /// A listener does not use this method for scrapes, calls (queries and custom endpoints) or
+    /// A listener does not use this method for scrapes, API calls or
     /// event streams, because it batches scrapes and must never block on a call.
-    pub(crate) fn reply(&self, route: Route, requester: Requester) -> Reply {
+    pub(crate) fn reply(&self, route: Route, cancel_token: CancelToken) -> Reply {
         match route {
             Route::Index => self.index(),
             Route::Scrape(key) => {
                 // Take the snapshot before locking, so that concurrent scrapes can share it.
-                let snapshot = self.snapshot(key.query.allow_cached);
+                let snapshot = self.snapshot(key.options.allow_cached);
                 self.scrape_reply(&self.render(snapshot.as_ref(), &key))
             }
             Route::Health(probe) => health::reply(self, probe),
             Route::Stats => Reply::json(Code::Ok, json::to_string(stats::report(self)) + "\n"),
-            Route::Call(call) => self.dispatcher.handle_inline(&call, requester),
+            Route::Call(call) => self.dispatcher.handle_inline(&call, cancel_token),
             Route::Events(_) => {
                 let reason = "events are streamed, which requires a listener or a router";
                 Reply::error(Code::NotImplemented, reason)
@@ -87,7 +86,10 @@ impl Service {
             // `refresh` returns a snapshot that was started after the call, so it is newer than
             // `latest` unless the engine has stopped.
             let fresh = self.engine.refresh();
-            (fresh.generation() > latest.generation()).then_some(fresh)?
+            if fresh.generation() <= latest.generation() {
+                return None;
+            }
+            fresh
         };
         let now = Instant::now();
         let taken_at = now.checked_sub(self.engine.age(&snapshot)).unwrap_or(now);
@@ -137,7 +139,7 @@ impl Service {
     pub(crate) fn open_events(&self, last_id: Option<&str>) -> Result<EventStream, Reply> {
         let stream = self.events.as_ref().and_then(|events| events.open_stream(last_id));
         let stream = stream.ok_or_else(|| Reply::overloaded("too many open event streams"))?;
-        self.metrics.record_response(Path::Events, Code::Ok);
+        self.metrics.record_response(PathLabel::Events, Code::Ok);
         Ok(stream)
     }
 

@@ -21,8 +21,9 @@ pub(super) fn report(service: &Service) -> impl Value {
     let limits = &service.config.limits;
     let with_text = true;
     // The files that currently cannot be written. Their data is held in memory in the meantime.
-    let not_written = tachometer_records::write_errors().into_iter();
-    let not_written = not_written.map(|(what, reason)| object! { "what": what, "reason": reason });
+    let write_errors = tachometer_records::write_errors().into_iter();
+    let write_errors =
+        write_errors.map(|(what, reason)| object! { "what": what, "reason": reason });
     object! {
         "version": env!("CARGO_PKG_VERSION"),
         "engine": service.engine.if_alive().map(engine_stats),
@@ -42,7 +43,6 @@ pub(super) fn report(service: &Service) -> impl Value {
             "connections": totals.open.load(Relaxed),
             "requests": totals.requests.load(Relaxed),
             "errors": totals.errors.load(Relaxed),
-            // A page is a scrape response.
             "pages": totals.scrapes.load(Relaxed),
             "refused": totals.refused.load(Relaxed),
             "closed_at_a_limit": totals.closed.load(Relaxed),
@@ -55,7 +55,7 @@ pub(super) fn report(service: &Service) -> impl Value {
             "histograms": MAX_HISTOGRAMS,
             "connections": limits.connections,
             "header_bytes": limits.header_bytes,
-            "request_seconds": limits.request_time,
+            "request_seconds": limits.request_timeout,
             "idle_seconds": HTTP_IDLE_TIMEOUT,
             "write_seconds": HTTP_WRITE_TIMEOUT,
             "renders": limits.renders,
@@ -64,7 +64,7 @@ pub(super) fn report(service: &Service) -> impl Value {
         "memory": memory(Memory::now()),
         "processor": cpu(Processor::now()),
         "degraded": degradations_json(service.engine.degradations(), with_text),
-        "not_written": list(not_written),
+        "not_written": list(write_errors),
     }
 }
 
@@ -85,7 +85,7 @@ fn cpu(usage: Processor) -> impl Value {
     let kinds_of_work = usage
         .work
         .into_iter()
-        .map(|(work, spent, load)| (label_value(work), object! { "seconds": spent, "now": load }));
+        .map(|(work, time, load)| (label_value(work), object! { "seconds": time, "now": load }));
     object! {
         "limit": usage.budget,
         "queries_wait": usage.queries_wait,
@@ -95,8 +95,7 @@ fn cpu(usage: Processor) -> impl Value {
     }
 }
 
-/// The state of the engine, and the size and cost of its snapshots. A *cut* is the step of a
-/// snapshot that reads a consistent state from all threads.
+/// The state of the engine, and the size and cost of its snapshots.
 fn engine_stats(handle: &EngineHandle) -> impl Value {
     let latest = handle.latest();
     let families = &latest.columns().layout.families;

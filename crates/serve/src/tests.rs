@@ -3,7 +3,7 @@
 use crate::ListenerBuilder;
 use crate::coding::Coding;
 use crate::connection::{Connection, Progress};
-use crate::query::Query;
+use crate::query_string::ScrapeOptions;
 use crate::request::Route;
 use crate::scrape::{ScrapeKey, ScrapeRenderer, TimedSnapshot};
 use crate::service::Service;
@@ -190,7 +190,7 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let service = service();
     let mut renderer = ScrapeRenderer::new(&service.engine, &service.config);
-    let key = |coding| ScrapeKey { format: 0, coding, query: Query::default() };
+    let key = |coding| ScrapeKey { format: 0, coding, options: ScrapeOptions::default() };
     let now = Instant::now();
     for generation in 1..=3 {
         let snapshot = TimedSnapshot { snapshot: engine.refresh(), taken_at: now };
@@ -200,16 +200,16 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
                 assert_eq!((scrape.generation, scrape.coding), (generation, coding));
             }
         }
-        assert_eq!(renderer.rendered, generation * Coding::ALL.len() as u64);
+        assert_eq!(renderer.render_count, generation * Coding::ALL.len() as u64);
     }
     // A filtered response is rendered separately, and leaves the cache intact.
     let snapshot = TimedSnapshot { snapshot: engine.snapshot(), taken_at: now };
-    let rendered = renderer.rendered;
-    let query = super::query::parse("name[]=none").unwrap();
-    let filtered = ScrapeKey { query, ..key(Coding::Identity) };
+    let render_count = renderer.render_count;
+    let options = super::query_string::parse("name[]=none").unwrap();
+    let filtered = ScrapeKey { options, ..key(Coding::Identity) };
     assert!(renderer.render(&snapshot, &filtered).unwrap().bytes.is_empty());
     assert!(!renderer.render(&snapshot, &key(Coding::Identity)).unwrap().bytes.is_empty());
-    assert_eq!(renderer.rendered, rendered + 1);
+    assert_eq!(renderer.render_count, render_count + 1);
 }
 
 #[test]
@@ -286,8 +286,8 @@ fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     viewer.step(now);
     let Some(Route::Call(call)) = viewer.route.take() else { panic!("not a call") };
     viewer.await_call(&call, now + SECOND);
-    let tick = service.dispatcher.handle_inline(&call, None);
-    assert_eq!(viewer.deliver(call, tick, now), Progress::Waiting);
+    let update = service.dispatcher.handle_inline(&call, None);
+    assert_eq!(viewer.deliver(call, update, now), Progress::Waiting);
     assert_eq!(wakes_after_a_snapshot(), 1);
     drop(viewer);
     assert_eq!(wakes_after_a_snapshot(), 1);

@@ -26,7 +26,8 @@ pub(super) fn encryption(certificate: &Path, key_path: &Path) -> Result<Encrypti
 
 /// Reads the certificate chain and its key, and builds a server configuration from them.
 fn config(certificate: &Path, key_path: &Path) -> Result<ServerConfig, Error> {
-    let (chain, key) = (certificates(certificate)?, key(key_path)?);
+    let chain = certificates(certificate)?;
+    let key = key(key_path)?;
     let config = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));

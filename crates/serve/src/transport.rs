@@ -61,9 +61,9 @@ impl Socket {
     ) -> io::Result<Option<Box<dyn Stream>>> {
         let interests = Interest::READABLE | Interest::WRITABLE;
         match self {
-            Socket::Tcp(socket, allowed) => {
+            Socket::Tcp(socket, allow_list) => {
                 let (mut stream, peer) = socket.accept()?;
-                if !allowed.is_empty() && !allowed.iter().any(|net| net.contains(peer.ip())) {
+                if !allow_list.is_empty() && !allow_list.iter().any(|net| net.contains(peer.ip())) {
                     return Ok(None);
                 }
                 // Disable Nagle's algorithm. The headers and the body are separate writes, so it
@@ -84,7 +84,7 @@ impl Socket {
 }
 
 /// Wraps an error that affects only the connection that was just accepted, so that the listener
-/// goes on accepting others without a pause.
+/// keeps accepting connections without a backoff.
 pub(crate) fn aborted(error: io::Error) -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, error)
 }

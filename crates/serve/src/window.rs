@@ -1,5 +1,5 @@
 //! Chooses the window of a rate, such as the `1m` in `rate(x[1m])`. A window must contain enough
-//! samples, but the time between samples (their *spacing*) varies. The history keeps recent samples
+//! samples, but the spacing of samples varies. The history keeps recent samples
 //! at a finer resolution than old ones, and a remote server has its own scrape interval.
 
 use std::collections::HashSet;
@@ -62,12 +62,12 @@ pub fn rate_window(
 ) -> Duration {
     // Do not measure the spacing in a source that evaluates queries remotely, because the source
     // would have to send all of the metric's samples.
-    let Some(matchers) = equality_matchers([(METRIC_NAME, metric)]).filter(|_| !source.evaluates())
-    else {
+    if source.evaluates() {
         return step;
-    };
+    }
+    let Some(matchers) = equality_matchers([(METRIC_NAME, metric)]) else { return step };
     let spacing_from =
-        |from_ms| min_spacing(source, &matchers, (from_ms, end_ms)).unwrap_or_default();
+        |from_ms| min_spacing(source, &matchers, from_ms, end_ms).unwrap_or_default();
     fit_window(spacing_from, start_ms, step, Chart::Line)
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn equality_matchers<'a>(
 /// Returns a window for evaluations that are `step` apart from `start_ms` on. `spacing_from`
 /// returns the spacing of the samples after a given time.
 pub(crate) fn fit_window(
-    spacing_from: impl Fn(i64) -> Duration,
+    mut spacing_from: impl FnMut(i64) -> Duration,
     start_ms: i64,
     step: Duration,
     chart: Chart,
@@ -92,14 +92,14 @@ pub(crate) fn fit_window(
         let spacing = spacing_from(start_ms.saturating_sub(window.as_millis() as i64));
         // A rate needs two samples. A window of three or four times the spacing leaves a margin for
         // late or missing samples.
-        let needed = match chart {
+        let min_window = match chart {
             Chart::Line => (step + spacing).max(spacing * 4),
             Chart::Column => step.max(spacing * 3),
         };
-        if needed <= window {
+        if min_window <= window {
             break;
         }
-        window = needed;
+        window = min_window;
     }
     window
 }
@@ -108,7 +108,8 @@ pub(crate) fn fit_window(
 pub(crate) fn min_spacing(
     source: &dyn Source,
     matchers: &[Matcher],
-    (from_ms, to_ms): (i64, i64),
+    from_ms: i64,
+    to_ms: i64,
 ) -> Option<Duration> {
     let series = source.select(matchers, from_ms, to_ms).ok()?;
     let probed = series.iter().take(PROBED_SERIES);
@@ -120,13 +121,13 @@ pub(crate) fn min_spacing(
 pub(crate) fn max_spacing(
     source: &dyn Source,
     query: &Query,
-    (from_ms, to_ms): (i64, i64),
+    from_ms: i64,
+    to_ms: i64,
 ) -> Option<Duration> {
     let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
-    let mut widest = None;
-    // `back_ms` is how far back the selector reads.
-    for (matchers, back_ms) in query.selectors() {
-        if back_ms <= 0 {
+    let mut max_spacing = None;
+    for (matchers, lookback_ms) in query.selectors() {
+        if lookback_ms <= 0 {
             continue;
         }
         let selected = source.select(matchers, from_ms, to_ms).unwrap_or_default();
@@ -139,37 +140,36 @@ pub(crate) fn max_spacing(
                 && let Some(spacing) = series_spacing(&**series, from_ms, to_ms)
             {
                 targets.insert(target);
-                widest = widest.max(Some(spacing));
+                max_spacing = max_spacing.max(Some(spacing));
             }
         }
     }
-    widest
+    max_spacing
 }
 
 /// Returns the typical spacing of a series' samples, or `None` if there are fewer than two.
 fn series_spacing(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Duration> {
     if series.content() == Content::Histograms {
         let increase = series.increase(from_ms, to_ms)?;
-        let mean =
-            (increase.last_ms - increase.first_ms).checked_div(increase.samples as i64 - 1)?;
-        // Pass two samples that are `mean` apart, so that the mean is rounded like any spacing.
-        return typical_spacing(&[(0, 0.0), (mean, 0.0)]);
+        let span_ms = increase.last_ms - increase.first_ms;
+        return round_spacing(span_ms.checked_div(increase.samples as i64 - 1)?);
     }
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);
     typical_spacing(&floats)
 }
 
-/// Returns the median time between samples, rounded like a configured interval: to seconds, or to
-/// tenths of a second.
+/// Returns the rounded median time between samples.
 pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     gaps.sort_unstable();
-    let gap = *gaps.get(gaps.len() / 2)?;
-    // Round a gap below 950 ms to tenths of a second, and a longer gap to seconds. Both methods
-    // round 950 ms to one second.
-    let unit = if gap < 950 { 100 } else { 1_000 };
-    let ms = ((gap + unit / 2) / unit * unit).max(unit);
+    round_spacing(*gaps.get(gaps.len() / 2)?)
+}
+
+/// Rounds a measured gap like a configured interval: to seconds or, below a second, to tenths.
+fn round_spacing(gap_ms: i64) -> Option<Duration> {
+    let unit_ms = if gap_ms < 1_000 { 100 } else { 1_000 };
+    let ms = ((gap_ms + unit_ms / 2) / unit_ms * unit_ms).max(unit_ms);
     u64::try_from(ms).ok().map(Duration::from_millis)
 }
 
@@ -201,7 +201,7 @@ mod tests {
             ("rate(slow[1m]) / rate(fast[1m])", 60),
             ("rate(fast[1m]) / slow", 1),
         ] {
-            let spacing = max_spacing(&source, &Query::parse(text).unwrap(), (0, 60_000));
+            let spacing = max_spacing(&source, &Query::parse(text).unwrap(), 0, 60_000);
             assert_eq!(spacing, Some(Duration::from_secs(seconds)), "{text}");
         }
     }

@@ -14,7 +14,7 @@
 //! that label are pooled. Series without samples in the window are omitted.
 
 use super::parameters::{duration_ns, time};
-use super::write::{escape_label, number, response_too_large};
+use super::serialize::{escape_label, number, response_too_large};
 use super::{ApiError, Form, excerpt};
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
@@ -29,12 +29,11 @@ use tachometer_support::limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYT
 const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
 const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];
 
-/// Returns the response text. `now`, in milliseconds since the Unix epoch, is the default end of
-/// the window.
+/// Returns the response text. `now_ms` is the default end of the window.
 pub(super) fn render(
     source: &dyn Source,
     request: &Request,
-    now: i64,
+    now_ms: i64,
     form: &Form,
 ) -> Result<String, ApiError> {
     let window_ms = match duration_ns(form, "window")? {
@@ -49,10 +48,11 @@ pub(super) fn render(
         let reason = format!("{} is not a valid label name", excerpt(name));
         return Err(ApiError::parameter("by", reason));
     }
-    let to = time(form, "time")?.unwrap_or(now);
-    // `from` is inclusive, so a window that excludes its start begins one millisecond later.
-    let from = to.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
-    let mut reader = Reader { request, from, to, floats: Vec::new() };
+    let to_ms = time(form, "time")?.unwrap_or(now_ms);
+    // `from_ms` is inclusive, so a window that excludes its start begins one millisecond later.
+    let from_ms =
+        to_ms.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
+    let mut reader = Reader { request, from_ms, to_ms, floats: Vec::new() };
     let metadata = source.metadata(None);
     let counters = metadata.iter().filter(|entry| entry.kind == "counter");
     let counters: HashSet<&str> = counters.map(|entry| &*entry.metric).collect();
@@ -66,7 +66,7 @@ pub(super) fn render(
             || (family.is_some() && !with_metadata.contains(name))
     };
     let mut groups: BTreeMap<(String, Labels), Group> = BTreeMap::new();
-    for series in source.select(&[], reader.from, reader.to)? {
+    for series in source.select(&[], reader.from_ms, reader.to_ms)? {
         let Some(name) = series.labels().metric() else { continue };
         let labels = match by {
             None => series.labels().without_name(),
@@ -80,9 +80,10 @@ pub(super) fn render(
         request.charge((groups.len() - previous_len) * group_bytes)?;
     }
     let mut out = String::new();
-    let groups: Vec<_> =
-        groups.iter_mut().filter_map(|(key, group)| Some((key, group.statistics()?))).collect();
-    for metric_rows in groups.chunk_by(|((name, _), _), ((next_name, _), _)| name == next_name) {
+    let rows = groups.iter_mut().filter_map(|((name, labels), group)| {
+        Some(Row { name, labels, statistics: group.statistics()? })
+    });
+    for metric_rows in rows.collect::<Vec<_>>().chunk_by(|a, b| a.name == b.name) {
         write_metric(&mut out, metric_rows, window_ms)?;
     }
     Ok(out)
@@ -92,8 +93,8 @@ pub(super) fn render(
 struct Reader<'a> {
     request: &'a Request,
     /// The first and last millisecond of the window, since the Unix epoch.
-    from: i64,
-    to: i64,
+    from_ms: i64,
+    to_ms: i64,
     /// A buffer for the times and values of one series, which is reused for each series.
     floats: Vec<(i64, f64)>,
 }
@@ -106,12 +107,12 @@ impl Reader<'_> {
         series: &dyn Series,
         is_counter: bool,
     ) -> Result<(), QueryError> {
-        let previous_size = group.bytes();
+        let previous_bytes = group.bytes();
         let floats = &mut self.floats;
         floats.clear();
         // Skip the floats of a histogram series, because they are all staleness markers.
         if series.content() != Content::Histograms {
-            series.floats(self.from, self.to, floats);
+            series.floats(self.from_ms, self.to_ms, floats);
             floats.retain(|(_, value)| !is_stale(*value));
         }
         group.values.reserve(floats.len());
@@ -127,13 +128,13 @@ impl Reader<'_> {
             group.values.extend(floats.iter().map(|(_, value)| *value));
         }
         if series.content() != Content::Floats
-            && let Some(increase) = series.increase(self.from, self.to)
+            && let Some(increase) = series.increase(self.from_ms, self.to_ms)
         {
             // Each bucket counts as one sample, and so does the histogram itself.
             samples_read += increase.delta.buckets().len() + 1;
             group.histogram.add(&increase.delta);
         }
-        self.request.charge(group.bytes().saturating_sub(previous_size))?;
+        self.request.charge(group.bytes().saturating_sub(previous_bytes))?;
         self.request.count_samples(samples_read)?;
         self.request.check()
     }
@@ -183,26 +184,29 @@ impl Group {
     }
 }
 
-/// A metric's name and labels, and its statistics.
-type Row<'a> = (&'a (String, Labels), [Option<f64>; 7]);
+/// The values of [`STATISTICS`] for one group.
+struct Row<'a> {
+    name: &'a str,
+    labels: &'a Labels,
+    statistics: [Option<f64>; 7],
+}
 
 /// Writes the gauges of one metric, and counts the text towards the request's memory limit. All
-/// `groups` must have the same metric name.
-fn write_metric(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
-    let Some(((name, _), _)) = groups.first() else { return Ok(()) };
-    let label_texts: Vec<String> =
-        groups.iter().map(|((_, labels), _)| format_labels(labels)).collect();
-    let previous_size = out.capacity();
+/// `rows` must have the same metric name.
+fn write_metric(out: &mut String, rows: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
+    let Some(&Row { name, .. }) = rows.first() else { return Ok(()) };
+    let label_texts: Vec<String> = rows.iter().map(|row| format_labels(row.labels)).collect();
+    let previous_bytes = out.capacity();
     // Writing to a string does not fail.
     for (index, statistic) in STATISTICS.iter().enumerate() {
-        if groups.iter().all(|(_, values)| values[index].is_none()) {
+        if rows.iter().all(|row| row.statistics[index].is_none()) {
             continue;
         }
         let seconds = window_ms as f64 / 1000.0;
         let _ = writeln!(out, "# HELP {name}_{statistic} {statistic} of {name} over {seconds} s.");
         let _ = writeln!(out, "# TYPE {name}_{statistic} gauge");
-        for ((_, values), labels) in groups.iter().zip(&label_texts) {
-            let Some(value) = values[index] else { continue };
+        for (row, labels) in rows.iter().zip(&label_texts) {
+            let Some(value) = row.statistics[index] else { continue };
             out.extend([name, "_", statistic, labels, " "]);
             number(out, value);
             out.push('\n');
@@ -211,7 +215,7 @@ fn write_metric(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<
             }
         }
     }
-    charge(out.capacity() - previous_size)
+    charge(out.capacity() - previous_bytes)
 }
 
 /// Formats labels for the text format. An empty set has no braces.

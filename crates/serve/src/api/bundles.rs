@@ -29,10 +29,10 @@ impl Api {
     /// Lists all bundles without duplicates, starting with the bundles in the engine's registry.
     pub(super) fn bundles(&self) -> Value {
         let registered = self.engine.registry().map(|registry| registry.bundles());
-        let all = registered.iter().flatten().chain(&self.bundles);
-        let mut seen = BTreeSet::new();
+        let bundles = registered.iter().flatten().chain(&self.bundles);
+        let mut seen_keys = BTreeSet::new();
         let distinct =
-            all.filter(|bundle| seen.insert((bundle.name(), bundle.prefix().to_owned())));
+            bundles.filter(|bundle| seen_keys.insert((bundle.name(), bundle.prefix().to_owned())));
         distinct.map(|bundle| bundle_json(bundle)).collect()
     }
 }
@@ -56,7 +56,7 @@ fn bundle_json(bundle: &Bundle) -> Value {
 /// Returns the series' main panel, and one more for each additional unit.
 fn panels(series: &Series) -> Vec<Value> {
     let panels = series.panels().into_iter().enumerate();
-    panels.map(|(index, declared)| panel_json(series, declared, index)).collect()
+    panels.map(|(index, panel)| panel_json(series, panel, index)).collect()
 }
 
 /// Serializes one panel of `series`. `index` is its position among the panels of the series, where

@@ -9,10 +9,10 @@
 //! list of alerts, rule by rule, with each rule's worst alert first. An [`AlertFilter`] can omit
 //! alerts from that list, but the other fields always describe all alerts of the cause.
 
-use super::write::to_json;
+use super::serialize::to_json;
 use super::{ActiveAlerts, AlertFilter, ApiError};
 use crate::json::{Value, list, object};
-use serde_json::Value as Parsed;
+use serde_json::Value as JsonTree;
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
 use tachometer_rules::{AlertState, Cause, causes_by_state};
@@ -43,20 +43,19 @@ pub(super) fn summarize<V: Value>(
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
     let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
-    let is_wanted = |index: &usize| match (alert_filter.group, labels[*index].get("group")) {
-        (Some(wanted), Some(actual)) => wanted == actual,
+    let is_in_group = |index: &usize| match (alert_filter.group, labels[*index].get("group")) {
+        (Some(selected_group), Some(group)) => selected_group == group,
         _ => true,
     };
-    let mut listed = Vec::new();
+    let mut listed_indices = Vec::new();
     let causes = causes_by_state(&states).into_iter().map(|cause| {
         let rules = group_by_rule(&cause, entries);
-        let start = listed.len();
+        let start = listed_indices.len();
         for rule in &rules {
-            listed.extend(
-                rule.alerts.iter().copied().filter(is_wanted).take(alert_filter.max_per_rule),
-            );
+            let indices = rule.alerts.iter().copied().filter(is_in_group);
+            listed_indices.extend(indices.take(alert_filter.max_per_rule));
         }
-        let positions = start..listed.len();
+        let positions = start..listed_indices.len();
         let groups = cause.group_count(&labels);
         // The alerts of a cause are ordered with the firing and most severe ones first.
         let worst = &entries[cause.alerts[0]];
@@ -74,7 +73,7 @@ pub(super) fn summarize<V: Value>(
         }
     });
     let causes = to_json(list(causes))?;
-    Ok(ActiveAlerts { causes, alerts: to_json(list(listed.into_iter().map(alert_json)))? })
+    Ok(ActiveAlerts { causes, alerts: to_json(list(listed_indices.into_iter().map(alert_json)))? })
 }
 
 /// Splits a cause's alerts by rule, in the order of each rule's first alert.
@@ -108,8 +107,8 @@ pub(super) fn summarize_json(
     text: &str,
     alert_filter: AlertFilter<'_>,
 ) -> Option<Result<ActiveAlerts, ApiError>> {
-    let alerts: Vec<Parsed> = serde_json::from_str(text).ok()?;
-    let labels_of = |alert: &Parsed| {
+    let alerts: Vec<JsonTree> = serde_json::from_str(text).ok()?;
+    let labels_of = |alert: &JsonTree| {
         let pairs = alert["labels"].as_object()?.iter();
         Some(Labels::new(pairs.filter_map(|(name, value)| Some((name, value.as_str()?)))))
     };
@@ -135,10 +134,10 @@ mod tests {
             let (since, value) = ("2023-11-14T22:13:20Z", format!("{group}e+00"));
             json!({ "labels": labels, "state": "firing", "activeAt": since, "value": value })
         };
-        let text = Parsed::from_iter((0..40).map(alert)).to_string();
+        let text = JsonTree::from_iter((0..40).map(alert)).to_string();
         let alert_filter = AlertFilter { max_per_rule: 1, group: None };
         let Some(Ok(active)) = summarize_json(&text, alert_filter) else { panic!("a summary") };
-        let parse = |text: &str| serde_json::from_str::<Parsed>(text).unwrap();
+        let parse = |text: &str| serde_json::from_str::<JsonTree>(text).unwrap();
         // Only one alert is listed, and the last one has the highest value.
         assert_eq!(parse(&active.alerts), json!([alert(39)]));
         let causes = parse(&active.causes);

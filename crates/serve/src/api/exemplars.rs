@@ -2,8 +2,8 @@
 //! from the latest snapshot, because the history does not store exemplars.
 
 use super::parameters::{matches_any, query, time_range};
-use super::write::{number, quoted, to_json};
-use super::{Api, ApiError, Data, Form};
+use super::serialize::{number, quoted, to_json};
+use super::{Api, ApiError, Form, JsonResult};
 use crate::json::{Value, list, object};
 use tachometer_engine::Exemplar;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
@@ -11,7 +11,7 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, METRIC_NAME, Matcher};
 
 impl Api {
-    pub(super) fn exemplars(&self, form: &Form) -> Data {
+    pub(super) fn exemplars(&self, form: &Form) -> JsonResult {
         let (start, end) = time_range(form)?;
         if end < start {
             return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
@@ -24,7 +24,7 @@ impl Api {
         let columns = latest.columns();
         let series =
             columns.layout.series().filter(|(definition, _)| is_histogram(definition.kind));
-        let found = series.filter_map(|(definition, series)| {
+        let entries = series.filter_map(|(definition, series)| {
             let exemplars = columns.exemplars[series.value_index].as_deref()?;
             // Try both names, because a query for a classic histogram selects `NAME_bucket`.
             let name = &definition.name;
@@ -37,12 +37,12 @@ impl Api {
             let in_range = |exemplar: &&Exemplar| {
                 (start..=end).contains(&(exemplar.unix_time.as_millis() as i64))
             };
-            let listed = exemplars.iter().filter(in_range);
-            let listed: Vec<_> = listed.map(|exemplar| exemplar_json(exemplar, divisor)).collect();
-            (!listed.is_empty())
-                .then_some(object! { "seriesLabels": &labels, "exemplars": list(listed) })
+            let items = exemplars.iter().filter(in_range);
+            let items: Vec<_> = items.map(|exemplar| exemplar_json(exemplar, divisor)).collect();
+            (!items.is_empty())
+                .then_some(object! { "seriesLabels": &labels, "exemplars": list(items) })
         });
-        Ok(to_json(list(found))?)
+        to_json(list(entries))
     }
 }
 

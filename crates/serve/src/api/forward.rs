@@ -6,8 +6,8 @@
 //! not parsed here, because the backend may support a larger language.
 
 use super::parameters::{client_settings, limit, metadata_limits, parse_range, time, time_range};
-use super::{ApiError, Call, Endpoint, Form, excerpt, label_in_path};
-use crate::backend::{Backend, BackendError, describe_body, read::Shape};
+use super::{ApiCall, ApiError, Endpoint, Form, excerpt, label_in_path};
+use crate::backend::{Backend, BackendError, describe_body, parse::Shape};
 use crate::metrics::Code;
 use crate::reply::Reply;
 use tachometer_query::{Settings, is_label_name};
@@ -18,7 +18,7 @@ type Forwarding = (Shape, &'static [&'static str]);
 
 /// Rejects invalid parameters, and returns how to forward the call, or `None` if it is handled
 /// locally. Parsed values are discarded, because the backend receives the original text.
-fn validate(call: &Call, form: &Form) -> Result<Option<Forwarding>, ApiError> {
+fn validate(call: &ApiCall, form: &Form) -> Result<Option<Forwarding>, ApiError> {
     use Endpoint::*;
     let forwarding: Forwarding = match call.endpoint {
         Query => {
@@ -76,9 +76,9 @@ const RULES_PARAMETERS: &[&str] = &[
 ];
 
 /// Returns the backend's response, or `None` if the call is handled locally.
-pub(super) fn answer(
+pub(super) fn send(
     backend: &Backend,
-    call: &Call,
+    call: &ApiCall,
     settings: &Settings,
     form: &Form,
 ) -> Result<Option<Reply>, ApiError> {

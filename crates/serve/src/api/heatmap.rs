@@ -4,8 +4,8 @@
 //! range query. The series at each step are merged into one column.
 //!
 //! HDR (high dynamic range) histograms have more buckets than a screen can show, so the buckets are
-//! merged into [`RESOLUTION`] rows for each power of two: a value `v` is in row
-//! `floor(log2(v) * RESOLUTION)`. All responses use the same rows, so their columns can be aligned
+//! merged into [`ROWS_PER_DOUBLING`] rows for each power of two: a value `v` is in row
+//! `floor(log2(v) * ROWS_PER_DOUBLING)`. All responses use the same rows, so their columns can be aligned
 //! and added. If a bucket is wider than a row, its count is spread evenly over the rows it covers.
 //!
 //! ```json
@@ -17,9 +17,9 @@
 //! Float series that differ only in their `le` label are treated as the buckets of one classic
 //! Prometheus histogram.
 
-use super::parameters::{client_settings, parse_range, query};
-use super::write::{JsonResult, number, timestamp, to_json};
-use super::{Api, ApiError, Data, Form};
+use super::parameters::{StepRange, client_settings, parse_range, query};
+use super::serialize::{number, timestamp, to_json};
+use super::{Api, ApiError, Form, JsonResult};
 use crate::json::{Json, Value, list, object};
 use std::collections::BTreeMap;
 use tachometer_query::current::charge;
@@ -28,24 +28,23 @@ use tachometer_query::{
 };
 use tachometer_support::limits::MAX_HEATMAP_COLUMNS;
 
-/// The number of rows per power of two.
-const RESOLUTION: f64 = 4.0;
+const ROWS_PER_DOUBLING: f64 = 4.0;
 
 /// The merged distribution of all series at each step, keyed by time in milliseconds.
 type Columns = BTreeMap<i64, Distribution>;
 
 impl Api {
-    pub(super) fn heatmap(&self, context: &Context, form: &Form) -> Data {
-        let ((start, end), step_ms) = parse_range(form)?;
-        if (end - start) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
+    pub(super) fn heatmap(&self, context: &Context, form: &Form) -> JsonResult {
+        let StepRange { start_ms, end_ms, step_ms } = parse_range(form)?;
+        if (end_ms - start_ms) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
             let reason = format!(
                 "a heat map can have at most {MAX_HEATMAP_COLUMNS} columns; use a longer step"
             );
             return Err(ApiError::bad_data(reason));
         }
         let context = context.with_settings(client_settings(context.settings(), form)?);
-        let answer = query(form)?.range_in(&*self.source, (start, end), step_ms, &context)?;
-        Ok(render(&columns(&answer)?, &quantiles(form)?)?)
+        let result = query(form)?.range_in(&*self.source, (start_ms, end_ms), step_ms, &context)?;
+        render(&columns(&result)?, &quantiles(form)?)
     }
 }
 
@@ -60,20 +59,16 @@ pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, ApiError> {
 
 /// Converts a query result to columns. Fails if the result is a scalar or a string, or has a float
 /// series without a numeric `le` label.
-pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
-    let (mut columns, mut classic) = (Columns::new(), ClassicHistograms::new());
-    match answer {
+pub(super) fn columns(result: &Answer) -> Result<Columns, QueryError> {
+    let mut columns = Columns::new();
+    let mut classic = ClassicHistograms::new();
+    match result {
         Answer::Matrix(ranges) => {
             for range in ranges {
                 for (time, histogram) in &range.histograms {
                     columns.entry(*time).or_default().add(histogram);
                 }
-                if !range.floats.is_empty() {
-                    let bucket = split_off_bound(&range.labels)?;
-                    for (time, value) in &range.floats {
-                        add_bucket(&mut classic, *time, &bucket, *value)?;
-                    }
-                }
+                add_bucket(&mut classic, &range.labels, &range.floats)?;
             }
         }
         Answer::Vector(samples) => {
@@ -81,7 +76,7 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
                 match value {
                     Sample::Histogram(value) => columns.entry(*time_ms).or_default().add(value),
                     Sample::Float(value) => {
-                        add_bucket(&mut classic, *time_ms, &split_off_bound(labels)?, *value)?
+                        add_bucket(&mut classic, labels, &[(*time_ms, *value)])?
                     }
                 }
             }
@@ -106,34 +101,36 @@ fn no_buckets_error() -> QueryError {
 /// Upper bounds and cumulative counts, keyed by time and the labels other than `le`.
 type ClassicHistograms = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 
-/// Returns the upper bound of a classic histogram's bucket, and its other labels.
-fn split_off_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
-    let bound = labels.get("le").and_then(|bound| bound.parse::<f64>().ok());
-    let other_labels = labels.iter().filter(|(name, _)| *name != "le");
-    Ok((bound.ok_or_else(no_buckets_error)?, Labels::new(other_labels)))
-}
-
-/// Adds a bucket with the cumulative count `value` to its histogram, and counts the new memory
-/// towards the request's limit.
+/// Adds the bucket series with `labels` to its histogram at each time in `cumulative_counts`, and
+/// counts the new memory towards the request's limit.
 fn add_bucket(
     classic: &mut ClassicHistograms,
-    time: i64,
-    (bound, other_labels): &(f64, Labels),
-    value: f64,
+    labels: &Labels,
+    cumulative_counts: &[(i64, f64)],
 ) -> Result<(), QueryError> {
-    let bounds = classic.entry((time, other_labels.clone())).or_default();
-    let old_capacity = bounds.capacity();
-    bounds.push((*bound, value));
-    // The first bucket of a histogram also adds a map entry, of about 96 bytes.
-    let entry_bytes = if old_capacity == 0 { 96 } else { 0 };
-    charge((bounds.capacity() - old_capacity) * size_of::<(f64, f64)>() + entry_bytes)
+    if cumulative_counts.is_empty() {
+        return Ok(());
+    }
+    let bound = labels.get("le").and_then(|le| le.parse().ok()).ok_or_else(no_buckets_error)?;
+    let other_labels = Labels::new(labels.iter().filter(|(name, _)| *name != "le"));
+
+    for &(time_ms, count) in cumulative_counts {
+        let bounds = classic.entry((time_ms, other_labels.clone())).or_default();
+        let old_capacity = bounds.capacity();
+        bounds.push((bound, count));
+        // The first bucket of a histogram also adds a map entry, of about 96 bytes.
+        let entry_bytes = if old_capacity == 0 { 96 } else { 0 };
+        charge((bounds.capacity() - old_capacity) * size_of::<(f64, f64)>() + entry_bytes)?;
+    }
+    Ok(())
 }
 
 /// Converts a classic histogram's pairs of upper bound and cumulative count to a distribution.
 fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
     bounds.retain(|(_, count)| count.is_finite());
     bounds.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let (mut lower, mut previous_count) = (0.0, 0.0);
+    let mut lower = 0.0;
+    let mut previous_count = 0.0;
     let mut buckets = Vec::with_capacity(bounds.len());
     for (bound, count) in bounds {
         // The `+Inf` bucket has no known extent, so collapse it onto its lower bound.
@@ -162,7 +159,7 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
         // The first bucket of a classic histogram begins at zero, which has no logarithm. Show it
         // from half of its upper bound instead.
         let lower = if bucket.lower > 0.0 { bucket.lower } else { upper / 2.0 };
-        let row_of = |value: f64| value.log2() * RESOLUTION;
+        let row_of = |value: f64| value.log2() * ROWS_PER_DOUBLING;
         let (from, to) = (row_of(lower), row_of(upper));
         let (first, last) = (from.floor() as i32, to.floor() as i32);
         if to - from < 1.0 {
@@ -185,7 +182,7 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
 /// Serializes `columns` in the format that the module documentation shows.
 pub(super) fn render(columns: &Columns, quantiles: &[f64]) -> JsonResult {
     let columns = columns.iter().map(|(time, column)| column_json(*time, column, quantiles));
-    to_json(object! { "resolution": RESOLUTION, "columns": list(columns) })
+    to_json(object! { "resolution": ROWS_PER_DOUBLING, "columns": list(columns) })
 }
 
 fn column_json(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl Value {

@@ -6,7 +6,7 @@
 //! - `range` and `step`: the dashboard's time range and resolution, which determine `$window`.
 //! - `limit` and `group`: select the alerts to list (see [`AlertFilter`]).
 //!
-//! The response is called a *tick*:
+//! The response is one dashboard update:
 //!
 //! ```json
 //! {"time":1700000000.5,"now":1700000000.51,"generation":7,"age":0.01,"interval":1,"gap":null,"spacing":null,"run":"18bcfe56800","whose":"orders",
@@ -18,23 +18,24 @@
 //! `run` changes when the listener restarts, and `whose` names the service and instance. `causes`
 //! groups the `alerts` by the node at fault, and `notes` warns of rules that may have no result.
 //!
-//! A listener streams one tick per snapshot as server-sent events (`event: tick`). A
-//! [`Responder`](crate::Responder) returns a single tick, so its clients poll.
+//! A listener streams one update per snapshot as server-sent events (`event: tick`). A
+//! [`Responder`](crate::Responder) returns a single update, so its clients poll.
 //!
 //! Viewers share the results for a snapshot, so two viewers of the same panels cost one evaluation.
 //! With a backend (a remote server that answers the queries), evaluation times are rounded down to
 //! a common step, so that viewers can share results too. `gap` is then the minimum time between
-//! ticks, and `spacing` is the time between the backend's samples, or `null` until it is known.
+//! updates, and `spacing` is the time between the backend's samples, or `null` until it is known.
 
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
-use super::write::{JsonResult, timestamp, to_json};
-use super::{ActiveAlerts, AlertFilter, Api, ApiError, Data, Form, answer};
+use super::serialize::{timestamp, to_json};
+use super::{ActiveAlerts, AlertFilter, Api, ApiError, Form, JsonResult, evaluate};
+use crate::health::latest_snapshot;
 use crate::json::{self, list, object, raw};
 use crate::request::Probe;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::runtime::{EngineHandle, EngineStatus};
+use tachometer_engine::runtime::EngineStatus;
 use tachometer_query::{Context, Query, QueryError, Request, Settings};
 use tachometer_support::limits::{
     HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED,
@@ -43,9 +44,9 @@ use tachometer_support::sync::Mutex;
 
 /// The results and parsed expressions that all viewers of the dashboard share.
 #[derive(Default)]
-pub(super) struct TickCache {
+pub(super) struct DashboardCache {
     results: Mutex<Results>,
-    /// Parsed expressions. A dashboard sends the same ones for every tick.
+    /// Parsed expressions. A dashboard sends the same ones for every update.
     queries: Mutex<HashMap<String, Arc<Query>>>,
 }
 
@@ -58,13 +59,15 @@ struct Results {
 
 #[derive(PartialEq, Eq, Hash)]
 enum CacheKey {
-    Query(String),
-    /// An expression, and the bits of each quantile.
-    Heatmap(String, Vec<u64>),
+    /// `quantile_bits` is set only for a heat map.
+    Expression {
+        text: String,
+        quantile_bits: Option<Vec<u64>>,
+    },
     BackendAlerts,
 }
 
-impl TickCache {
+impl DashboardCache {
     /// Returns the cached result for `key`, or computes and caches it. Errors are not cached.
     /// Caching a result for a different `time_ms` discards the earlier results.
     fn get_or_compute<E>(
@@ -74,7 +77,9 @@ impl TickCache {
         compute: impl FnOnce() -> Result<String, E>,
     ) -> Result<Arc<str>, E> {
         let results = self.results.lock();
-        if let Some(cached) = results.texts.get(&key).filter(|_| results.time_ms == time_ms) {
+        if let Some(cached) = results.texts.get(&key)
+            && results.time_ms == time_ms
+        {
             return Ok(cached.clone());
         }
         drop(results);
@@ -106,23 +111,27 @@ impl TickCache {
 }
 
 impl Api {
-    /// Returns one tick: the `data` of a response to `/api/v1/live`.
-    pub(super) fn tick(&self, request: &Request, context: &Context, form: &Form) -> Data {
+    /// Returns one update: the `data` of a response to `/api/v1/live`.
+    pub(super) fn dashboard_update(
+        &self,
+        request: &Request,
+        context: &Context,
+        form: &Form,
+    ) -> JsonResult {
         if form.all("query").chain(form.all("heatmap")).count() > MAX_HTTP_LIVE_QUERIES {
             return Err(ApiError::bad_data(format!(
                 "a dashboard can have at most {MAX_HTTP_LIVE_QUERIES} queries and heat maps"
             )));
         }
         let quantiles = &quantiles(form)?;
-        let latest = self.engine.if_alive().map(EngineHandle::latest);
-        // Generation 0 is the empty placeholder that precedes the first snapshot.
-        let latest = latest.as_ref().filter(|latest| latest.generation() > 0);
+        let latest = latest_snapshot(&self.engine);
+        let latest = latest.as_ref();
         let now = self.now_ms();
         let spacing = self.remote.as_ref().and_then(|remote| remote.spacing(&self.engine, now));
         let time_ms = if self.remote.is_some() {
             // Round the time down to a multiple of `step`, so that viewers share results. The step
             // is a third of the sample spacing, so that new samples appear promptly, but it is
-            // never shorter than the minimum time between ticks.
+            // never shorter than the minimum time between updates.
             let step = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3);
             let step_ms = step.as_millis() as i64;
             now.div_euclid(step_ms) * step_ms
@@ -130,30 +139,25 @@ impl Api {
             latest.and_then(|latest| latest.unix_time().as_millis().try_into().ok()).unwrap_or(now)
         };
         let alert_filter = AlertFilter { max_per_rule: limit(form)?, group: form.first("group") };
-        let (active, notes) = match &self.rules {
-            Some(rules) => (rules.alerts_by_cause(alert_filter)?, rules.notes()?),
+        let (active, rule_warnings) = match &self.rules {
+            Some(rules) => (rules.alerts_by_cause(alert_filter)?, rules.warnings()?),
             None => (self.remote_alerts(time_ms, alert_filter)?, "[]".to_owned()),
         };
         // Returns the JSON result of an expression, or an object with its error.
         let evaluate = |text: &str, quantiles: Option<&[f64]>| {
             let bytes_before = request.bytes();
-            let key = match quantiles {
-                None => CacheKey::Query(text.to_owned()),
-                Some(all) => {
-                    CacheKey::Heatmap(text.to_owned(), all.iter().map(|q| q.to_bits()).collect())
-                }
-            };
+            let quantile_bits = quantiles.map(|list| list.iter().map(|q| q.to_bits()).collect());
+            let key = CacheKey::Expression { text: text.to_owned(), quantile_bits };
             let compute = || self.evaluate(text, quantiles, time_ms, request, context);
-            let result = self.tick_cache.get_or_compute(time_ms, key, compute);
-            let json = result.unwrap_or_else(|error| {
-                json::to_string(object! { "error": error.to_string() }).into()
-            });
+            let result = self.dashboard_cache.get_or_compute(time_ms, key, compute);
+            let json = result
+                .unwrap_or_else(|error| json::to_string(object! { "error": error.reason }).into());
             // Only the JSON remains allocated, whether or not the evaluation succeeded, so stop
             // counting the evaluation's other memory towards the request's limit.
             request.recover(bytes_before, json.len());
             raw(json)
         };
-        Ok(to_json(object! {
+        to_json(object! {
             "time": timestamp(time_ms),
             "now": self.now_ms() as f64 / 1_000.0,
             "generation": latest.map(|latest| latest.generation()),
@@ -166,10 +170,10 @@ impl Api {
             "health": raw(self.health()),
             "alerts": raw(active.alerts),
             "causes": raw(active.causes),
-            "notes": raw(notes),
+            "notes": raw(rule_warnings),
             "values": list(form.all("query").map(|text| evaluate(text, None))),
             "heatmaps": list(form.all("heatmap").map(|text| evaluate(text, Some(quantiles)))),
-        })?)
+        })
     }
 
     /// Evaluates the expression `text`. With `quantiles`, the result is a heat map column.
@@ -184,11 +188,11 @@ impl Api {
         request.check()?;
         let settings = Settings { time_limit: request.time_left(), ..context.settings().clone() };
         let context = context.with_settings(settings);
-        let query = self.tick_cache.get_or_parse(text)?;
-        let answer = query.instant_in(&*self.source, time_ms, &context)?;
+        let query = self.dashboard_cache.get_or_parse(text)?;
+        let result = query.instant_in(&*self.source, time_ms, &context)?;
         match quantiles {
-            Some(quantiles) => heatmap::render(&heatmap::columns(&answer)?, quantiles),
-            None => answer::data(&answer),
+            Some(quantiles) => heatmap::render(&heatmap::columns(&result)?, quantiles),
+            None => evaluate::data_json(&result),
         }
     }
 
@@ -204,7 +208,7 @@ impl Api {
         let alerts = match &self.remote {
             Some(remote) => {
                 let fetch = || remote.alerts().ok_or("null");
-                self.tick_cache
+                self.dashboard_cache
                     .get_or_compute(time_ms, CacheKey::BackendAlerts, fetch)
                     .unwrap_or_else(Arc::from)
             }

@@ -1,47 +1,47 @@
 //! The discovery endpoints: series, label names, label values and metadata.
 
 use super::parameters::{limit, metadata_limits, selectors, time_range};
-use super::write::to_json;
-use super::{Api, ApiError, Data, Form, SET_ENTRY_BYTES, excerpt, warn_if_truncated};
+use super::serialize::to_json;
+use super::{Api, ApiError, Form, JsonResult, SET_ENTRY_BYTES, excerpt, warn_if_truncated};
 use crate::json::{list, map, object};
 use std::collections::BTreeSet;
 use tachometer_query::{Labels, Matcher, QueryError, Request};
 
 impl Api {
-    pub(super) fn series(&self, request: &Request, form: &Form) -> Data {
-        let (from, to) = time_range(form)?;
+    pub(super) fn series(&self, request: &Request, form: &Form) -> JsonResult {
+        let (from_ms, to_ms) = time_range(form)?;
         if form.all("match[]").next().is_none() {
             return Err(ApiError::bad_data("no match[] parameter provided"));
         }
-        let found = find_all(request, form, Labels::bytes, |matchers| {
-            let series = self.source.select(matchers, from, to)?;
+        let items = find_all(request, form, Labels::bytes, |matchers| {
+            let series = self.source.select(matchers, from_ms, to_ms)?;
             Ok(series.iter().map(|series| series.labels().clone()).collect())
         })?;
-        Ok(to_json(list(&found))?)
+        to_json(list(&items))
     }
 
     /// Lists the values of `label`, or all label names if `label` is `None`.
-    pub(super) fn labels(&self, request: &Request, label: Option<&str>, form: &Form) -> Data {
+    pub(super) fn labels(&self, request: &Request, label: Option<&str>, form: &Form) -> JsonResult {
         let label = label.map(decode_label_name).transpose()?;
-        let (from, to) = time_range(form)?;
-        let found = find_all(request, form, String::len, |matchers| match &label {
-            None => self.source.label_names(matchers, from, to),
-            Some(name) => self.source.label_values(name, matchers, from, to),
+        let (from_ms, to_ms) = time_range(form)?;
+        let items = find_all(request, form, String::len, |matchers| match &label {
+            None => self.source.label_names(matchers, from_ms, to_ms),
+            Some(name) => self.source.label_values(name, matchers, from_ms, to_ms),
         })?;
-        Ok(to_json(list(found))?)
+        to_json(list(items))
     }
 
-    pub(super) fn metadata(&self, form: &Form) -> Data {
+    pub(super) fn metadata(&self, form: &Form) -> JsonResult {
         let (limit, limit_per_metric) = metadata_limits(form)?;
-        let mut all = self.source.metadata(form.first("metric"));
-        all.sort();
-        let metrics = all.chunk_by(|a, b| a.metric == b.metric).take(limit).map(|entries| {
-            let listed = entries.iter().take(limit_per_metric).map(|entry| {
+        let mut items = self.source.metadata(form.first("metric"));
+        items.sort();
+        let metrics = items.chunk_by(|a, b| a.metric == b.metric).take(limit).map(|entries| {
+            let objects = entries.iter().take(limit_per_metric).map(|entry| {
                 object! { "type": entry.kind, "help": &*entry.help, "unit": &*entry.unit }
             });
-            (&*entries[0].metric, list(listed))
+            (&*entries[0].metric, list(objects))
         });
-        Ok(to_json(map(metrics))?)
+        to_json(map(metrics))
     }
 }
 
@@ -59,7 +59,7 @@ fn find_all<T: Ord>(
         selectors.push(Vec::new());
     }
     let limit = limit(form)?;
-    let mut all = BTreeSet::new();
+    let mut items = BTreeSet::new();
     for matchers in &selectors {
         request.check()?;
         let bytes_before = request.bytes();
@@ -68,24 +68,25 @@ fn find_all<T: Ord>(
         let mut retained_bytes = 0;
         for item in find(matchers)? {
             let bytes = heap_bytes(&item) + SET_ENTRY_BYTES;
-            if all.insert(item) {
+            if items.insert(item) {
                 retained_bytes += bytes;
             }
         }
         // Reset the count to `bytes_before + retained_bytes`. This fails if that exceeds the limit.
         request.set_bytes_since(bytes_before, retained_bytes)?;
     }
-    warn_if_truncated(all.len(), limit);
-    while all.len() > limit {
-        all.pop_last();
+    warn_if_truncated(items.len(), limit);
+    while items.len() > limit {
+        items.pop_last();
     }
-    Ok(all)
+    Ok(items)
 }
 
 /// Decodes a label name from a URL path, including Prometheus's `U__http_2e_status` escaping.
 fn decode_label_name(path: &str) -> Result<String, ApiError> {
     let invalid = || ApiError::bad_data(format!("invalid label name: {}", excerpt(path)));
-    let name = crate::query::percent_decode(&path.replace('+', "%2B")).map_err(|_| invalid())?;
+    let name =
+        crate::query_string::percent_decode(&path.replace('+', "%2B")).map_err(|_| invalid())?;
     let name = name.strip_prefix("U__").and_then(unescape).unwrap_or(name);
     if name.is_empty() { Err(invalid()) } else { Ok(name) }
 }

@@ -36,19 +36,18 @@
 //! - `Access-Control-Allow-Origin` is not sent, so pages from other origins cannot read responses.
 //!
 //! Queries run on [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) dedicated
-//! threads, so they never delay scrapes or probes. The `calls` module passes each API request (a
-//! *call*) to this module. `parameters` parses its form, and `answer` and `write` serialize the
-//! result.
+//! threads, so they never delay scrapes or probes. The `dispatch` module passes each API call to
+//! this module. `parameters` parses its form, and `evaluate` and `serialize` write the result.
 //!
 //! With the `backend` feature, `forward` can send calls to a remote server instead, on
 //! [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) threads.
 //! `/metrics/aggregated` is always computed locally.
 
 mod aggregated;
-mod answer;
 mod bundles;
 #[cfg(all(feature = "history", feature = "rules"))]
 mod causes;
+mod evaluate;
 mod exemplars;
 #[cfg(feature = "backend")]
 mod forward;
@@ -60,26 +59,27 @@ mod parameters;
 mod remote;
 #[cfg(all(feature = "history", feature = "rules"))]
 pub(super) mod rules;
+pub(super) mod serialize;
 mod slowest;
 mod stats;
 mod status;
 mod syntax;
 mod times;
 mod windows;
-pub(super) mod write;
 
 #[cfg(feature = "backend")]
 use super::backend::Backend;
-use super::calls::{
-    ApiError, Call, Endpoint, EndpointError, Form, QueryHandler, Requester, label_in_path,
+use super::config::Config;
+use super::dispatch::{
+    ApiCall, ApiError, CancelToken, Endpoint, EndpointError, Form, QueryHandler, label_in_path,
 };
-use super::events::Events;
-use super::health::NodeHealth;
-use super::json::{self, fields, list, omit_if_none};
+use super::events::EventLog;
+use super::health::HealthProvider;
+use super::json::{self, fields, list};
 use super::metrics::Code;
-use super::query::excerpt;
+use super::query_string::excerpt;
 use super::reply::{Body, Reply};
-use super::settings::Config;
+use serialize::to_json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bundle;
@@ -87,8 +87,7 @@ use tachometer_engine::runtime::{EngineExt as _, EngineHandle, unix_now};
 use tachometer_engine::{Engine, Error};
 use tachometer_export::TextEncoder;
 use tachometer_query::current::{self, warn};
-use tachometer_query::{Answer, Bounds, Context, Notes, QueryError, Request, Settings, Source};
-use write::to_json;
+use tachometer_query::{Bounds, Context, Notes, QueryError, Request, Settings, Source};
 
 /// The Prometheus version whose API is implemented.
 pub(super) const PROMETHEUS_VERSION: &str = "3.14.0";
@@ -96,14 +95,8 @@ pub(super) const PROMETHEUS_VERSION: &str = "3.14.0";
 /// The estimated overhead in bytes of one entry in a set, excluding the data that it points to.
 const SET_ENTRY_BYTES: usize = 64;
 
-/// The `data` field of a response, as JSON.
-type Data = Result<String, ApiError>;
-
-/// The result of a call: serialized `data`, or a query result that has yet to be serialized.
-enum Output {
-    Data(String),
-    Answer(Answer),
-}
+/// Serialized JSON, usually the `data` field of a response.
+type JsonResult = Result<String, ApiError>;
 
 /// A listener's query API settings.
 #[derive(Clone, Default)]
@@ -124,20 +117,20 @@ pub(super) struct QueryConfig {
 /// `history` and `rules` features are enabled.
 pub(super) trait RulesProvider: Send + Sync {
     /// The `data` of `/api/v1/rules`.
-    fn rules(&self, form: &Form) -> Data;
+    fn rules(&self, form: &Form) -> JsonResult;
 
     /// The `data` of `/api/v1/alerts`.
-    fn alerts(&self) -> Data;
+    fn alerts(&self) -> JsonResult;
 
     /// The alerts that are pending or firing, grouped by cause.
     fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError>;
 
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.
-    fn notes(&self) -> Data;
+    fn warnings(&self) -> JsonResult;
 
     /// The log of alert state changes, which `/api/v1/events` streams.
-    fn events(&self) -> Arc<Events>;
+    fn events(&self) -> Arc<EventLog>;
 
     /// The series that the rules read and record. Queries use them if there is no other source.
     fn source(&self) -> Arc<dyn Source>;
@@ -162,14 +155,13 @@ pub(super) struct AlertFilter<'a> {
     group: Option<&'a str>,
 }
 
-/// The response of a remote server, or `None` if the call must be handled locally.
+/// The response of a remote server, or `None` if the call is handled locally.
 type RemoteResult = Result<Option<Reply>, ApiError>;
 
 /// A remote server that handles calls for this process. The `remote` module implements it if the
 /// `backend` feature is enabled.
 trait Remote: Send + Sync {
-    /// Returns the server's response, or `None` if the call is handled locally.
-    fn answer(&self, call: &Call, settings: &Settings, form: &Form) -> RemoteResult;
+    fn forward(&self, call: &ApiCall, settings: &Settings, form: &Form) -> RemoteResult;
 
     /// Returns the time between the server's samples, if it is known.
     fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration>;
@@ -189,18 +181,18 @@ struct Api {
     remote: Option<Box<dyn Remote>>,
     /// Bundles that the application supplied in addition to the registered ones.
     bundles: Vec<Arc<Bundle>>,
-    health: Option<Arc<dyn NodeHealth>>,
+    health: Option<Arc<dyn HealthProvider>>,
     /// When the listener started, in milliseconds since the Unix epoch. Clients detect a restart
     /// when it changes.
     started_ms: i64,
-    tick_cache: live::TickCache,
+    dashboard_cache: live::DashboardCache,
 }
 
 tachometer_engine::debug! { QueryConfig {} }
 
 impl QueryConfig {
     /// Returns the event log, if there are rules.
-    pub(super) fn events(&self) -> Option<Arc<Events>> {
+    pub(super) fn events(&self) -> Option<Arc<EventLog>> {
         self.rules.as_ref().map(|rules| rules.events())
     }
 
@@ -235,7 +227,7 @@ impl QueryConfig {
             bundles: self.bundles,
             health: config.health.clone(),
             started_ms: unix_now().as_millis() as i64,
-            tick_cache: live::TickCache::default(),
+            dashboard_cache: live::DashboardCache::default(),
         })))
     }
 }
@@ -260,22 +252,22 @@ impl From<QueryError> for EndpointError {
 }
 
 impl QueryHandler for Api {
-    fn time_limit(&self) -> Duration {
+    fn query_timeout(&self) -> Duration {
         self.settings.time_limit
     }
 
-    fn answer(
+    fn handle(
         &self,
-        call: &Call,
+        call: &ApiCall,
         form: &Form,
-        requester: Requester,
+        cancel_token: CancelToken,
         timeout: Duration,
     ) -> Result<Reply, ApiError> {
         let time_limit = self.settings.time_limit.min(timeout);
         let settings = Settings { time_limit, ..self.settings.clone() };
         // The memory for parsing, evaluating and serializing this call counts towards the limit of
         // `request`.
-        let request = Request::new(settings, self.max_bytes, requester);
+        let request = Request::new(settings, self.max_bytes, cancel_token);
         let mut context = request.clone().context();
         // Dashboard updates omit PromQL warnings, because the dashboard already receives them with
         // its range queries.
@@ -286,12 +278,12 @@ impl QueryHandler for Api {
         // through the `current` module.
         let _entered = current::enter(&context);
         // Expanding `$window` reads samples. Do not wait for the persisted history to load.
-        let (expanded, _) = request.without_waiting(|| self.expand_windows(call, form));
-        let expanded = expanded?;
+        let (expanded_form, _) = request.without_waiting(|| self.expand_windows(call, form));
+        let expanded_form = expanded_form?;
         // Reset the request's memory use to zero, so that the memory for expanding `$window` does
         // not count towards the query's limit.
         request.recover(0, 0);
-        let form = expanded.as_ref().unwrap_or(form);
+        let form = expanded_form.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
             let text = aggregated::render(&*self.source, &request, self.now_ms(), form)?;
             return Ok(Reply::uncached(Code::Ok, TextEncoder::CONTENT_TYPE, text));
@@ -300,37 +292,30 @@ impl QueryHandler for Api {
         let is_rules_call = matches!(call.endpoint, Endpoint::Rules | Endpoint::Alerts);
         if !(is_rules_call && self.rules.is_some())
             && let Some(remote) = &self.remote
-            && let Some(answer) = remote.answer(call, request.settings(), form)?
+            && let Some(reply) = remote.forward(call, request.settings(), form)?
         {
-            return Ok(answer);
+            return Ok(reply);
         }
         let started = Instant::now();
-        let counting = form.first("stats").map(|_| stats::CountingSource::new(self.source.clone()));
-        let source = counting.as_ref().map_or(&*self.source, |counting| counting);
-        // Do not wait for the persisted history to load.
-        let (output, is_loading) = request.without_waiting(|| match call.endpoint {
-            Endpoint::Query => self.evaluate_instant(source, &context, form).map(Output::Answer),
-            Endpoint::QueryRange => self.evaluate_range(source, &context, form).map(Output::Answer),
-            _ => self.endpoint_data(call, &request, &context, form).map(Output::Data),
-        });
-        let mut notes = context.take_notes();
-        if is_loading {
-            let reason = "the persisted history is still being loaded from disk";
-            notes.warnings.push(reason.to_owned());
-        }
-        let (body, bytes) = match output? {
-            Output::Answer(answer) => {
-                let stats = counting.as_ref().map(|counting| counting.stats(started.elapsed()));
-                // `stats` is the last field of the `data` object, which the brace closes.
-                let suffix = stats.unwrap_or_default() + "}" + &response_end(&notes);
-                answer::body(answer, suffix, &request)?
-            }
-            Output::Data(mut text) => {
-                text.insert_str(0, answer::SUCCESS_PREFIX);
-                text += &response_end(&notes);
-                let bytes = text.len();
-                (Body::from(text), bytes)
-            }
+        let counter = form.first("stats").map(|_| stats::CountingSource::new(self.source.clone()));
+        let source = counter.as_ref().map_or(&*self.source, |counter| counter);
+        // Do not wait for the persisted history to load. The response gets a warning instead.
+        let (body, bytes) = if matches!(call.endpoint, Endpoint::Query | Endpoint::QueryRange) {
+            let (result, is_loading) = request.without_waiting(|| match call.endpoint {
+                Endpoint::Query => self.evaluate_instant(source, &context, form),
+                _ => self.evaluate_range(source, &context, form),
+            });
+            let stats = counter.as_ref().map(|counter| counter.stats(started.elapsed()));
+            // `stats` is the last field of the `data` object, which the brace closes.
+            let suffix = stats.unwrap_or_default() + "}" + &response_end(&context, is_loading);
+            evaluate::body(result?, suffix, &request)?
+        } else {
+            let (data, is_loading) =
+                request.without_waiting(|| self.endpoint_data(call, &request, &context, form));
+            let mut text = data? + &response_end(&context, is_loading);
+            text.insert_str(0, evaluate::SUCCESS_PREFIX);
+            let bytes = text.len();
+            (Body::from(text), bytes)
         };
         // The body outlives `request`, so reserve its memory separately until it has been sent.
         let reservation = Some(Arc::new(request.reserve_response(bytes)?));
@@ -340,22 +325,25 @@ impl QueryHandler for Api {
 
 /// Returns the text that follows the `data` of a successful response: the warnings, the infos and
 /// the closing brace.
-fn response_end(notes: &Notes) -> String {
-    let lists = [("warnings", &notes.warnings), ("infos", &notes.infos)].map(|(name, texts)| {
-        (name, omit_if_none((!texts.is_empty()).then(|| list(texts.iter().map(String::as_str)))))
-    });
-    json::to_string(fields(lists)) + "}"
+fn response_end(context: &Context, is_history_loading: bool) -> String {
+    let Notes { mut warnings, infos, .. } = context.take_notes();
+    if is_history_loading {
+        warnings.push("the persisted history is still being loaded from disk".to_owned());
+    }
+    let annotations = [("warnings", warnings), ("infos", infos)];
+    let non_empty = annotations.into_iter().filter(|(_, texts)| !texts.is_empty());
+    json::to_string(fields(non_empty.map(|(name, texts)| (name, list(texts))))) + "}"
 }
 
 impl Api {
     /// Returns the `data` of an endpoint other than the instant and range queries.
     fn endpoint_data(
         &self,
-        call: &Call,
+        call: &ApiCall,
         request: &Request,
         context: &Context,
         form: &Form,
-    ) -> Data {
+    ) -> JsonResult {
         match (call.endpoint, &self.rules) {
             (Endpoint::Series, _) => self.series(request, form),
             (Endpoint::Labels | Endpoint::LabelValues, _) => {
@@ -370,11 +358,11 @@ impl Api {
             (Endpoint::Alerts, Some(rules)) => rules.alerts(),
             (Endpoint::Bundles, _) => Ok(self.bundles().to_string()),
             (Endpoint::Heatmap, _) => self.heatmap(context, form),
-            (Endpoint::Live, _) => self.tick(request, context, form),
-            (Endpoint::BuildInfo, _) => Ok(to_json(status::build_info())?),
-            (Endpoint::Config, _) => Ok(to_json(self.config())?),
-            (Endpoint::Flags, _) => Ok(to_json(self.flags())?),
-            (Endpoint::RuntimeInfo, _) => Ok(to_json(self.runtime_info())?),
+            (Endpoint::Live, _) => self.dashboard_update(request, context, form),
+            (Endpoint::BuildInfo, _) => to_json(status::build_info()),
+            (Endpoint::Config, _) => to_json(self.config()),
+            (Endpoint::Flags, _) => to_json(self.flags()),
+            (Endpoint::RuntimeInfo, _) => to_json(self.runtime_info()),
             (Endpoint::Tsdb, _) => self.cardinality(request, form),
             (other, _) => {
                 Err(ApiError::bad_data(format!("{other:?} is served by another handler")))

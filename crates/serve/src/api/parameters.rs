@@ -1,7 +1,7 @@
 //! Parameters of the query API.
 
 use super::{ApiError, Form, times};
-use crate::query::excerpt;
+use crate::query_string::excerpt;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tachometer_query::syntax::{Inspect, Node};
@@ -10,7 +10,7 @@ use tachometer_support::limits::MAX_QUERY_STEPS;
 
 /// Returns the time parameter `name` in milliseconds since the Unix epoch, if it is present.
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
-    let time = form.first(name).map(times::time).transpose();
+    let time = form.first(name).map(times::parse_time_ms).transpose();
     time.map_err(|reason| ApiError::parameter(name, reason))
 }
 
@@ -23,7 +23,7 @@ pub(super) fn time_range(form: &Form) -> Result<(i64, i64), ApiError> {
 
 /// Returns the duration parameter `name` in nanoseconds, if it is present.
 pub(super) fn duration_ns(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
-    let duration = form.first(name).map(times::duration).transpose();
+    let duration = form.first(name).map(times::parse_duration_ns).transpose();
     duration.map_err(|reason| ApiError::parameter(name, reason))
 }
 
@@ -34,8 +34,15 @@ pub(super) fn query(form: &Form) -> Result<Query, ApiError> {
     Query::parse(text).map_err(|error| ApiError::parameter("query", error))
 }
 
-/// Returns the start, end and step of a range query, in milliseconds.
-pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
+/// The evaluation times of a range query.
+pub(super) struct StepRange {
+    pub(super) start_ms: i64,
+    pub(super) end_ms: i64,
+    pub(super) step_ms: i64,
+}
+
+/// Parses the `start`, `end` and `step` parameters, which are all required.
+pub(super) fn parse_range(form: &Form) -> Result<StepRange, ApiError> {
     let required = |name| {
         time(form, name)?.ok_or_else(|| ApiError::parameter(name, "the parameter is required"))
     };
@@ -44,7 +51,8 @@ pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
         return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
     }
     let step = form.first("step").unwrap_or_default();
-    let step_ns = times::duration(step).map_err(|reason| ApiError::parameter("step", reason))?;
+    let step_ns =
+        times::parse_duration_ns(step).map_err(|reason| ApiError::parameter("step", reason))?;
     let step_ms = step_ns / 1_000_000;
     if step_ms <= 0 {
         let reason = "the step must be at least one millisecond";
@@ -56,7 +64,7 @@ pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
              decreasing the query resolution (?step=XX)"
         )));
     }
-    Ok(((start, end), step_ms))
+    Ok(StepRange { start_ms: start, end_ms: end, step_ms })
 }
 
 /// Returns `settings` with the client's `timeout` and `lookback_delta`. A client can only shorten
@@ -70,8 +78,8 @@ pub(super) fn client_settings(settings: &Settings, form: &Form) -> Result<Settin
         settings.time_limit = settings.time_limit.min(Duration::from_nanos(ns.unsigned_abs()));
     }
     let lookback_ns =
-        form.first("lookback_delta").map_or(Ok(0), times::duration).map_err(|why| {
-            ApiError::bad_data(format!("error parsing lookback delta duration: {why}"))
+        form.first("lookback_delta").map_or(Ok(0), times::parse_duration_ns).map_err(|reason| {
+            ApiError::bad_data(format!("error parsing lookback delta duration: {reason}"))
         })?;
     if lookback_ns > 0 {
         settings.lookback = Duration::from_nanos(lookback_ns.unsigned_abs());
@@ -90,8 +98,9 @@ pub(super) fn selectors(form: &Form) -> Result<Vec<Vec<Matcher>>, ApiError> {
 fn selector(text: &str) -> Result<Vec<Matcher>, String> {
     let query = Query::parse(text).map_err(|error| error.to_string())?;
     let is_parenthesized = text.trim_start().starts_with('(');
-    let Some(matchers) = query.matchers().filter(|_| !is_parenthesized) else {
-        return Err(format!("{} is not a series selector", excerpt(text)));
+    let matchers = match query.matchers() {
+        Some(matchers) if !is_parenthesized => matchers,
+        _ => return Err(format!("{} is not a series selector", excerpt(text))),
     };
     if matches!(query.root(), Node::Selector(selector) if !selector.or_matchers.is_empty()) {
         return Err("`or` is not supported here; pass each alternative as its own match[]".into());

@@ -1,11 +1,11 @@
 //! Connects the query API and the dashboard to a remote backend.
 //!
-//! The backend's sample spacing is the time between two consecutive samples of a series. A rate has
-//! no result if its window is shorter than the spacing. This module therefore measures the spacing
-//! with periodic queries (*probes*), for choosing windows and for reporting to the dashboard.
+//! A rate has no result if its window is shorter than the spacing of the samples. This module
+//! therefore probes the backend's spacing periodically, to choose windows and to inform the
+//! dashboard.
 
-use super::{Call, Form, Remote, RemoteResult, forward};
-use crate::backend::{Backend, read};
+use super::{ApiCall, Form, Remote, RemoteResult, forward};
+use crate::backend::{Backend, parse};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::runtime::EngineHandle;
@@ -29,7 +29,7 @@ pub(super) struct RemoteBackend {
 #[derive(Default)]
 struct Probe {
     /// When the latest probe started, or `None` before the first probe.
-    started: Option<Instant>,
+    started_at: Option<Instant>,
     /// The result of the latest probe that the backend answered.
     spacing: Option<Duration>,
 }
@@ -41,34 +41,34 @@ impl RemoteBackend {
 }
 
 impl Remote for RemoteBackend {
-    fn answer(&self, call: &Call, settings: &Settings, form: &Form) -> RemoteResult {
-        forward::answer(&self.backend, call, settings, form)
+    fn forward(&self, call: &ApiCall, settings: &Settings, form: &Form) -> RemoteResult {
+        forward::send(&self.backend, call, settings, form)
     }
 
     fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration> {
-        let mut last = self.last_probe.lock();
-        let interval = if last.spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
-        if last.started.is_some_and(|started| started.elapsed() < interval) {
-            return last.spacing;
+        let mut probe = self.last_probe.lock();
+        let interval = if probe.spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
+        if probe.started_at.is_some_and(|started_at| started_at.elapsed() < interval) {
+            return probe.spacing;
         }
         // Record the start before unlocking, so that other threads return the cached spacing
         // instead of probing too.
-        last.started = Some(Instant::now());
-        drop(last);
+        probe.started_at = Some(Instant::now());
+        drop(probe);
         let latest = engine.latest();
         let definitions = latest.columns().layout.families.iter().map(|family| &family.definition);
         let scalars = definitions.filter(|metric| !is_histogram(metric.kind));
         let names: Vec<&str> =
             scalars.map(|metric| metric.name.as_str()).take(PROBED_METRICS).collect();
-        let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
-        let mut last = self.last_probe.lock();
+        let result = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
+        let mut probe = self.last_probe.lock();
         // Keep the previous value if the backend does not respond.
-        last.spacing = answer.unwrap_or(last.spacing);
-        last.spacing
+        probe.spacing = result.unwrap_or(probe.spacing);
+        probe.spacing
     }
 
     fn alerts(&self) -> Option<String> {
-        let parse = |body: String| read::alerts(&body);
+        let parse = |body: String| parse::alerts(&body);
         self.backend.fetch("/api/v1/alerts", &[], HTTP_LIVE_TIME_LIMIT, parse).ok()
     }
 }

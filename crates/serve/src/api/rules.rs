@@ -3,11 +3,11 @@
 
 use super::causes::{AlertEntry, summarize};
 use super::parameters::{matches_any, selectors, time_range};
-use super::write::{decimal_number, quoted, to_json};
-use super::{ActiveAlerts, AlertFilter, ApiError, Data, Form, RulesProvider};
-use crate::events::{Events, LazyEvent};
+use super::write_number::{decimal_number, quoted, to_json};
+use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider};
+use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
-use crate::query::excerpt;
+use crate::query_string::excerpt;
 use std::sync::Arc;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::number::scientific;
@@ -22,22 +22,22 @@ use tachometer_rules::{Alert, AlertState, Rule, RuleManager, Transition};
 pub(crate) struct RulesApi {
     evaluator: Arc<Evaluator>,
     source: Arc<dyn Source>,
-    events: Arc<Events>,
+    events: Arc<EventLog>,
 }
 
 impl RulesApi {
     pub(crate) fn new(manager: &RuleManager) -> RulesApi {
         let evaluator = evaluator(manager).clone();
-        let events = Arc::new(Events::new());
+        let events = Arc::new(EventLog::new());
         // Subscribe the event log to the result of each evaluation.
-        let follower: Arc<dyn EvaluationSubscriber> = events.clone();
-        evaluator.add_follower(Arc::downgrade(&follower));
+        let subscriber: Arc<dyn EvaluationSubscriber> = events.clone();
+        evaluator.add_follower(Arc::downgrade(&subscriber));
         RulesApi { evaluator, source: manager.source(), events }
     }
 }
 
 impl RulesProvider for RulesApi {
-    fn events(&self) -> Arc<Events> {
+    fn events(&self) -> Arc<EventLog> {
         self.events.clone()
     }
 
@@ -49,7 +49,7 @@ impl RulesProvider for RulesApi {
         self.evaluator.set_default_external_url(url);
     }
 
-    fn rules(&self, form: &Form) -> Data {
+    fn rules(&self, form: &Form) -> JsonResult {
         let filter = RuleFilter::parse(form)?;
         let view = self.evaluator.view();
         let mut groups: Vec<&GroupState> =
@@ -57,25 +57,26 @@ impl RulesProvider for RulesApi {
         groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
         let next_token = filter.paginate(&mut groups)?;
         let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
-        Ok(to_json(object! { "groups": groups, "groupNextToken": omit_if_none(next_token) })?)
+        to_json(object! { "groups": groups, "groupNextToken": omit_if_none(next_token) })
     }
 
-    fn notes(&self) -> Data {
+    fn warnings(&self) -> JsonResult {
         let view = self.evaluator.view();
         let rules = view.iter().flat_map(rules_of);
-        let notes = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
-        Ok(to_json(list(notes.map(list)))?)
+        let warnings = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
+        to_json(list(warnings.map(list)))
     }
 
-    fn alerts(&self) -> Data {
+    fn alerts(&self) -> JsonResult {
         let view = self.evaluator.view();
         let alerts = view.iter().flat_map(|group| &group.rules).flat_map(active_alerts);
-        Ok(to_json(object! { "alerts": list(alerts.map(alert_json)) })?)
+        to_json(object! { "alerts": list(alerts.map(alert_json)) })
     }
 
     fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
         let view = self.evaluator.view();
-        let (mut alerts, mut entries) = (Vec::new(), Vec::new());
+        let mut alerts = Vec::new();
+        let mut entries = Vec::new();
         for (rule, state) in view.iter().flat_map(rules_of) {
             // If the rule fires below a threshold, its alert with the lowest value is the worst.
             let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
@@ -93,7 +94,7 @@ impl RulesProvider for RulesApi {
     }
 }
 
-impl EvaluationSubscriber for Events {
+impl EvaluationSubscriber for EventLog {
     /// Publishes an `alert` event for each state change in one evaluation of the rules, and a
     /// `generation` event with the sequence number of the evaluated snapshot, if there was one.
     fn on_round(&self, round: &Round<'_>) {
@@ -173,8 +174,9 @@ impl<'a> RuleFilter<'a> {
         // `start` and `end` are validated, but do not affect the response.
         time_range(form)?;
         let labels = selectors(form)?;
-        let all = |name| form.all(name).collect();
-        let (names, groups, files) = (all("rule_name[]"), all("rule_group[]"), all("file[]"));
+        let names = form.all("rule_name[]").collect();
+        let groups = form.all("rule_group[]").collect();
+        let files = form.all("file[]").collect();
         Ok(RuleFilter { is_alert, names, groups, files, labels, exclude_alerts, limit, page_token })
     }
 
@@ -241,9 +243,10 @@ fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
 fn rule_json(rule: &Rule, state: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
     let is_alert = rule.is_alert();
     let has_labels = is_alert || rule.labels().next().is_some();
-    let alerts = active_alerts(state).filter(|_| !filter.exclude_alerts);
+    let max_alerts = if filter.exclude_alerts { 0 } else { usize::MAX };
+    let alerts = active_alerts(state).take(max_alerts);
     let alert_states = active_alerts(state).map(|alert| alert.state);
-    let worst = alert_states.max_by_key(|state| *state == AlertState::Firing);
+    let worst_state = alert_states.max_by_key(|state| *state == AlertState::Firing);
     let status = &state.status;
     let health = match (status.last_ms, &status.last_error) {
         (Some(_), Some(_)) => "err",
@@ -253,7 +256,7 @@ fn rule_json(rule: &Rule, state: &RuleState, filter: &RuleFilter<'_>) -> impl Va
         _ => "unknown",
     };
     object! {
-        "state": omit_if_none(is_alert.then_some(worst.unwrap_or(AlertState::Inactive).as_str())),
+        "state": omit_if_none(is_alert.then_some(worst_state.unwrap_or(AlertState::Inactive).as_str())),
         "name": rule.name(),
         "query": formatted(rule),
         "duration": omit_if_none(is_alert.then_some(rule.hold())),
@@ -277,12 +280,12 @@ fn alert_json(alert: &Alert) -> impl Value {
 
 /// Writes the fields of an alert except `state`, because an event has `from` and `to` instead.
 fn alert_fields(alert: &Alert) -> impl Value {
-    let write = if alert.value.is_finite() { scientific } else { decimal_number };
+    let write_number = if alert.value.is_finite() { scientific } else { decimal_number };
     move |out: &mut Json| {
         out.field("labels", &alert.labels);
         out.field("annotations", &alert.annotations);
         out.field("activeAt", rfc3339(alert.active_at_ms));
         out.field("keepFiringSince", omit_if_none(alert.keep_firing_since_ms.map(rfc3339)));
-        out.field("value", quoted(write, alert.value));
+        out.field("value", quoted(write_number, alert.value));
     }
 }

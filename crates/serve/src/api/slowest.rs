@@ -6,8 +6,8 @@
 //! ```
 
 use super::parameters::{limit, matches_any, selectors, time};
-use super::write::to_json;
-use super::{Api, ApiError, Data, Form};
+use super::serialize::to_json;
+use super::{Api, ApiError, Form, JsonResult};
 use crate::json::{Value, list, map, object};
 use std::cmp::Reverse;
 use tachometer_engine::SlowOperation;
@@ -19,7 +19,7 @@ const DEFAULT_RANGE_MS: i64 = 5 * 60 * 1_000;
 const DEFAULT_LIMIT: usize = 20;
 
 impl Api {
-    pub(super) fn slowest(&self, request: &Request, form: &Form) -> Data {
+    pub(super) fn slowest(&self, request: &Request, form: &Form) -> JsonResult {
         let (start, end) = (time(form, "start")?, time(form, "end")?);
         // By default, the range ends just after the current time, but never before `start`.
         let end = end.unwrap_or_else(|| self.now_ms().saturating_add(1).max(start.unwrap_or(0)));
@@ -34,20 +34,20 @@ impl Api {
             let labels = Labels::new(operation.labels().chain([(METRIC_NAME, operation.metric())]));
             selectors.is_empty() || matches_any(&selectors, &labels)
         };
-        let mut all = self.source.slowest_operations(start, end)?;
-        all.retain(|operation| metric.is_none_or(|metric| metric == operation.metric()));
-        all.sort_by_key(|operation| Reverse(operation.duration()));
-        let mut listed = Vec::new();
-        for operation in &all {
+        let mut operations = self.source.slowest_operations(start, end)?;
+        operations.retain(|operation| metric.is_none_or(|metric| metric == operation.metric()));
+        operations.sort_by_key(|operation| Reverse(operation.duration()));
+        let mut items = Vec::new();
+        for operation in &operations {
             request.check()?;
-            if listed.len() == limit {
+            if items.len() == limit {
                 break;
             }
             if is_selected(operation) {
-                listed.push(operation_json(operation));
+                items.push(operation_json(operation));
             }
         }
-        Ok(to_json(list(listed))?)
+        to_json(list(items))
     }
 }
 

@@ -2,8 +2,8 @@
 //! that are specific to Go are empty or 0.
 
 use super::parameters::limit;
-use super::write::to_json;
-use super::{Api, Data, Form, PROMETHEUS_VERSION, SET_ENTRY_BYTES, host_name};
+use super::serialize::to_json;
+use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES, host_name};
 use crate::json::{self, Value, list, object};
 use std::collections::BTreeMap;
 use tachometer_engine::resources::Memory;
@@ -60,15 +60,15 @@ impl Api {
 
     /// Returns the `data` of `/api/v1/status/tsdb`: the metrics and labels with the most series.
     /// Only series that have a sample within the query lookback period are counted.
-    pub(super) fn cardinality(&self, request: &Request, form: &Form) -> Data {
-        let max = match limit(form)? {
+    pub(super) fn cardinality(&self, request: &Request, form: &Form) -> JsonResult {
+        let max_entries = match limit(form)? {
             usize::MAX => DEFAULT_LIMIT,
-            max => max,
+            max_entries => max_entries,
         };
-        let to = self.now_ms();
-        let from = to.saturating_sub(self.settings.lookback.as_millis() as i64);
+        let to_ms = self.now_ms();
+        let from_ms = to_ms.saturating_sub(self.settings.lookback.as_millis() as i64);
         let bytes_before = request.bytes();
-        let series = self.source.select(&[], from, to)?;
+        let series = self.source.select(&[], from_ms, to_ms)?;
         // The number of series that have each pair of a label name and a value.
         let mut pairs: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for pair in series.iter().flat_map(|series| series.labels().iter()) {
@@ -89,27 +89,35 @@ impl Api {
             *bytes_by_label.entry(name).or_default() += value.len();
         }
         let (series_count, pair_count) = (series.len(), pairs.len());
-        Ok(to_json(object! {
+        to_json(object! {
             "headStats": object! {
                 "numSeries": series_count,
                 "numLabelPairs": pair_count,
                 "chunkCount": 0,
-                "minTime": from,
-                "maxTime": to,
+                "minTime": from_ms,
+                "maxTime": to_ms,
             },
-            "seriesCountByMetricName": top(series_by_metric, max),
-            "labelValueCountByLabelName": top(values_by_label, max),
-            "memoryInBytesByLabelName": top(bytes_by_label, max),
-            "seriesCountByLabelValuePair": top(series_by_pair, max),
-        })?)
+            "seriesCountByMetricName": top(series_by_metric, max_entries),
+            "labelValueCountByLabelName": top(values_by_label, max_entries),
+            "memoryInBytesByLabelName": top(bytes_by_label, max_entries),
+            "seriesCountByLabelValuePair": top(series_by_pair, max_entries),
+        })
     }
 }
 
-/// Lists the `max` names with the highest counts.
-fn top<N: Ord + Value>(counts: impl IntoIterator<Item = (N, usize)>, max: usize) -> impl Value {
+/// Lists the `max_entries` names with the highest counts.
+fn top<N: Ord + Value>(
+    counts: impl IntoIterator<Item = (N, usize)>,
+    max_entries: usize,
+) -> impl Value {
     let mut counts = Vec::from_iter(counts);
     counts.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-    list(counts.into_iter().take(max).map(|(name, count)| object! { "name": name, "value": count }))
+    list(
+        counts
+            .into_iter()
+            .take(max_entries)
+            .map(|(name, count)| object! { "name": name, "value": count }),
+    )
 }
 
 pub(super) fn build_info() -> impl Value {

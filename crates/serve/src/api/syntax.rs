@@ -2,31 +2,27 @@
 //! its syntax tree, respectively. Both produce the same output as Prometheus 3.
 
 use super::parameters::query;
-use super::write::{decimal_number, to_json};
-use super::{ApiError, Data, Form};
+use super::serialize::to_json;
+use super::{ApiError, Form, JsonResult};
 use serde_json::{Value, json};
 use tachometer_query::Matcher;
-use tachometer_query::syntax::Inspect;
+use tachometer_query::number::number_text;
 use tachometer_query::syntax::{
-    At, Binary, Boundary, Grouping, ManySide, Node, Selector, Shift, Type,
+    At, Binary, Boundary, Grouping, Inspect, ManySide, Node, Selector, Shift, Type,
 };
 
-pub(super) fn format(form: &Form) -> Data {
-    Ok(to_json(&*query(form)?.root().pretty())?)
+pub(super) fn format(form: &Form) -> JsonResult {
+    to_json(&*query(form)?.root().pretty())
 }
 
-pub(super) fn parse(form: &Form) -> Data {
-    Ok(to_json(tree(query(form)?.root())?)?)
+pub(super) fn parse(form: &Form) -> JsonResult {
+    to_json(tree(query(form)?.root())?)
 }
 
 /// Converts `node` and its children to Prometheus's JSON syntax tree.
 fn tree(node: &Node) -> Result<Value, ApiError> {
     Ok(match node {
-        Node::Number(value) => {
-            let mut text = String::new();
-            decimal_number(&mut text, *value);
-            json!({ "type": "numberLiteral", "val": text })
-        }
+        Node::Number(value) => json!({ "type": "numberLiteral", "val": number_text(*value) }),
         Node::Text(text) => json!({ "type": "stringLiteral", "val": text }),
         Node::Selector(expr) => selector(expr, "vectorSelector")?,
         Node::Matrix(expr, range_ms) => {

@@ -1,6 +1,6 @@
 //! Parses untrusted time and duration parameters, following the Prometheus API.
 
-use tachometer_query::{calendar, duration as units};
+use tachometer_query::{calendar, duration};
 
 /// The start of the range of accepted times, in milliseconds since the Unix epoch. The range is
 /// wide enough for any clock, and narrow enough that adding a window cannot overflow.
@@ -14,7 +14,7 @@ const UNBOUNDED_END: &str = "292277025-08-18T07:12:54.999999999Z";
 
 /// Parses seconds (`1700000000.5`) or RFC 3339 (`2023-11-14T22:13:20Z`) into milliseconds since the
 /// Unix epoch, between [`EARLIEST_MS`] and [`LATEST_MS`].
-pub(super) fn time(text: &str) -> Result<i64, String> {
+pub(super) fn parse_time_ms(text: &str) -> Result<i64, String> {
     let ms = match text {
         UNBOUNDED_START => Some(EARLIEST_MS),
         UNBOUNDED_END => Some(LATEST_MS),
@@ -38,15 +38,11 @@ fn seconds_to_ms(seconds: f64) -> Option<i64> {
 }
 
 /// Parses seconds (`0.5`) or a duration with units (`1h30m`) into nanoseconds, up to 292 years.
-pub(super) fn duration(text: &str) -> Result<i64, String> {
+pub(super) fn parse_duration_ns(text: &str) -> Result<i64, String> {
     let ns = match text.parse::<f64>() {
-        Ok(seconds) => {
-            Some(seconds * 1e9).filter(|ns| ns.abs() < i64::MAX as f64).map(|ns| ns as i64)
-        }
-        Err(_) => {
-            let span = units::parse(text).ok();
-            span.and_then(|span| i64::try_from(span.as_nanos()).ok())
-        }
+        Ok(seconds) if seconds.abs() * 1e9 < i64::MAX as f64 => Some((seconds * 1e9) as i64),
+        Ok(_) => None,
+        Err(_) => duration::parse(text).ok().and_then(|span| span.as_nanos().try_into().ok()),
     };
     ns.ok_or_else(|| format!("cannot parse {} to a valid duration", super::excerpt(text)))
 }

@@ -1,10 +1,9 @@
 //! Expands `$window` in queries to a duration that has enough samples for a rate at every
 //! evaluation time.
 
-use super::parameters::{duration_ns, parse_range, time};
-use super::{Api, ApiError, Call, Endpoint, Form};
+use super::parameters::{StepRange, duration_ns, parse_range, time};
+use super::{Api, ApiCall, ApiError, Endpoint, Form};
 use crate::window::{self, Chart, PROBED_SERIES, SCRAPE_LOOKBACK_MS};
-use std::cell::RefCell;
 use std::collections::HashMap;
 use std::time::Duration;
 use tachometer_engine::Value;
@@ -16,7 +15,7 @@ impl Api {
     /// Returns the form with `$window` expanded, or `None` if it has no such placeholder.
     pub(super) fn expand_windows(
         &self,
-        call: &Call,
+        call: &ApiCall,
         form: &Form,
     ) -> Result<Option<Form>, ApiError> {
         if !form.any_value_contains(WINDOW) {
@@ -24,23 +23,24 @@ impl Api {
         }
         let duration_ms =
             |name| duration_ns(form, name).map(|ns| ns.unwrap_or(0).max(0) / 1_000_000);
-        let ((start, end), step_ms) = match call.endpoint {
+        let StepRange { start_ms, end_ms, step_ms } = match call.endpoint {
             Endpoint::QueryRange | Endpoint::Heatmap => parse_range(form)?,
             // Other calls have a single `time` parameter. A dashboard update also has a `range`,
             // which ends at that time.
             _ => {
-                let now = time(form, "time")?.unwrap_or_else(|| self.now_ms());
-                ((now.saturating_sub(duration_ms("range")?), now), duration_ms("step")?)
+                let end_ms = time(form, "time")?.unwrap_or_else(|| self.now_ms());
+                let start_ms = end_ms.saturating_sub(duration_ms("range")?);
+                StepRange { start_ms, end_ms, step_ms: duration_ms("step")? }
             }
         };
         let step = Duration::from_millis(step_ms.unsigned_abs());
-        // The sample spacing of the engine's own series from the time `from` on. It is cached,
+        // The sample spacing of the engine's own series from the time `from_ms` on. It is cached,
         // because every query in the form needs it.
-        let spacing_by_start = RefCell::new(HashMap::new());
-        let engine_spacing = |from| {
-            *spacing_by_start.borrow_mut().entry(from).or_insert_with(|| self.spacing((from, end)))
+        let mut spacing_by_start = HashMap::new();
+        let mut engine_spacing = |from_ms| {
+            *spacing_by_start.entry(from_ms).or_insert_with(|| self.spacing(from_ms, end_ms))
         };
-        let has_external_series = self.has_external_series((start, end));
+        let has_external_series = self.has_external_series(start_ms, end_ms);
         Ok(Some(form.map(|name, value| {
             if !value.contains(WINDOW) {
                 return value.to_owned();
@@ -52,13 +52,15 @@ impl Api {
             if has_external_series {
                 query = Query::parse(&value.replace(WINDOW, "1m")).ok();
             }
-            let spacing_from = |from| {
-                let query_spacing = |query| window::max_spacing(&*self.source, query, (from, end));
-                engine_spacing(from).max(query.as_ref().and_then(query_spacing).unwrap_or_default())
+            let spacing_from = |from_ms| {
+                let spacing = engine_spacing(from_ms);
+                let Some(query) = &query else { return spacing };
+                let external_spacing = window::max_spacing(&*self.source, query, from_ms, end_ms);
+                spacing.max(external_spacing.unwrap_or_default())
             };
             let is_column = name == "heatmap" || call.endpoint == Endpoint::Heatmap;
             let chart = if is_column { Chart::Column } else { Chart::Line };
-            let text = duration::format(window::fit_window(spacing_from, start, step, chart));
+            let text = duration::format(window::fit_window(spacing_from, start_ms, step, chart));
             // Pad to the placeholder's width, so that errors report positions in the original
             // query.
             value.replace(WINDOW, &format!("{:1$}", text.unwrap_or_default(), WINDOW.len()))
@@ -68,7 +70,7 @@ impl Api {
     /// Whether the source has series that are not sampled with the engine's snapshots: scraped
     /// series, or series from a stored history. Returns `false` for a source that evaluates queries
     /// itself, such as a remote backend, because examining its series would mean fetching them.
-    fn has_external_series(&self, (from_ms, to_ms): (i64, i64)) -> bool {
+    fn has_external_series(&self, from_ms: i64, to_ms: i64) -> bool {
         if self.source.evaluates() {
             return false;
         }
@@ -82,11 +84,11 @@ impl Api {
         self.engine.latest().series().next().is_none() || scrapes().is_ok_and(|all| !all.is_empty())
     }
 
-    /// Returns the time between samples in `range` (milliseconds since the Unix epoch), estimated
+    /// Returns the time between samples in the given period, estimated
     /// from a few of the engine's series or by the remote backend. Falls back to the engine's
     /// snapshot interval.
-    fn spacing(&self, range: (i64, i64)) -> Duration {
-        let found = if let Some(remote) = &self.remote {
+    fn spacing(&self, from_ms: i64, to_ms: i64) -> Duration {
+        let measured_spacing = if let Some(remote) = &self.remote {
             remote.spacing(&self.engine, self.now_ms())
         } else {
             let latest = self.engine.latest();
@@ -96,9 +98,14 @@ impl Api {
             scalars.take(PROBED_SERIES).find_map(|series| {
                 let labels = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let pairs = labels.chain([(METRIC_NAME, &*series.definition.name)]);
-                window::min_spacing(&*self.source, &window::equality_matchers(pairs)?, range)
+                window::min_spacing(
+                    &*self.source,
+                    &window::equality_matchers(pairs)?,
+                    from_ms,
+                    to_ms,
+                )
             })
         };
-        found.or(self.interval()).unwrap_or_default()
+        measured_spacing.or(self.interval()).unwrap_or_default()
     }
 }

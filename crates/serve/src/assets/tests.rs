@@ -37,10 +37,10 @@ fn referenced_files_exist_and_none_are_external() {
     };
     let mut referenced = referenced_files(INDEX);
     assert!(referenced.len() >= 4, "{referenced:?}");
-    for (_, kind, content) in FILES {
+    for File { content_type, content, .. } in FILES {
         let text = std::str::from_utf8(content).unwrap();
         // Collect the imports of every script except the bundled uPlot library.
-        if *kind == SCRIPT && !text.contains("uPlot (v") {
+        if *content_type == SCRIPT && !text.contains("uPlot (v") {
             let imports = text.lines().filter(|line| line.contains(" from \"./"));
             referenced.extend(imports.flat_map(referenced_files));
         }
@@ -49,11 +49,12 @@ fn referenced_files_exist_and_none_are_external() {
         let is_external = |line: &&str| {
             line.contains("://") && !line.contains("www.w3.org") && !line.contains("uPlot")
         };
-        let found = text.lines().find(is_external).filter(|_| *kind != TEXT);
-        assert_eq!(found, None, "found an external URL");
+        if *content_type != TEXT {
+            assert_eq!(text.lines().find(is_external), None, "found an external URL");
+        }
     }
     for name in referenced {
-        assert!(FILES.iter().any(|file| file.0 == name), "{name}");
+        assert!(FILES.iter().any(|file| file.name == name), "{name}");
     }
     assert!(!INDEX.contains("://") && !INDEX.contains("style=") && !INDEX.contains("onclick"));
 }
@@ -62,7 +63,9 @@ fn referenced_files_exist_and_none_are_external() {
 /// formula and its constants are from WCAG 2.2.
 fn luminance(theme: &str, name: &str) -> f64 {
     let (_, rest) = theme.split_once(&format!("--{name}: #")).unwrap_or_else(|| panic!("{name}"));
-    let channel = |at: usize| f64::from(u8::from_str_radix(&rest[at..at + 2], 16).unwrap()) / 255.0;
+    let channel = |offset: usize| {
+        f64::from(u8::from_str_radix(&rest[offset..offset + 2], 16).unwrap()) / 255.0
+    };
     let linear = |channel: f64| {
         if channel <= 0.04045 { channel / 12.92 } else { ((channel + 0.055) / 1.055).powf(2.4) }
     };

@@ -2,7 +2,7 @@
 
 use super::{route, to_response};
 use crate::events::{EventStream, PREAMBLE, ReadOutcome, Subscriber};
-use crate::metrics::Limit;
+use crate::metrics::CloseReason;
 use crate::reply::Reply;
 use crate::request::Route;
 use crate::{Answer, Responder};
@@ -50,7 +50,7 @@ impl Stream for EventBody {
             ReadOutcome::Empty => Poll::Pending,
             ReadOutcome::Events => Poll::Ready(Some(Ok(out.into()))),
             ReadOutcome::Lagged => {
-                self.responder.0.metrics.record_closed(Limit::Slow);
+                self.responder.service.metrics.record_closed(CloseReason::Slow);
                 Poll::Ready(None)
             }
         }
@@ -63,17 +63,13 @@ pub(super) async fn handle_request(
     request: Request,
 ) -> Response {
     let (request_info, route) = route(&responder, &request.into_parts().0);
-    // If no stream is opened, the `Err` holds the route of an ordinary response, such as an error.
-    let opened = match route {
-        Route::Events(last_id) => {
-            responder.0.open_events(last_id.as_deref()).map_err(Route::Immediate)
-        }
-        other => Err(other),
-    };
-    let stream = match opened {
+    let respond = |route| to_response(responder.handle(request_info.path_label, route, None));
+    let Route::Events(last_id) = route else { return respond(route) };
+    let stream = match responder.service.open_events(last_id.as_deref()) {
         Ok(stream) => stream,
-        Err(route) => return to_response(responder.answer(request_info.path_label, route, None)),
+        Err(reply) => return respond(Route::Immediate(reply)),
     };
+
     let task = Arc::<TaskWaker>::default();
     stream.events.subscribe(&task);
     let body = EventBody { events: stream, task, responder, preamble: PREAMBLE.to_vec() };

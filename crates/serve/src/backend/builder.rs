@@ -76,16 +76,15 @@ impl BackendBuilder {
     /// Returns an error if the URL, a header or a limit is invalid, if the CA file cannot be used,
     /// or if the URL starts with `https://` and the `tls` feature is disabled.
     pub fn build(self) -> Result<Backend, Error> {
-        let invalid = |setting, reason: String| Error::InvalidSetting { setting, reason };
-        if self.time_limit.is_zero() {
-            return Err(invalid("time_limit", "the value must be greater than 0".into()));
+        if self.time_limit.is_zero() || self.max_bytes == 0 {
+            let setting = if self.time_limit.is_zero() { "time_limit" } else { "max_bytes" };
+            let reason = "the value must be greater than 0".to_owned();
+            return Err(Error::InvalidSetting { setting, reason });
         }
-        if self.max_bytes == 0 {
-            return Err(invalid("max_bytes", "the value must be greater than 0".into()));
-        }
+
         let (client, address) = self.build_client()?;
         let BackendBuilder { parameters, time_limit, max_bytes, .. } = self;
-        let server = Server { client, address, parameters, time_limit, max_bytes };
+        let server = Server { client, address, parameters, timeout: time_limit, max_bytes };
         Ok(Backend { server: Arc::new(server), metrics: None })
     }
 
@@ -105,7 +104,9 @@ impl BackendBuilder {
         }
         let mut url = match Url::parse(text) {
             Ok(url) => url,
-            Err(why) => return invalid(&format!("{why}; for a Unix socket, write unix:PATH")),
+            Err(reason) => {
+                return invalid(&format!("{reason}; for a Unix socket, write unix:PATH"));
+            }
         };
         if url.query.is_some() {
             return invalid("it must not have a query; set parameters with `parameter`");
@@ -116,7 +117,9 @@ impl BackendBuilder {
         }
         let mut http = self.http.clone();
         // The CA file applies only to `https://` URLs.
-        http.ca = http.ca.filter(|_| url.encrypted);
+        if !url.encrypted {
+            http.ca = None;
+        }
         let client = Client::new(&url, &http, Options::keep_alive())?;
         Ok((client, text.trim_end_matches('/').to_owned()))
     }

@@ -1,7 +1,7 @@
 //! Sends HTTP requests to a backend and classifies its responses.
 
-use super::{Backend, BackendError, read};
-use crate::calls::Endpoint;
+use super::{Backend, BackendError, parse};
+use crate::dispatch::Endpoint;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::escape;
 use tachometer_net::client::{Client, Failure, FailureKind, Method};
@@ -17,7 +17,7 @@ pub(super) struct Server {
     pub(super) address: String,
     /// Parameters that are added to every request.
     pub(super) parameters: Vec<(String, String)>,
-    pub(super) time_limit: Duration,
+    pub(super) timeout: Duration,
     /// The maximum size of a response.
     pub(super) max_bytes: usize,
 }
@@ -54,8 +54,8 @@ impl Server {
                 _ => BackendError::Unreachable { address, reason },
             }
         };
-        let configured = self.parameters.iter().map(|(name, value)| (&**name, &**value));
-        let form = form(configured.chain(pairs.iter().copied()));
+        let fixed_pairs = self.parameters.iter().map(|(name, value)| (&**name, &**value));
+        let form = form(fixed_pairs.chain(pairs.iter().copied()));
         let accept = ("accept", "application/json");
         let response = if method == Method::POST {
             let content_type = ("content-type", "application/x-www-form-urlencoded");
@@ -90,7 +90,7 @@ impl Server {
         let text = text.unwrap_or_default();
         let address = &self.address;
         let denied = |advice| BackendError::Denied { address: address.clone(), status, advice };
-        let error = match (status, read::error(&text)) {
+        let error = match (status, parse::error(&text)) {
             // Do not pass these statuses on to the listener's client: the backend rejected this
             // process's credentials, not the client's.
             (401 | 403, _) => denied("check the backend's credentials"),
@@ -123,7 +123,7 @@ impl Backend {
         parse: impl FnOnce(String) -> Result<T, String>,
     ) -> Result<T, FetchError> {
         let started = Instant::now();
-        let timeout = timeout.min(self.server.time_limit);
+        let timeout = timeout.min(self.server.timeout);
         let accepts_post = Endpoint::from_path(path).is_some_and(Endpoint::accepts_post);
         let method = if accepts_post { Method::POST } else { Method::GET };
         let response = self.server.send(method, path, form, timeout);

@@ -7,8 +7,7 @@ use tachometer_engine::{Counter, EnumFamily, Histogram, Unit};
 tachometer_engine::labels! {
     /// The outcome of a call.
     enum Outcome("outcome") {
-        /// A successful response.
-        Answered = "answered",
+        Success = "answered",
         /// An API error: the query is invalid or cannot be evaluated.
         Error = "error",
         Unreachable = "unreachable",
@@ -33,7 +32,7 @@ tachometer_engine::bundle! {
 impl Calls {
     pub(super) fn record(&self, error: Option<&BackendError>, elapsed: Duration) {
         let outcome = match error {
-            None => Outcome::Answered,
+            None => Outcome::Success,
             Some(BackendError::Answered { .. }) => Outcome::Error,
             Some(BackendError::Unreachable { .. }) => Outcome::Unreachable,
             Some(BackendError::TimedOut { .. }) => Outcome::TimedOut,

@@ -26,7 +26,7 @@
 //!
 //! # Implementation
 //!
-//! `client` sends requests and enforces limits, `read` parses the JSON responses, `source`
+//! `client` sends requests and enforces limits, `parse` reads the JSON responses, `source`
 //! evaluates queries and selects series, `spacing` measures the time between samples, and `metrics`
 //! counts and times the requests.
 
@@ -34,7 +34,7 @@ mod builder;
 mod client;
 mod error;
 pub(crate) mod metrics;
-pub(crate) mod read;
+pub(crate) mod parse;
 mod source;
 mod spacing;
 
@@ -66,7 +66,7 @@ use tachometer_query::{Answer, Times};
 ///
 /// Returns a description of the problem if `text` is not a successful query response.
 pub fn parse_answer(text: &str) -> Result<Answer, String> {
-    read::answer(text).map(|(answer, _)| answer)
+    parse::query_result(text).map(|(result, _)| result)
 }
 
 /// A client for a server that implements the Prometheus query API. Requires the `backend` feature.
@@ -125,7 +125,7 @@ impl Backend {
 
     /// Returns the timeout for each request.
     pub fn time_limit(&self) -> Duration {
-        self.server.time_limit
+        self.server.timeout
     }
 
     /// Runs an instant query at `time_ms` (milliseconds since the Unix epoch), or at the current
@@ -191,7 +191,7 @@ impl Backend {
         form.extend(lookback.map(|text| ("lookback_delta", text)));
         let form = form.iter().map(|(name, value)| (*name, &**value));
         let form: Vec<_> = [("query", query)].into_iter().chain(form).collect();
-        let response = self.fetch(path, &form, timeout, |body| read::answer(&body));
+        let response = self.fetch(path, &form, timeout, |body| parse::query_result(&body));
         response.map_err(|failure| failure.error)
     }
 

@@ -1,8 +1,8 @@
 //! Implements [`Source`] for a backend. The backend evaluates whole queries where it can. Other
 //! queries are evaluated locally, over samples fetched with range selectors.
 
-use super::{Backend, BackendError, client, read};
-use crate::api::write::escape_label;
+use super::{Backend, BackendError, client, parse};
+use crate::api::serialize::escape_label;
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_query::{
@@ -66,7 +66,7 @@ impl Source for Backend {
     /// Returns the backend's metadata, or an empty list if the request fails.
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let form: Vec<_> = metric.map(|metric| ("metric", metric)).into_iter().collect();
-        let parse = |body: String| read::metadata(&body);
+        let parse = |body: String| parse::metadata(&body);
         self.fetch("/api/v1/metadata", &form, self.time_limit(), parse).unwrap_or_default()
     }
 
@@ -84,7 +84,7 @@ impl Source for Backend {
             .filter(|lookback| *lookback != tachometer_query::DEFAULT_LOOKBACK);
         match self.run_query(query.text(), Some(times), settings.time_limit, lookback) {
             Err(BackendError::Answered { kind, .. }) if kind == "bad_data" => None,
-            answer => Some(self.reject_partial(answer)),
+            result => Some(self.reject_partial(result)),
         }
     }
 
@@ -100,14 +100,14 @@ impl Backend {
         self.reject_partial(self.run_query(query, times, self.time_limit(), None))
     }
 
-    /// Fails if the answer comes with a warning that it is partial, which means that series may be
+    /// Fails if the result comes with a warning that it is partial, which means that series may be
     /// missing.
     fn reject_partial(
         &self,
-        answer: Result<(Answer, Option<String>), BackendError>,
+        result: Result<(Answer, Option<String>), BackendError>,
     ) -> Result<Answer, QueryError> {
-        match answer? {
-            (answer, None) => Ok(answer),
+        match result? {
+            (result, None) => Ok(result),
             (_, Some(warning)) => {
                 let reason = format!("{} returned a partial result: {warning}", self.address());
                 Err(QueryError::Unavailable { reason })
@@ -133,7 +133,7 @@ impl Backend {
         if !matchers.is_empty() {
             form.push(("match[]", &selector));
         }
-        let names = self.fetch(path, &form, self.time_limit(), |body| read::names(&body));
+        let names = self.fetch(path, &form, self.time_limit(), |body| parse::names(&body));
         Ok(names.map_err(|failure| failure.error)?)
     }
 }

@@ -25,10 +25,10 @@ impl Backend {
             |query: &str| self.run_query(query, Some(Times::Instant(time_ms)), timeout, None);
         // First find one series, and then fetch its recent samples.
         let query = sample_query(names);
-        let (Answer::Vector(mut found), _) = run_query(&query)? else { return Ok(None) };
+        let (Answer::Vector(mut samples), _) = run_query(&query)? else { return Ok(None) };
         // Prefer one of `names` to `up`.
-        found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
-        let Some(sample) = found.first() else { return Ok(None) };
+        samples.sort_by_key(|sample| sample.labels.metric() == Some(UP));
+        let Some(sample) = samples.first() else { return Ok(None) };
         let Some(matchers) = equality_matchers(sample.labels.iter()) else { return Ok(None) };
         let Ok(series) = selector(&matchers) else { return Ok(None) };
         let (Answer::Matrix(ranges), _) = run_query(&format!("{series}[{WINDOW}]"))? else {

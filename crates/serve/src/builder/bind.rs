@@ -2,9 +2,9 @@
 
 use super::ListenerBuilder;
 use super::configure::check_settings;
+use crate::event_loop::EventLoop;
 use crate::service::Service;
 use crate::transport::{Encryption, Socket};
-use crate::worker::Worker;
 use crate::{Address, Listener, Responder};
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::runtime::{EngineExt as _, spawn_error};
 use tachometer_engine::{Engine, Error};
-use tachometer_support::worker::{Mailbox, Worker as Thread};
+use tachometer_support::worker::{Mailbox, Worker};
 
 impl ListenerBuilder {
     /// Binds to an IPv4 or IPv6 `address` and starts serving the snapshots of `engine`. See
@@ -35,7 +35,7 @@ impl ListenerBuilder {
         let to_error = |error| start_error(&format!("{address:?}"), error);
         socket.set_nonblocking(true).map_err(to_error)?;
         let local_address = Address::Tcp(socket.local_addr().map_err(to_error)?);
-        let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket), self.allowed.clone());
+        let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket), self.allow_list.clone());
         self.start(engine, socket, local_address)
     }
 
@@ -85,7 +85,7 @@ impl ListenerBuilder {
     /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
         self.validate(engine)?;
-        Ok(Responder(Arc::new(Service::new(engine, self)?)))
+        Ok(Responder { service: Arc::new(Service::new(engine, self)?) })
     }
 
     /// Reads the TLS certificate and key. Returns `None` if TLS is not configured.
@@ -123,9 +123,9 @@ impl ListenerBuilder {
             let authority = advertised_address(*local);
             rules.set_url(&format!("{scheme}://{authority}{}", self.config.prefix));
         }
-        let worker = Worker::new(socket, encryption, Service::new(engine, self)?)
+        let event_loop = EventLoop::new(socket, encryption, Service::new(engine, self)?)
             .map_err(|error| start_error(&address.to_string(), error))?;
-        let waker = worker.waker.clone();
+        let waker = event_loop.waker.clone();
         let attempt = format!("start the listener on {address}");
         let name = format!("the listener on {address}");
         // Reports in the log and in health reports that the thread has stopped unexpectedly. The
@@ -135,7 +135,7 @@ impl ListenerBuilder {
         let thread_failure = failure.clone();
         let run = move |mailbox: &Mailbox| {
             // The panic hook reports the cause of a panic.
-            let reason = match catch_unwind(AssertUnwindSafe(|| worker.run(mailbox))) {
+            let reason = match catch_unwind(AssertUnwindSafe(|| event_loop.run(mailbox))) {
                 Ok(Ok(())) => return,
                 Ok(Err(error)) => {
                     format!("{error}; other code may have closed its file descriptors")
@@ -145,7 +145,7 @@ impl ListenerBuilder {
             let problem = format!("{name} has stopped: {reason}; bind a new listener");
             thread_failure.raise(Level::Warn, problem);
         };
-        let thread = Thread::spawn("tachometer-http", attempt, Mailbox::default(), run)
+        let thread = Worker::spawn("tachometer-http", attempt, Mailbox::default(), run)
             .map_err(spawn_error)?;
         Ok(Listener { address, waker, thread, _failure: failure })
     }
@@ -162,7 +162,7 @@ fn advertised_address(local: std::net::SocketAddr) -> String {
     local.to_string()
 }
 
-/// Converts an error from setting up a bound socket or its worker, and adds advice.
+/// Converts an error from setting up a bound socket or its event loop, and adds advice.
 fn start_error(address: &str, error: io::Error) -> Error {
     Error::Io {
         attempt: format!("start the listener on {address}"),

@@ -6,7 +6,7 @@ use super::ListenerBuilder;
 use crate::Responder;
 #[cfg(all(feature = "history", feature = "rules"))]
 use crate::api::rules::RulesApi;
-use crate::calls::{EndpointAnswer, EndpointError, EndpointRequest};
+use crate::dispatch::{EndpointAnswer, EndpointError, EndpointRequest};
 use std::sync::Arc;
 #[cfg(feature = "health")]
 use tachometer_health::Health;
@@ -113,8 +113,8 @@ impl ListenerBuilder {
         + Sync
         + 'static,
     ) -> Self {
-        let added = self.config.custom_endpoints.add(path.into(), Arc::new(handler));
-        self.keep_first_error(added)
+        let result = self.config.custom_endpoints.add(path.into(), Arc::new(handler));
+        self.keep_first_error(result)
     }
 
     /// Serves the rules and alerts of `manager`. Requires the `rules` and `history` features.
@@ -269,7 +269,7 @@ impl ListenerBuilder {
     /// ```
     #[cfg(feature = "page")]
     pub fn page(mut self, enabled: bool) -> Self {
-        self.config.dashboard_disabled = !enabled;
+        self.config.is_dashboard_disabled = !enabled;
         self
     }
 

@@ -1,11 +1,10 @@
-//! Connections that stay open for server-sent events: alert changes, and dashboard updates
-//! (*ticks*).
+//! Connections that stay open for server-sent events: alert changes and dashboard updates.
 
 use super::{Connection, Progress, State};
-use crate::calls::Call;
+use crate::dashboard::{DashboardStream, UpdateSchedule};
+use crate::dispatch::ApiCall;
 use crate::events::ReadOutcome;
-use crate::live::{LiveStream, Pace};
-use crate::metrics::Limit;
+use crate::metrics::CloseReason;
 use crate::outbox::Outbox;
 use crate::reply::Reply;
 use crate::transport::Stream;
@@ -19,7 +18,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         match self.service.open_events(last_id) {
             Ok(events) => {
                 self.outbox = Outbox::event_stream();
-                self.state = State::Streaming(events);
+                self.state = State::StreamingEvents(events);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
                 self.send_events(now)
             }
@@ -30,7 +29,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// Sends events until there are no more or the stream blocks. Input is not read, so a
     /// disconnect is detected by the next write.
     pub(super) fn send_events(&mut self, now: Instant) -> Progress {
-        let State::Streaming(events) = &mut self.state else { return Progress::Again };
+        let State::StreamingEvents(events) = &mut self.state else { return Progress::Again };
         loop {
             match self.outbox.send(&mut self.stream) {
                 Ok(()) => {}
@@ -48,72 +47,76 @@ impl<S: Stream + ?Sized> Connection<S> {
                 ReadOutcome::Lagged => break,
             }
         }
-        self.service.metrics.record_closed(Limit::Slow);
+        self.service.metrics.record_closed(CloseReason::Slow);
         Progress::Ended
     }
 
     /// Whether the connection streams alert events.
     pub(crate) fn is_event_stream(&self) -> bool {
-        matches!(self.state, State::Streaming(_))
+        matches!(self.state, State::StreamingEvents(_))
     }
 
-    /// Sends the result of a tick, or an error in its place. The first tick starts the stream.
-    pub(super) fn send_tick(&mut self, call: Call, tick: Reply, now: Instant) -> Progress {
-        if let State::Live(live) = &mut self.state {
-            // Keep the call, so that it can be repeated for the next tick.
-            live.next_call = Some(call);
+    /// Sends the result of an update, or an error in its place. The first update starts the stream.
+    pub(super) fn send_update(&mut self, call: ApiCall, update: Reply, now: Instant) -> Progress {
+        if let State::StreamingDashboard(dashboard) = &mut self.state {
+            // Keep the call, so that it can be repeated for the next update.
+            dashboard.next_call = Some(call);
         } else {
-            self.service.metrics.record_response(self.request_info.path_label, tick.code);
+            self.service.metrics.record_response(self.request_info.path_label, update.code);
             self.outbox = Outbox::event_stream();
-            self.state = State::Live(LiveStream::new(call, now, &self.service));
+            self.state = State::StreamingDashboard(DashboardStream::new(call, now, &self.service));
         }
         self.has_query = false;
         // One `data:` line holds all of the JSON, because newlines in strings are escaped.
         self.outbox.buffer.extend_from_slice(b"event: tick\ndata: ");
-        self.outbox.buffer.extend_from_slice(&tick.body.into_bytes());
+        self.outbox.buffer.extend_from_slice(&update.body.into_bytes());
         self.outbox.buffer.extend_from_slice(b"\n\n");
         self.deadline = now + HTTP_WRITE_TIMEOUT;
-        self.send_live()
+        self.flush_updates()
     }
 
     /// Sends pending dashboard data and checks for a disconnect. A dashboard opens a new stream
     /// whenever it is scrolled, so a disconnect must be noticed immediately. Otherwise the previous
     /// stream would still count towards the limit on open dashboards.
-    pub(super) fn send_live(&mut self) -> Progress {
+    pub(super) fn flush_updates(&mut self) -> Progress {
         match self.outbox.send(&mut self.stream) {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Progress::Ended,
             _ => self.discard_input(),
         }
     }
 
-    /// Whether the connection streams dashboard ticks, or is waiting for its first one.
-    pub(crate) fn is_tick_stream(&self) -> bool {
-        matches!(self.state, State::Live(_) | State::Evaluating { is_first_tick: true })
+    /// Whether the connection streams dashboard updates, or is waiting for its first one.
+    pub(crate) fn is_dashboard_stream(&self) -> bool {
+        matches!(
+            self.state,
+            State::StreamingDashboard(_) | State::Evaluating { opens_dashboard: true }
+        )
     }
 
-    /// Returns the call for the next tick if it is due. Otherwise, if the stream is idle, sets the
-    /// deadline to the time at which the tick will be due.
+    /// Returns the call for the next update if it is due. Otherwise, if the stream is idle, sets the
+    /// deadline to the time at which the update will be due.
     ///
-    /// `generation` is the sequence number of the engine's latest snapshot. A tick is due sooner if
-    /// there has been a new snapshot since the last tick.
-    pub(crate) fn take_due_tick(
+    /// `generation` is the sequence number of the engine's latest snapshot. An update is due sooner if
+    /// there has been a new snapshot since the last update.
+    pub(crate) fn take_due_update(
         &mut self,
         now: Instant,
         generation: Option<u64>,
-        pace: Pace,
-    ) -> Option<Call> {
-        let State::Live(live) = &mut self.state else { return None };
-        // Wait until the previous tick has been evaluated and sent.
-        if live.next_call.is_none() || !self.outbox.buffer.is_empty() {
+        schedule: UpdateSchedule,
+    ) -> Option<ApiCall> {
+        let State::StreamingDashboard(dashboard) = &mut self.state else { return None };
+        // Wait until the previous update has been evaluated and sent.
+        if dashboard.next_call.is_none() || !self.outbox.buffer.is_empty() {
             return None;
         }
-        let gap = if generation == live.generation { pace.max_gap } else { pace.min_gap };
-        self.deadline = live.last_tick + gap;
+        let gap =
+            if generation == dashboard.generation { schedule.max_gap } else { schedule.min_gap };
+        self.deadline = dashboard.last_update_at + gap;
         if now < self.deadline {
             return None;
         }
-        live.last_tick = now;
-        live.generation = generation;
-        live.next_call.take()
+        dashboard.last_update_at = now;
+        dashboard.generation = generation;
+        dashboard.next_call.take()
     }
 }

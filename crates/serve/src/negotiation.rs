@@ -41,8 +41,8 @@ impl MediaType {
         };
         let mut equal_parameters = 0;
         for (name, value) in &self.parameters {
-            match range.parameters.iter().find(|parameter| parameter.0 == *name) {
-                Some(parameter) if !parameter.1.eq_ignore_ascii_case(value) => return None,
+            match range.parameters.iter().find(|(key, _)| key == name) {
+                Some((_, other)) if !other.eq_ignore_ascii_case(value) => return None,
                 Some(_) => equal_parameters += 1,
                 None => {}
             }
@@ -103,21 +103,21 @@ pub(super) fn preferred_coding(accept: &str) -> Option<Coding> {
 fn parse_media_range(text: &str) -> Option<(MediaType, Weight)> {
     let (name, parameters, weight) = parse_element(text)?;
     let (kind, subtype) = name.split_once('/')?;
-    let token = |text: &str| {
-        let is_token = !text.is_empty() && text.bytes().all(|b| b.is_ascii_graphic());
-        is_token.then(|| text.to_ascii_lowercase())
-    };
-    let (kind, subtype) = (token(kind)?, token(subtype)?);
+    let is_token = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_graphic());
     // A wildcard type requires a wildcard subtype.
-    let is_valid = kind != "*" || subtype == "*";
-    is_valid.then_some((MediaType { kind, subtype, parameters }, weight))
+    if !is_token(kind) || !is_token(subtype) || (kind == "*" && subtype != "*") {
+        return None;
+    }
+    let (kind, subtype) = (kind.to_ascii_lowercase(), subtype.to_ascii_lowercase());
+    Some((MediaType { kind, subtype, parameters }, weight))
 }
 
 /// Parses a list element into its name, parameters (with lowercase names) and weight.
 fn parse_element(text: &str) -> Option<(&str, Parameters, Weight)> {
     let mut parts = split_unquoted(text, ';');
     let name = parts.next()?.trim();
-    let (mut parameters, mut weight) = (Vec::new(), MAX_WEIGHT);
+    let mut parameters = Vec::new();
+    let mut weight = MAX_WEIGHT;
     for part in parts {
         let Some((name, value)) = part.trim().split_once('=') else { continue };
         match name.trim().to_ascii_lowercase() {
@@ -154,13 +154,13 @@ fn unquote(value: &str) -> String {
 
 /// Splits at `separator`, but not within quotes.
 fn split_unquoted(text: &str, separator: char) -> impl Iterator<Item = &str> {
-    let (mut quoted, mut escaped) = (false, false);
+    let (mut is_quoted, mut is_escaped) = (false, false);
     text.split(move |char| {
-        let is_separator = char == separator && !quoted;
+        let is_separator = char == separator && !is_quoted;
         match char {
-            _ if escaped => escaped = false,
-            '\\' if quoted => escaped = true,
-            '"' => quoted = !quoted,
+            _ if is_escaped => is_escaped = false,
+            '\\' if is_quoted => is_escaped = true,
+            '"' => is_quoted = !is_quoted,
             _ => {}
         }
         is_separator

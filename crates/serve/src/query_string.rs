@@ -9,10 +9,11 @@
 //! Names and values are percent-decoded, and `+` is a space. Unknown parameters are errors, so that
 //! a typo does not silently return the wrong series.
 
+use std::collections::{BTreeMap, BTreeSet};
 use tachometer_support::limits::MAX_HTTP_FILTERS;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Query {
+pub(super) struct ScrapeOptions {
     /// Whether the latest snapshot may be used instead of taking a new one (`refresh=0`).
     pub(super) allow_cached: bool,
     pub(super) filter: Filter,
@@ -21,9 +22,9 @@ pub(super) struct Query {
 /// Selects series. An empty filter matches all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Filter {
-    names: Vec<String>,
+    names: BTreeSet<String>,
     /// Label names, each with the accepted values.
-    labels: Vec<(String, Vec<String>)>,
+    labels: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Filter {
@@ -32,67 +33,55 @@ impl Filter {
     }
 
     pub(super) fn matches(&self, name: &str, labels: &[(String, String)]) -> bool {
-        let matches_label = |(label_name, values): &(String, Vec<String>)| {
+        let matches_label = |(label_name, values): (&String, &BTreeSet<String>)| {
             // An empty value matches a missing label, as in PromQL.
-            let value =
-                labels.iter().find(|label| label.0 == *label_name).map_or("", |label| &label.1);
-            values.iter().any(|wanted| wanted == value)
+            let label = labels.iter().find(|(name, _)| name == label_name);
+            values.contains(label.map_or("", |(_, value)| value))
         };
-        (self.names.is_empty() || self.names.iter().any(|wanted| wanted == name))
+        (self.names.is_empty() || self.names.contains(name))
             && self.labels.iter().all(matches_label)
     }
 }
 
 /// Parses a query string. On failure, returns a message for the client.
-pub(super) fn parse(query: &str) -> Result<Query, String> {
-    let mut parsed = Query::default();
+pub(super) fn parse(query: &str) -> Result<ScrapeOptions, String> {
+    let mut options = ScrapeOptions::default();
     let mut filter_count = 0;
     for pair in pairs(query) {
         let (key, value) = pair?;
         let label = key.strip_prefix("label[").and_then(|rest| rest.strip_suffix(']'));
         match (&*key, label) {
-            ("refresh", _) => {
-                parsed.allow_cached = match &*value {
-                    "0" => true,
-                    "1" => false,
-                    _ => {
-                        return Err(format!(
-                            "refresh is {}, but must be 0 (the latest snapshot) or 1 (a fresh one)",
-                            excerpt(&value)
-                        ));
-                    }
-                };
+            ("refresh", _) if value == "0" || value == "1" => {
+                options.allow_cached = value == "0";
                 continue;
+            }
+            ("refresh", _) => {
+                return Err(format!(
+                    "refresh is {}, but must be 0 (the latest snapshot) or 1 (a fresh one)",
+                    excerpt(&value)
+                ));
             }
             ("name[]", _) if value.is_empty() => {
                 return Err("name[] needs a metric name".to_owned());
             }
-            ("name[]", _) => parsed.filter.names.push(value),
+            ("name[]", _) => options.filter.names.insert(value),
             (_, Some("")) => return Err("label[] needs a name, as in label[peer]=a".to_owned()),
-            (_, Some(name)) => match parsed.filter.labels.iter_mut().find(|l| l.0 == name) {
-                Some((_, values)) => values.push(value),
-                None => parsed.filter.labels.push((name.to_owned(), vec![value])),
-            },
+            (_, Some(name)) => {
+                options.filter.labels.entry(name.to_owned()).or_default().insert(value)
+            }
             _ => {
                 return Err(format!(
                     "unknown parameter {}; the parameters are refresh, name[] and label[NAME]",
                     excerpt(&key)
                 ));
             }
-        }
+        };
         filter_count += 1;
         if filter_count > MAX_HTTP_FILTERS {
             return Err(format!("more than {MAX_HTTP_FILTERS} name[] and label[NAME] filters"));
         }
     }
-    // Sort the filters, so that the order of the parameters does not affect equality.
-    let Filter { names, labels } = &mut parsed.filter;
-    labels.sort_unstable();
-    for texts in labels.iter_mut().map(|(_, values)| values).chain([names]) {
-        texts.sort_unstable();
-        texts.dedup();
-    }
-    Ok(parsed)
+    Ok(options)
 }
 
 /// Quotes and truncates client input for an error message.
@@ -129,7 +118,7 @@ mod tests {
     fn equivalent_query_strings_compare_equal() {
         let first = parse("name[]=b&label[y]=2&name[]=a&label[x]=1").unwrap();
         assert_eq!(first, parse("&label[x]=1&name[]=a&&label[y]=2&name[]=b&name[]=a").unwrap());
-        assert_eq!(parse("refresh=0&refresh=1"), Ok(Query::default()));
+        assert_eq!(parse("refresh=0&refresh=1"), Ok(ScrapeOptions::default()));
         assert!(parse("refresh=0").unwrap().allow_cached && parse("").unwrap().filter.is_empty());
     }
 }

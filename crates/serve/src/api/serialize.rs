@@ -1,5 +1,6 @@
 //! Serializes values in Prometheus's JSON, with sample values as strings and times in seconds.
 
+use super::JsonResult;
 use crate::json::{Json, Value, list, map, object, omit_if_none};
 use tachometer_query::current::{self, charge};
 pub(super) use tachometer_query::number::write_number as decimal_number;
@@ -7,23 +8,21 @@ pub(super) use tachometer_query::number::{number, points, seconds};
 use tachometer_query::{Bucket, Distribution, Labels, QueryError};
 use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
-pub(super) type JsonResult = Result<String, QueryError>;
-
 /// Serializes `value`, and counts the text towards the request's memory limit. Fails if the text
 /// exceeds that limit or the response size limit.
 ///
 /// The text may use only half of the available memory, because a growing buffer can use twice its
 /// length.
 pub(super) fn to_json(value: impl Value) -> JsonResult {
-    let available = current::request().map_or(usize::MAX, |request| request.bytes_left());
-    let mut out = Json::new(MAX_HTTP_ANSWER_BYTES.min(available / 2));
+    let available_bytes = current::request().map_or(usize::MAX, |request| request.bytes_left());
+    let mut out = Json::new(MAX_HTTP_ANSWER_BYTES.min(available_bytes / 2));
     value.write(&mut out);
     let Json { text, is_truncated, .. } = out;
     // Either limit can truncate the text. If the memory limit did, twice the length is more than
     // the available memory, so `charge` returns that limit's error. If `charge` succeeds for
     // truncated text, the response size limit was the cause.
     charge(if is_truncated { 2 * text.len() } else { text.capacity() })?;
-    if is_truncated { Err(response_too_large(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
+    if is_truncated { Err(response_too_large(MAX_HTTP_ANSWER_BYTES).into()) } else { Ok(text) }
 }
 
 pub(super) fn response_too_large(limit: usize) -> QueryError {

@@ -1,20 +1,20 @@
-//! The listener thread's event loop. Each iteration, or *turn*, accepts connections, reads
-//! requests, responds, and expires overdue connections. Requests that may be slow ([`Call`]s) are
+//! The listener thread's event loop. Each iteration accepts connections, reads
+//! requests, responds, and expires overdue connections. API calls may be slow, so they are
 //! passed to a thread pool.
 //!
-//! The order matters. Reading precedes responding, so that the turn's snapshot is taken after all
+//! The order matters. Reading precedes responding, so that the iteration's snapshot is taken after all
 //! the requests that it serves have arrived. Reading also precedes expiry, so that a client does
-//! not time out because this thread was slow. Each turn calls [`Connection::step`] at most once for
+//! not time out because this thread was slow. Each iteration calls [`Connection::step`] at most once for
 //! each connection.
 //!
-//! A few *extra* connections are accepted beyond the connection limit, so that a listener at its
+//! A few connections are accepted beyond the connection limit, so that a listener at its
 //! limit still answers health probes.
 
-use crate::calls::{Call, Job, Lane, Pool, too_many_queries, too_many_viewers};
 use crate::connection::{Connection, Progress};
+use crate::dashboard::UpdateSchedule;
+use crate::dispatch::{ApiCall, Job, Pool, Queue, too_many_dashboards, too_many_queries};
 use crate::events::Subscriber;
-use crate::live::Pace;
-use crate::metrics::Limit;
+use crate::metrics::CloseReason;
 use crate::request::Route;
 use crate::scrape::ScrapeKey;
 use crate::service::Service;
@@ -34,7 +34,7 @@ use tachometer_support::limits::{
 };
 use tachometer_support::worker::Mailbox;
 
-/// Other threads wake the worker with this token when it must stop, or when the results of calls or
+/// Other threads wake the event loop with this token when it must stop, or when the results of calls or
 /// new alert events are ready.
 const WAKE: Token = Token(0);
 /// The token of the listening socket.
@@ -42,7 +42,7 @@ const ACCEPT: Token = Token(1);
 /// The token of the first connection. Later ones count up from it.
 const FIRST_CONNECTION: usize = 2;
 
-pub(crate) struct Worker {
+pub(crate) struct EventLoop {
     poll: Poll,
     pub(crate) waker: Arc<Waker>,
     socket: Socket,
@@ -53,8 +53,8 @@ pub(crate) struct Worker {
     /// Keyed by ID, which is the connection's token. IDs increase, and are never reused.
     connections: HashMap<usize, Connection>,
     next_token: usize,
-    /// Connections to step in the next turn without an event.
-    runnable: Vec<usize>,
+    /// Connections to step in the next iteration without an event.
+    runnable_ids: Vec<usize>,
     /// The pending scrapes, oldest first.
     scrapes: Vec<ScrapeBatch>,
     service: Arc<Service>,
@@ -75,12 +75,12 @@ impl Subscriber for Waker {
     }
 }
 
-impl Worker {
+impl EventLoop {
     pub(crate) fn new(
         mut socket: Socket,
         encryption: Option<Encryption>,
         service: Service,
-    ) -> io::Result<Worker> {
+    ) -> io::Result<EventLoop> {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKE)?);
         socket.register(poll.registry(), ACCEPT)?;
@@ -92,7 +92,7 @@ impl Worker {
         if let Some(events) = &service.events {
             events.subscribe(&waker);
         }
-        Ok(Worker {
+        Ok(EventLoop {
             poll,
             waker,
             socket,
@@ -100,7 +100,7 @@ impl Worker {
             next_accept_at: None,
             connections: HashMap::new(),
             next_token: FIRST_CONNECTION,
-            runnable: Vec::new(),
+            runnable_ids: Vec::new(),
             scrapes: Vec::new(),
             service: Arc::new(service),
             pool,
@@ -121,22 +121,22 @@ impl Worker {
             // Attribute this thread's CPU time to serving HTTP requests.
             let _working = Working::begin(Work::Pages);
             let now = Instant::now();
-            let mut ready = mem::take(&mut self.runnable);
+            let mut ready_ids = mem::take(&mut self.runnable_ids);
             for event in &events {
                 match event.token() {
                     WAKE if mailbox.is_stopping() => return Ok(()),
-                    WAKE => ready.extend(self.ids_where(Connection::is_event_stream)),
+                    WAKE => ready_ids.extend(self.ids_where(Connection::is_event_stream)),
                     ACCEPT => self.next_accept_at = Some(now),
-                    Token(id) => ready.push(id),
+                    Token(id) => ready_ids.push(id),
                 }
             }
-            self.run_turn(ready, now);
+            self.run_iteration(ready_ids, now);
         }
     }
 
     /// Returns how long to wait for events: zero if there is work, or until the next deadline.
     fn poll_timeout(&self) -> Option<Duration> {
-        if !self.runnable.is_empty() || !self.scrapes.is_empty() {
+        if !self.runnable_ids.is_empty() || !self.scrapes.is_empty() {
             return Some(Duration::ZERO);
         }
         let deadlines = self.connections.values().map(|connection| connection.deadline);
@@ -144,24 +144,26 @@ impl Worker {
         Some(next.saturating_duration_since(Instant::now()))
     }
 
-    /// Runs one turn of the event loop. `ready` holds the IDs of the connections to step.
-    fn run_turn(&mut self, mut ready: Vec<usize>, now: Instant) {
-        if self.next_accept_at.is_some_and(|at| at <= now) {
-            self.accept(&mut ready, now);
+    /// Runs one iteration of the event loop. `ready_ids` holds the IDs of the connections to step.
+    fn run_iteration(&mut self, mut ready_ids: Vec<usize>, now: Instant) {
+        if self.next_accept_at.is_some_and(|retry_at| retry_at <= now) {
+            self.accept(&mut ready_ids, now);
         }
-        ready.sort_unstable();
-        ready.dedup();
-        for &id in &ready {
+        ready_ids.sort_unstable();
+        ready_ids.dedup();
+        for &id in &ready_ids {
             self.with_connection(id, |connection| connection.step(now));
         }
         let mut calls = Vec::new();
-        for id in ready {
+        for id in ready_ids {
             match self.take_admitted_request(id, now) {
                 None => {}
                 Some(Route::Scrape(key)) => self.queue_scrape(id, key),
                 Some(Route::Call(call)) => calls.push((id, call)),
                 Some(Route::Events(last_id)) => {
-                    self.with_connection(id, |client| client.open_events(last_id.as_deref(), now));
+                    self.with_connection(id, |connection| {
+                        connection.open_events(last_id.as_deref(), now)
+                    });
                 }
                 Some(route) => {
                     let reply = self.service.reply(route, None);
@@ -171,8 +173,8 @@ impl Worker {
         }
         self.deliver_results(now);
         self.submit_calls(calls, now);
-        self.answer_scrapes();
-        self.submit_ticks(now);
+        self.respond_to_scrapes();
+        self.submit_dashboard_updates(now);
         for id in self.ids_where(|connection| connection.deadline <= now) {
             self.with_connection(id, |connection| connection.expire(now));
         }
@@ -180,27 +182,27 @@ impl Worker {
         self.service.metrics.totals.open.store(self.connections.len() as u64, Ordering::Relaxed);
     }
 
-    /// Accepts pending connections and adds their IDs to `ready`. One turn accepts at most as many
+    /// Accepts pending connections and adds their IDs to `ready_ids`. One iteration accepts at most as many
     /// connections as the connection limit.
-    fn accept(&mut self, ready: &mut Vec<usize>, now: Instant) {
+    fn accept(&mut self, ready_ids: &mut Vec<usize>, now: Instant) {
         let limit = self.service.config.limits.connections;
-        let mut extras = self.ids_where(|connection| connection.is_extra);
+        let mut excess_ids = self.ids_where(|connection| connection.is_excess);
         let first_new_token = self.next_token;
         for _ in 0..limit {
-            // Once there are `MAX_HTTP_REFUSALS` extra connections, a new connection replaces the
-            // oldest extra connection.
-            let is_extra = self.connections.len() - extras.len() == limit;
-            let must_evict = is_extra && extras.len() == MAX_HTTP_REFUSALS;
-            if must_evict && extras.first().is_some_and(|oldest| *oldest >= first_new_token) {
-                // The oldest extra connection was accepted in this turn, so its request has not
-                // been read yet. Keep it, and accept the remaining connections in the next turn.
+            // Once there are `MAX_HTTP_REFUSALS` excess connections, a new connection replaces the
+            // oldest excess connection.
+            let is_excess = self.connections.len() - excess_ids.len() == limit;
+            let must_evict = is_excess && excess_ids.len() == MAX_HTTP_REFUSALS;
+            if must_evict && excess_ids.first().is_some_and(|oldest| *oldest >= first_new_token) {
+                // The oldest excess connection was accepted in this iteration, so its request has not
+                // been read yet. Keep it, and accept the remaining connections in the next iteration.
                 return;
             }
             let id = self.next_token;
             let stream = match self.accept_stream(Token(id)) {
                 Ok(Some(stream)) => stream,
                 Ok(None) => {
-                    self.service.metrics.record_closed(Limit::Network);
+                    self.service.metrics.record_closed(CloseReason::Network);
                     continue;
                 }
                 // The client disconnected early, or its connection could not be set up.
@@ -214,19 +216,19 @@ impl Worker {
                 }
             };
             if must_evict {
-                let oldest = extras.pop_first().and_then(|id| self.connections.remove(&id));
-                if oldest.is_some_and(|oldest| oldest.awaits_request()) {
+                let oldest = excess_ids.pop_first().and_then(|id| self.connections.remove(&id));
+                if oldest.is_some_and(|oldest| oldest.is_awaiting_request()) {
                     self.service.metrics.record_refused();
                 }
             }
             let mut connection = Connection::new(stream, now, self.service.clone());
-            if is_extra {
-                connection.is_extra = true;
-                extras.insert(id);
+            if is_excess {
+                connection.is_excess = true;
+                excess_ids.insert(id);
             }
             self.next_token += 1;
             self.connections.insert(id, connection);
-            ready.push(id);
+            ready_ids.push(id);
         }
     }
 
@@ -241,21 +243,21 @@ impl Worker {
     /// Returns the route of the request that connection `id` has just read, unless the request is
     /// rejected because of the connection limit.
     ///
-    /// An extra connection becomes a regular one if there is now room within the limit, or if an
-    /// idle connection can be closed to make room. Otherwise, only a health probe is answered.
+    /// An excess connection becomes a regular one if the listener is no longer at its limit, or if it
+    /// can replace an idle connection. Otherwise, only a health probe is answered.
     fn take_admitted_request(&mut self, id: usize, now: Instant) -> Option<Route> {
         let connection = self.connections.get_mut(&id)?;
         let route = connection.route.take()?;
-        if !connection.is_extra {
+        if !connection.is_excess {
             return Some(route);
         }
-        let admitted = self.connections.values().filter(|other| !other.is_extra).count();
+        let admitted = self.connections.values().filter(|other| !other.is_excess).count();
         if admitted < self.service.config.limits.connections || self.close_longest_idle(now) {
-            self.connections.get_mut(&id)?.is_extra = false;
+            self.connections.get_mut(&id)?.is_excess = false;
         } else if matches!(route, Route::Health(_)) {
             self.connections.get_mut(&id)?.request_info.keep_alive = false;
         } else {
-            self.with_connection(id, |extra| extra.reject_over_limit(now));
+            self.with_connection(id, |connection| connection.reject_over_limit(now));
             return None;
         }
         Some(route)
@@ -265,75 +267,75 @@ impl Worker {
     /// as the request timeout. A connection that was used more recently is kept, because its client
     /// is likely to use it again. Returns whether a connection was closed.
     fn close_longest_idle(&mut self, now: Instant) -> bool {
-        let admitted = self.connections.iter().filter(|(_, connection)| !connection.is_extra);
+        let admitted = self.connections.iter().filter(|(_, connection)| !connection.is_excess);
         let idle = admitted.filter_map(|(id, connection)| Some((connection.idle_since()?, *id)));
         let Some((idle_since, id)) = idle.min() else { return false };
-        if now < idle_since + self.service.config.limits.request_time {
+        if now < idle_since + self.service.config.limits.request_timeout {
             return false;
         }
         self.connections.remove(&id);
-        self.service.metrics.record_closed(Limit::Idle);
+        self.service.metrics.record_closed(CloseReason::Idle);
         true
     }
 
     /// Passes the result of each finished call to the connection that made the call.
     fn deliver_results(&mut self, now: Instant) {
         while let Some((job, reply)) = self.pool.as_ref().and_then(Pool::next_finished) {
-            self.with_connection(job.connection, |connection| {
+            self.with_connection(job.connection_id, |connection| {
                 connection.deliver(job.call, reply, now)
             });
         }
     }
 
     /// Submits each connection's call to the pool, or rejects it if a limit has been reached.
-    fn submit_calls(&mut self, calls: Vec<(usize, Call)>, now: Instant) {
+    fn submit_calls(&mut self, calls: Vec<(usize, ApiCall)>, now: Instant) {
         if calls.is_empty() {
             return;
         }
-        let timeout = self.service.dispatcher.time_limit.saturating_add(HTTP_QUERY_GRACE);
+        let timeout = self.service.dispatcher.query_timeout.saturating_add(HTTP_QUERY_GRACE);
         // The addition overflows only if the configured timeout is practically unlimited.
         let deadline = now.checked_add(timeout).unwrap_or(now + HTTP_IDLE_TIMEOUT);
         let mut queries = self.ids_where(|connection| connection.has_query).len();
-        let mut viewers = self.ids_where(Connection::is_tick_stream).len();
+        let mut dashboards = self.ids_where(Connection::is_dashboard_stream).len();
         for (id, call) in calls {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
-            // A viewer is an open dashboard. A `HEAD` request does not open one.
-            let is_viewer = call.is_tick() && !connection.request_info.omits_body;
-            let is_query = call.lane() == Lane::Queries;
-            let refusal = if is_viewer && viewers >= MAX_HTTP_LIVE_STREAMS {
-                too_many_viewers()
+
+            let opens_dashboard = call.is_dashboard_update() && !connection.request_info.omits_body;
+            let is_query = call.queue() == Queue::Queries;
+            let refusal = if opens_dashboard && dashboards >= MAX_HTTP_LIVE_STREAMS {
+                too_many_dashboards()
             } else if is_query && queries >= MAX_HTTP_QUERIES {
                 too_many_queries()
             } else {
-                viewers += usize::from(is_viewer);
+                dashboards += usize::from(opens_dashboard);
                 queries += usize::from(is_query);
-                let requester = connection.await_call(&call, deadline);
+                let cancel_token = connection.await_call(&call, deadline);
                 if let Some(pool) = &self.pool {
-                    pool.submit(Job { connection: id, call, requester });
+                    pool.submit(Job { connection_id: id, call, cancel_token });
                 }
                 // Step the connection again, because the client may already have disconnected.
-                self.runnable.push(id);
+                self.runnable_ids.push(id);
                 continue;
             };
-            self.with_connection(id, |refused| refused.respond(refusal, now));
+            self.with_connection(id, |connection| connection.respond(refusal, now));
         }
     }
 
-    /// Submits the dashboard updates (*ticks*) that are due.
-    fn submit_ticks(&mut self, now: Instant) {
+    /// Submits the dashboard updates that are due.
+    fn submit_dashboard_updates(&mut self, now: Instant) {
         let Some(pool) = &self.pool else { return };
-        if !self.connections.values().any(Connection::is_tick_stream) {
+        if !self.connections.values().any(Connection::is_dashboard_stream) {
             return;
         }
         let generation = self.service.generation();
         let interval = self.service.engine.if_alive().map(EngineHandle::interval);
-        let pace =
-            Pace::new(interval, self.service.config.serves_alerts, self.service.config.has_backend);
+        let config = &self.service.config;
+        let schedule = UpdateSchedule::new(interval, config.serves_alerts, config.has_backend);
         let deadline = now + HTTP_LIVE_TIME_LIMIT + HTTP_QUERY_GRACE;
         for (id, connection) in &mut self.connections {
-            if let Some(call) = connection.take_due_tick(now, generation, pace) {
-                let requester = connection.await_call(&call, deadline);
-                pool.submit(Job { connection: *id, call, requester });
+            if let Some(call) = connection.take_due_update(now, generation, schedule) {
+                let cancel_token = connection.await_call(&call, deadline);
+                pool.submit(Job { connection_id: *id, call, cancel_token });
             }
         }
     }
@@ -342,7 +344,7 @@ impl Worker {
         match self.scrapes.iter_mut().find(|batch| batch.key.is_same_response(&key)) {
             Some(batch) => {
                 // Take a fresh snapshot if any of the requests needs one.
-                batch.key.query.allow_cached &= key.query.allow_cached;
+                batch.key.options.allow_cached &= key.options.allow_cached;
                 batch.connections.push(id);
             }
             None => self.scrapes.push(ScrapeBatch { key, connections: vec![id] }),
@@ -350,15 +352,15 @@ impl Worker {
     }
 
     /// Responds to the pending scrapes from one snapshot. Batches beyond the render limit wait for
-    /// the next turn.
-    fn answer_scrapes(&mut self) {
+    /// the next iteration.
+    fn respond_to_scrapes(&mut self) {
         let count = self.scrapes.len().min(self.service.config.limits.renders);
         if count == 0 {
             return;
         }
         let batches: Vec<_> = self.scrapes.drain(..count).collect();
         self.evict_oldest_scrapes(count);
-        let allow_cached = batches.iter().all(|batch| batch.key.query.allow_cached);
+        let allow_cached = batches.iter().all(|batch| batch.key.options.allow_cached);
         let snapshot = self.service.snapshot(allow_cached);
         for batch in batches {
             let scrape = self.service.render(snapshot.as_ref(), &batch.key);
@@ -384,7 +386,7 @@ impl Worker {
         {
             for id in self.ids_where(|reader| reader.outbox.scrape_in_flight() == Some(oldest)) {
                 self.connections.remove(&id);
-                self.service.metrics.record_closed(Limit::Scrapes);
+                self.service.metrics.record_closed(CloseReason::Scrapes);
                 self.service.metrics.report_failed_scrape(
                     "clients read too slowly, so the connections with the oldest responses are \
                      closed",
@@ -403,7 +405,7 @@ impl Worker {
     fn with_connection(&mut self, id: usize, action: impl FnOnce(&mut Connection) -> Progress) {
         match self.connections.get_mut(&id).map(action) {
             None | Some(Progress::Waiting) => {}
-            Some(Progress::Again) => self.runnable.push(id),
+            Some(Progress::Again) => self.runnable_ids.push(id),
             Some(Progress::Ended) => drop(self.connections.remove(&id)),
         }
     }

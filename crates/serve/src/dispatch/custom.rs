@@ -1,9 +1,9 @@
 //! Custom endpoints: their paths and handlers.
 
 use super::{ApiError, Endpoint, Form};
+use crate::config::is_plain_path;
 use crate::metrics::Code;
 use crate::reply::Reply;
-use crate::settings::is_plain_path;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -75,24 +75,25 @@ pub enum EndpointError {
 impl EndpointError {
     /// Returns the HTTP status code for this error.
     pub fn status(&self) -> u16 {
-        self.parts().0
+        let (kind, _) = self.kind_and_message();
+        ApiError::status_code(kind).number()
     }
 
-    /// Returns the status code, the Prometheus error type and the message.
-    fn parts(&self) -> (u16, &'static str, &str) {
+    /// Returns the Prometheus error type and the message.
+    fn kind_and_message(&self) -> (&'static str, &str) {
         match self {
-            EndpointError::BadRequest(reason) => (400, "bad_data", reason),
-            EndpointError::NotFound(reason) => (404, "not_found", reason),
-            EndpointError::Unprocessable(reason) => (422, "execution", reason),
-            EndpointError::Internal(reason) => (500, "internal", reason),
-            EndpointError::Unavailable(reason) => (503, "unavailable", reason),
+            EndpointError::BadRequest(reason) => ("bad_data", reason),
+            EndpointError::NotFound(reason) => ("not_found", reason),
+            EndpointError::Unprocessable(reason) => ("execution", reason),
+            EndpointError::Internal(reason) => ("internal", reason),
+            EndpointError::Unavailable(reason) => ("unavailable", reason),
         }
     }
 }
 
 impl fmt::Display for EndpointError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.parts().2)
+        f.write_str(self.kind_and_message().1)
     }
 }
 
@@ -151,17 +152,17 @@ impl CustomEndpoints {
     }
 
     /// Runs the handler for `path`, and converts its result into a response.
-    pub(super) fn answer(&self, path: &str, form: &Form) -> Result<Reply, ApiError> {
+    pub(super) fn handle(&self, path: &str, form: &Form) -> Result<Reply, ApiError> {
         let handler = self.0.get(path);
         let handler = handler.ok_or_else(|| ApiError::new("not_found", "no such endpoint"))?;
-        let answer = handler(&EndpointRequest { path, form })
-            .map_err(|error| ApiError::new(error.parts().1, error))?;
-        if answer.body.len() > MAX_HTTP_ANSWER_BYTES {
+        let response = handler(&EndpointRequest { path, form })
+            .map_err(|error| ApiError::new(error.kind_and_message().0, error))?;
+        if response.body.len() > MAX_HTTP_ANSWER_BYTES {
             let reason =
                 format!("the response exceeds {MAX_HTTP_ANSWER_BYTES} bytes; request less data");
             return Err(ApiError::new("execution", reason));
         }
-        Ok(Reply::uncached(Code::Ok, answer.content_type, answer.body))
+        Ok(Reply::uncached(Code::Ok, response.content_type, response.body))
     }
 }
 

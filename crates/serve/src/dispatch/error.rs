@@ -10,7 +10,7 @@ use tachometer_support::limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
 #[derive(Debug)]
 pub(crate) struct ApiError {
     kind: &'static str,
-    reason: String,
+    pub(crate) reason: String,
 }
 
 impl ApiError {
@@ -27,14 +27,19 @@ impl ApiError {
         ApiError::bad_data(format_args!("invalid parameter \"{name}\": {reason}"))
     }
 
-    pub(crate) fn into_reply(self) -> Reply {
-        let code = match self.kind {
+    /// Returns the HTTP status for the Prometheus error type `kind`.
+    pub(super) fn status_code(kind: &str) -> Code {
+        match kind {
             "bad_data" => Code::BadRequest,
             "not_found" => Code::NotFound,
             "execution" => Code::Unprocessable,
             "internal" => Code::Internal,
             _ => Code::Unavailable,
-        };
+        }
+    }
+
+    pub(crate) fn into_reply(self) -> Reply {
+        let code = ApiError::status_code(self.kind);
         let error = object! { "status": "error", "errorType": self.kind, "error": self.reason };
         Reply::json(code, json::to_string(error))
     }
@@ -47,7 +52,7 @@ pub(crate) fn too_many_queries() -> Reply {
 }
 
 /// Returns the response for when too many dashboards are open.
-pub(crate) fn too_many_viewers() -> Reply {
+pub(crate) fn too_many_dashboards() -> Reply {
     let reason = format!("{MAX_HTTP_LIVE_STREAMS} dashboards are already open; close one of them");
     ApiError::new("unavailable", reason).into_reply().with_header("Retry-After", "5")
 }

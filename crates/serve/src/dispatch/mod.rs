@@ -1,23 +1,23 @@
-//! Calls: potentially slow requests to the query API or to custom endpoints. A listener runs them
+//! Dispatches calls to the query API and to custom endpoints. Such calls may be slow, so a listener runs them
 //! on a thread [`Pool`]. The query API is a [`QueryHandler`], which requires the `promql` feature.
 
 mod call;
-mod endpoint;
-mod failure;
+mod custom;
+mod error;
 mod form;
 mod pool;
 
 #[cfg(feature = "promql")]
 pub(crate) use call::label_in_path;
-pub(crate) use call::{Call, Endpoint, Lane};
-pub(crate) use endpoint::CustomEndpoints;
-pub use endpoint::{EndpointAnswer, EndpointError, EndpointRequest};
-pub(crate) use failure::{ApiError, too_many_queries, too_many_viewers};
+pub(crate) use call::{ApiCall, Endpoint, Queue};
+pub(crate) use custom::CustomEndpoints;
+pub use custom::{EndpointAnswer, EndpointError, EndpointRequest};
+pub(crate) use error::{ApiError, too_many_dashboards, too_many_queries};
 pub(crate) use form::Form;
 pub(crate) use pool::{Job, Pool};
 
+use crate::config::Config;
 use crate::reply::Reply;
-use crate::settings::Config;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -25,29 +25,28 @@ use tachometer_support::limits::{
     DEFAULT_QUERY_TIME_LIMIT, HTTP_LIVE_TIME_LIMIT, MAX_HTTP_QUERIES,
 };
 
-/// A cancellation signal for a call. The reference can be upgraded only while the client waits for
-/// the response. It is `None` if the call cannot be cancelled.
-pub(crate) type Requester = Option<Weak<()>>;
+/// Cancels a call once the reference can no longer be upgraded, which happens when the client stops
+/// waiting. A query then fails promptly. `None` if the call cannot be cancelled.
+pub(crate) type CancelToken = Option<Weak<()>>;
 
 /// Handles calls to the query API.
 pub(crate) trait QueryHandler: Send + Sync {
-    /// Handles a call within `timeout`. Fails soon after `requester` signals cancellation.
-    fn answer(
+    /// Handles a call within `timeout`.
+    fn handle(
         &self,
-        call: &Call,
+        call: &ApiCall,
         form: &Form,
-        requester: Requester,
+        cancel_token: CancelToken,
         timeout: Duration,
     ) -> Result<Reply, ApiError>;
 
     /// Returns the configured timeout for evaluating one query.
-    fn time_limit(&self) -> Duration;
+    fn query_timeout(&self) -> Duration;
 }
 
 /// Dispatches each call to the query API or to a custom endpoint.
 pub(crate) struct Dispatcher {
-    /// The timeout for evaluating one query.
-    pub(crate) time_limit: Duration,
+    pub(crate) query_timeout: Duration,
     /// Whether queries are forwarded to a backend, which is a remote Prometheus-compatible server.
     has_backend: bool,
     api: Option<Box<dyn QueryHandler>>,
@@ -69,7 +68,7 @@ impl Drop for QuerySlot<'_> {
 impl Dispatcher {
     pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, config: &Config) -> Dispatcher {
         Dispatcher {
-            time_limit: api.as_ref().map_or(DEFAULT_QUERY_TIME_LIMIT, |api| api.time_limit()),
+            query_timeout: api.as_ref().map_or(DEFAULT_QUERY_TIME_LIMIT, |api| api.query_timeout()),
             has_backend: config.has_backend,
             api,
             custom_endpoints: config.custom_endpoints.clone(),
@@ -83,29 +82,30 @@ impl Dispatcher {
     }
 
     /// Handles a call on the current thread. Rejects a query if too many are in progress.
-    pub(crate) fn handle_inline(&self, call: &Call, requester: Requester) -> Reply {
-        let answer = || self.answer(call, requester, HTTP_LIVE_TIME_LIMIT);
-        if call.lane() != Lane::Queries {
-            return answer();
+    pub(crate) fn handle_inline(&self, call: &ApiCall, cancel_token: CancelToken) -> Reply {
+        let handle = || self.handle(call, cancel_token, HTTP_LIVE_TIME_LIMIT);
+        if call.queue() != Queue::Queries {
+            return handle();
         }
         // Relaxed: the count publishes no other data.
         let in_progress = self.inline_queries.fetch_add(1, Ordering::Relaxed);
         let _slot = QuerySlot(&self.inline_queries);
-        if in_progress < MAX_HTTP_QUERIES { answer() } else { too_many_queries() }
+        if in_progress < MAX_HTTP_QUERIES { handle() } else { too_many_queries() }
     }
 
-    /// Handles a call. A query fails soon after `requester` signals cancellation. A dashboard
-    /// update (a *tick*) must also finish within `tick_timeout`.
-    fn answer(&self, call: &Call, requester: Requester, tick_timeout: Duration) -> Reply {
-        let timeout = if call.is_tick() { tick_timeout } else { Duration::MAX };
+    /// Handles a call. `update_timeout` applies only if the call is for a dashboard update.
+    fn handle(&self, call: &ApiCall, cancel_token: CancelToken, update_timeout: Duration) -> Reply {
+        let timeout = if call.is_dashboard_update() { update_timeout } else { Duration::MAX };
         let form = Form::parse(call.form.as_deref().unwrap_or_default(), &call.query);
-        let answer = match (form, &self.api) {
-            (Err(why), _) => Err(ApiError::bad_data(format!("error parsing form values: {why}"))),
-            (Ok(form), Some(api)) if call.endpoint != Endpoint::Custom => {
-                api.answer(call, &form, requester, timeout)
+        let result = match (form, &self.api) {
+            (Err(error), _) => {
+                Err(ApiError::bad_data(format!("error parsing form values: {error}")))
             }
-            (Ok(form), _) => self.custom_endpoints.answer(&call.path, &form),
+            (Ok(form), Some(api)) if call.endpoint != Endpoint::Custom => {
+                api.handle(call, &form, cancel_token, timeout)
+            }
+            (Ok(form), _) => self.custom_endpoints.handle(&call.path, &form),
         };
-        answer.unwrap_or_else(ApiError::into_reply)
+        result.unwrap_or_else(ApiError::into_reply)
     }
 }

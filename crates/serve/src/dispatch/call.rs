@@ -1,7 +1,6 @@
-//! A call to the query API or a custom endpoint, and the group of threads ([`Lane`]) that handles
-//! it.
+//! A call to the query API or a custom endpoint.
 
-/// The endpoint that a [`Call`] is for. [`Endpoint::from_path`] lists the built-in paths.
+/// The endpoint that a [`ApiCall`] is for. [`Endpoint::from_path`] lists the built-in paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Query,
@@ -70,19 +69,19 @@ pub(crate) fn label_in_path(path: &str) -> Option<&str> {
     path.strip_prefix("/api/v1/label/")?.strip_suffix("/values")
 }
 
-/// A group of threads that handles calls. A call never waits for calls in another lane.
+/// A job queue of the thread pool. Each queue has dedicated threads, so none can delay another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lane {
+pub(crate) enum Queue {
     /// Calls whose cost the client controls: queries and custom endpoints.
     Queries,
     /// Cheap reads of existing state: alerts, rules and process information.
     Status,
-    /// Dashboard updates (*ticks*).
-    Live,
+    /// Dashboard updates.
+    Dashboard,
 }
 
 /// A request that may be slow to handle, and that therefore does not run on the listener thread.
-pub(crate) struct Call {
+pub(crate) struct ApiCall {
     pub(crate) endpoint: Endpoint,
     /// The path, without the listener's prefix.
     pub(crate) path: String,
@@ -95,20 +94,20 @@ pub(crate) struct Call {
     pub(crate) is_slow: bool,
 }
 
-impl Call {
-    pub(crate) fn lane(&self) -> Lane {
+impl ApiCall {
+    pub(crate) fn queue(&self) -> Queue {
         use Endpoint::*;
         match self.endpoint {
-            Live if !self.is_slow => Lane::Live,
-            // `Tsdb` is not among these, because counting series can be as expensive as a query.
-            Alerts | Rules | Bundles | BuildInfo | Config | Flags | RuntimeInfo => Lane::Status,
-            _ => Lane::Queries,
+            Live if !self.is_slow => Queue::Dashboard,
+            // `Tsdb` is left out, because counting series can be as expensive as a query.
+            Alerts | Rules | Bundles | BuildInfo | Config | Flags | RuntimeInfo => Queue::Status,
+            _ => Queue::Queries,
         }
     }
 
     /// Whether the call produces a dashboard update. An open dashboard repeats the same call for
     /// each update.
-    pub(crate) fn is_tick(&self) -> bool {
+    pub(crate) fn is_dashboard_update(&self) -> bool {
         self.endpoint == Endpoint::Live
     }
 }

@@ -1,6 +1,5 @@
-//! The threads that handle potentially slow requests ([`Call`]s), so that the listener thread never
-//! blocks. Each kind of call has its own group of threads, a [`Lane`], so queries cannot delay
-//! alerts or the dashboard.
+//! The threads that handle API calls, so that the listener thread never blocks. Each kind of call
+//! has a separate [`Queue`] and threads, so queries cannot delay alerts or the dashboard.
 //!
 //! The listener thread submits jobs, and collects the results when it is woken. That thread also
 //! limits the number of jobs, so the channels can be unbounded. A job is cancelled soon after its
@@ -9,7 +8,7 @@
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
 //! because a data source that hangs must not block stopping the listener.
 
-use super::{ApiError, Call, Dispatcher, Lane};
+use super::{ApiCall, ApiError, Dispatcher, Queue};
 use crate::reply::Reply;
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use mio::Waker;
@@ -25,39 +24,38 @@ use tachometer_support::limits::{
 
 /// A call that has been submitted to the pool.
 pub(crate) struct Job {
-    /// The `mio` token of the connection that made the call.
-    pub(crate) connection: usize,
-    pub(crate) call: Call,
+    pub(crate) connection_id: usize,
+    pub(crate) call: ApiCall,
     /// Can be upgraded only while the client is waiting for the response.
-    pub(crate) requester: Weak<()>,
+    pub(crate) cancel_token: Weak<()>,
 }
 
-/// A job queue for each lane, and the channel on which all lanes return their results.
+/// A sender for each [`Queue`], and the channel on which all threads return their results.
 pub(crate) struct Pool {
     queries: Sender<Job>,
     status: Sender<Job>,
-    live: Sender<Job>,
-    /// Finished jobs. The reply is `None` for a tick (dashboard update) that must be retried on the
+    dashboard: Sender<Job>,
+    /// Finished jobs. The reply is `None` for a dashboard update that must be retried on the
     /// query threads.
-    done: Receiver<(Job, Option<Reply>)>,
+    finished_jobs: Receiver<(Job, Option<Reply>)>,
 }
 
 impl Pool {
-    /// Starts the threads. The live lane has a thread only if the dashboard is enabled.
+    /// Starts the threads. The dashboard queue has a thread only if the dashboard is enabled.
     pub(crate) fn start(
         dispatcher: &Arc<Dispatcher>,
         has_dashboard: bool,
         waker: &Arc<Waker>,
     ) -> io::Result<Pool> {
-        let (results, done) = unbounded();
+        let (results, finished_jobs) = unbounded();
         // If spawning fails, dropping the senders stops the threads that already started.
-        let start_lane = |name: &str, threads: usize| {
+        let start_queue = |name: &str, threads: usize| {
             let (sender, jobs) = unbounded::<Job>();
             for _ in 0..threads {
                 let (dispatcher, jobs) = (dispatcher.clone(), jobs.clone());
                 let (results, waker) = (results.clone(), waker.clone());
                 spawn_thread(name, move || {
-                    for mut job in jobs.iter().filter(|job| job.requester.strong_count() > 0) {
+                    for mut job in jobs.iter().filter(|job| job.cancel_token.strong_count() > 0) {
                         let reply = job.run(&dispatcher);
                         // Sending and waking fail only if the listener has stopped.
                         let _ = results.send((job, reply));
@@ -68,7 +66,7 @@ impl Pool {
             io::Result::Ok(sender)
         };
         // Forwarding queries to a remote server (a backend) needs more threads, because each thread
-        // spends most of its time waiting. The status lane gets a second thread, because a request
+        // spends most of its time waiting. The status queue gets a second thread, because a request
         // for the backend's alerts can block too.
         let (query_threads, status_threads) = if dispatcher.has_backend {
             (HTTP_BACKEND_THREADS, 2)
@@ -76,27 +74,27 @@ impl Pool {
             (HTTP_QUERY_THREADS, 1)
         };
         Ok(Pool {
-            queries: start_lane("tachometer-query", query_threads)?,
-            status: start_lane("tachometer-known", status_threads)?,
-            live: start_lane("tachometer-live", usize::from(has_dashboard))?,
-            done,
+            queries: start_queue("tachometer-query", query_threads)?,
+            status: start_queue("tachometer-known", status_threads)?,
+            dashboard: start_queue("tachometer-live", usize::from(has_dashboard))?,
+            finished_jobs,
         })
     }
 
     pub(crate) fn submit(&self, job: Job) {
-        let jobs = match job.call.lane() {
-            Lane::Queries => &self.queries,
-            Lane::Status => &self.status,
-            Lane::Live => &self.live,
+        let jobs = match job.call.queue() {
+            Queue::Queries => &self.queries,
+            Queue::Status => &self.status,
+            Queue::Dashboard => &self.dashboard,
         };
         // This cannot fail: the threads hold the receivers and outlive the pool.
         let _ = jobs.send(job);
     }
 
-    /// Returns a finished job if there is one, and resubmits slow ticks to the query threads.
+    /// Returns a finished job if there is one, and resubmits slow updates to the query threads.
     pub(crate) fn next_finished(&self) -> Option<(Job, Reply)> {
         loop {
-            match self.done.try_recv().ok()? {
+            match self.finished_jobs.try_recv().ok()? {
                 (job, Some(reply)) => return Some((job, reply)),
                 (job, None) => self.submit(job),
             }
@@ -107,27 +105,29 @@ impl Pool {
 impl Job {
     /// Handles the call. Returns `None` if it must be retried on the query threads.
     fn run(&mut self, dispatcher: &Dispatcher) -> Option<Reply> {
-        let lane = self.call.lane();
+        let queue = self.call.queue();
         // Attribute this thread's CPU time to queries or to other HTTP requests (`Pages`).
-        let _working = Working::begin(match lane {
-            Lane::Queries => Work::Queries,
-            Lane::Status | Lane::Live => Work::Pages,
+        let _working = Working::begin(match queue {
+            Queue::Queries => Work::Queries,
+            Queue::Status | Queue::Dashboard => Work::Pages,
         });
-        // All dashboards share the live lane's thread, so a tick that is evaluated locally times
-        // out after `HTTP_LIVE_GAP`, the minimum interval between ticks.
-        let has_short_timeout = lane == Lane::Live && !dispatcher.has_backend;
-        let tick_timeout = if has_short_timeout { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
+        // All dashboards share the dashboard queue's thread, so an update that is evaluated locally times
+        // out after `HTTP_LIVE_GAP`, the minimum interval between updates.
+        let has_short_timeout = queue == Queue::Dashboard && !dispatcher.has_backend;
+        let update_timeout = if has_short_timeout { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
         let started = Instant::now();
         // Data sources are application code and may panic. The panic hook reports the panic.
-        let answer = || dispatcher.answer(&self.call, Some(self.requester.clone()), tick_timeout);
-        let reply = catch_unwind(AssertUnwindSafe(answer)).unwrap_or_else(|_| {
-            let why =
+        let handle =
+            || dispatcher.handle(&self.call, Some(self.cancel_token.clone()), update_timeout);
+        let reply = catch_unwind(AssertUnwindSafe(handle)).unwrap_or_else(|_| {
+            let reason =
                 "the evaluation panicked; see the panic message on the server's standard error";
-            ApiError::new("internal", why).into_reply()
+            ApiError::new("internal", reason).into_reply()
         });
-        self.call.is_slow =
-            self.call.is_tick() && !dispatcher.has_backend && started.elapsed() >= HTTP_LIVE_GAP;
-        // A slow tick may have hit the short timeout, so discard its reply and retry it.
+        self.call.is_slow = self.call.is_dashboard_update()
+            && !dispatcher.has_backend
+            && started.elapsed() >= HTTP_LIVE_GAP;
+        // A slow update may have hit the short timeout, so discard its reply and retry it.
         if has_short_timeout && self.call.is_slow { None } else { Some(reply) }
     }
 }

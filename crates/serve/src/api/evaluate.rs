@@ -3,11 +3,11 @@
 //! A large result is serialized in chunks while it is sent, so memory holds only one copy of its
 //! points and one chunk of text.
 
-use super::parameters::{client_settings, limit, parse_range, query, time};
-use super::write::{
-    JsonResult, decimal_number, number, points, quoted, response_too_large, timestamped, to_json,
+use super::parameters::{StepRange, client_settings, limit, parse_range, query, time};
+use super::serialize::{
+    decimal_number, number, points, quoted, response_too_large, timestamped, to_json,
 };
-use super::{Api, ApiError, Form, warn_if_truncated};
+use super::{Api, ApiError, Form, JsonResult, warn_if_truncated};
 use crate::json::{Json, Value, raw};
 use crate::reply::Body;
 use std::borrow::Borrow;
@@ -37,23 +37,25 @@ impl Api {
         context: &Context,
         form: &Form,
     ) -> Result<Answer, ApiError> {
-        let ((start, end), step_ms) = parse_range(form)?;
+        let StepRange { start_ms, end_ms, step_ms } = parse_range(form)?;
         let context = context.with_settings(client_settings(context.settings(), form)?);
         let limit = limit(form)?;
         // Reject an oversized response during evaluation, unless the `limit` parameter may shorten
         // the response.
-        if let Some(request) = current::request().filter(|_| limit == usize::MAX) {
+        if let Some(request) = current::request()
+            && limit == usize::MAX
+        {
             let max_bytes = MAX_HTTP_QUERY_ANSWER_BYTES;
             let error = response_too_large(max_bytes);
-            request.limit_response(ResponseLimit { max_bytes, measure: text_length, error });
+            request.limit_response(ResponseLimit { max_bytes, measure: response_len, error });
         }
-        Ok(truncate(query(form)?.range_in(source, (start, end), step_ms, &context)?, limit))
+        Ok(truncate(query(form)?.range_in(source, (start_ms, end_ms), step_ms, &context)?, limit))
     }
 }
 
 /// Returns the size in bytes of a response that contains `ranges`. Stops counting once the size
 /// exceeds `MAX_HTTP_QUERY_ANSWER_BYTES`.
-fn text_length(ranges: Vec<SampleRange>) -> usize {
+fn response_len(ranges: Vec<SampleRange>) -> usize {
     let mut length = 0;
     for chunk in chunks(Answer::Matrix(ranges), String::new()) {
         length += chunk.len();
@@ -65,17 +67,17 @@ fn text_length(ranges: Vec<SampleRange>) -> usize {
 }
 
 /// Keeps the first `limit` series of a result.
-fn truncate(mut answer: Answer, limit: usize) -> Answer {
+fn truncate(mut result: Answer, limit: usize) -> Answer {
     fn keep_first<T>(series: &mut Vec<T>, limit: usize) {
         warn_if_truncated(series.len(), limit);
         series.truncate(limit);
     }
-    match &mut answer {
+    match &mut result {
         Answer::Vector(samples) => keep_first(samples, limit),
         Answer::Matrix(ranges) => keep_first(ranges, limit),
         _ => {}
     }
-    answer
+    result
 }
 
 /// The start of every successful response.
@@ -96,15 +98,20 @@ struct Position {
 const START: Position = Position { series: 0, point: 0 };
 
 /// Writes the `data` object of a response, starting at the position `from`. The closing brace is
-/// left to the caller. Stops once `out` has at least `size` bytes, and returns the position to
+/// left to the caller. Stops once `out` has at least `target_len` bytes, and returns the position to
 /// resume from. Returns `None` once the whole result is written.
-fn write_data(answer: &Answer, from: Position, size: usize, out: &mut Json) -> Option<Position> {
+fn write_data(
+    result: &Answer,
+    from: Position,
+    target_len: usize,
+    out: &mut Json,
+) -> Option<Position> {
     let mut begin = |kind: &str, opening_bracket: &str| {
         if from == START {
             out.text.extend([r#"{"resultType":""#, kind, r#"","result":"#, opening_bracket]);
         }
     };
-    match answer {
+    match result {
         Answer::Scalar { time_ms, value } => {
             begin("scalar", "");
             timestamped(*time_ms, quoted(decimal_number, *value)).write(out);
@@ -116,7 +123,7 @@ fn write_data(answer: &Answer, from: Position, size: usize, out: &mut Json) -> O
         Answer::Vector(samples) => {
             begin("vector", "[");
             for (series, sample) in samples.iter().enumerate().skip(from.series) {
-                if series > from.series && out.text.len() >= size {
+                if series > from.series && out.text.len() >= target_len {
                     return Some(Position { series, point: 0 });
                 }
                 write_sample(sample, out);
@@ -126,11 +133,11 @@ fn write_data(answer: &Answer, from: Position, size: usize, out: &mut Json) -> O
         Answer::Matrix(ranges) => {
             begin("matrix", "[");
             for (series, range) in ranges.iter().enumerate().skip(from.series) {
-                if series > from.series && out.text.len() >= size {
+                if series > from.series && out.text.len() >= target_len {
                     return Some(Position { series, point: 0 });
                 }
-                let first = if series == from.series { from.point } else { 0 };
-                if let Some(point) = write_series(range, first, size, out) {
+                let first_point = if series == from.series { from.point } else { 0 };
+                if let Some(point) = write_series(range, first_point, target_len, out) {
                     return Some(Position { series, point });
                 }
             }
@@ -151,25 +158,32 @@ fn write_sample(InstantSample { labels, time_ms, value }: &InstantSample, out: &
     out.text.push('}');
 }
 
-/// Writes a series, starting at the point with index `first`. Points are numbered with the floats
-/// first, and then the histograms. Stops once `out` has at least `size` bytes, and returns the
+/// Writes a series, starting at the point with index `first_point`. Points are numbered with the floats
+/// first, and then the histograms. Stops once `out` has at least `target_len` bytes, and returns the
 /// index to resume from. Returns `None` once the whole series is written.
-fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) -> Option<usize> {
+fn write_series(
+    range: &SampleRange,
+    first_point: usize,
+    target_len: usize,
+    out: &mut Json,
+) -> Option<usize> {
     let float_count = range.floats.len();
     let total = float_count + range.histograms.len();
-    if first == 0 {
+    if first_point == 0 {
         out.separate();
         out.text.push('{');
         out.field("metric", &range.labels);
     }
-    let mut point = first;
+    let mut point = first_point;
     while point < total {
-        if point > first && out.text.len() >= size {
+        if point > first_point && out.text.len() >= target_len {
             return Some(point);
         }
         if point == float_count {
             // Close the list of floats, if there is one, and open the list of histograms.
-            out.text.push_str(if float_count > 0 { "]" } else { "" });
+            if float_count > 0 {
+                out.text.push(']');
+            }
             out.field("histograms", raw("["));
         } else if point == 0 {
             out.field("values", raw("["));
@@ -182,23 +196,23 @@ fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) 
                 timestamped(*time, &**value).write(out);
                 1
             }
-            rest => points(&mut out.text, rest, size),
+            rest => points(&mut out.text, rest, target_len),
         };
     }
     out.text.push_str(if total > 0 { "]}" } else { "}" });
     None
 }
 
-/// Serializes the complete `data`, for embedding in another response.
-pub(super) fn data(answer: &Answer) -> JsonResult {
+/// Serializes the complete `data` object, for embedding in another response.
+pub(super) fn data_json(result: &Answer) -> JsonResult {
     to_json(|out: &mut Json| {
-        out.is_truncated |= write_data(answer, START, out.max_bytes, out).is_some();
+        out.is_truncated |= write_data(result, START, out.max_bytes, out).is_some();
         out.text.push('}');
     })
 }
 
 /// Serializes a successful response one chunk at a time, with `suffix` after the result.
-fn chunks(answer: impl Borrow<Answer>, suffix: String) -> impl Iterator<Item = Vec<u8>> {
+fn chunks(result: impl Borrow<Answer>, suffix: String) -> impl Iterator<Item = Vec<u8>> {
     let mut next = Some(START);
     std::iter::from_fn(move || {
         let position = next?;
@@ -206,7 +220,7 @@ fn chunks(answer: impl Borrow<Answer>, suffix: String) -> impl Iterator<Item = V
         if position == START {
             chunk.text.push_str(SUCCESS_PREFIX);
         }
-        next = write_data(answer.borrow(), position, CHUNK_BYTES, &mut chunk);
+        next = write_data(result.borrow(), position, CHUNK_BYTES, &mut chunk);
         if next.is_none() {
             chunk.text.push_str(&suffix);
         }
@@ -219,13 +233,13 @@ fn chunks(answer: impl Borrow<Answer>, suffix: String) -> impl Iterator<Item = V
 ///
 /// A large response is serialized twice: here to compute its length, and again while it is sent.
 pub(super) fn body(
-    answer: Answer,
+    result: Answer,
     suffix: String,
     request: &Request,
 ) -> Result<(Body, usize), ApiError> {
     let mut text = Vec::new();
     let mut length = 0;
-    for chunk in chunks(&answer, suffix.clone()) {
+    for chunk in chunks(&result, suffix.clone()) {
         request.check()?;
         if length <= MAX_BUFFERED_BYTES {
             text.extend_from_slice(&chunk);
@@ -239,12 +253,12 @@ pub(super) fn body(
     if length == text.len() {
         return Ok((Body::Bytes(Arc::new(text)), length));
     }
-    let bytes = memory_size(&answer);
-    Ok((Body::Streaming { length, chunks: Box::new(chunks(answer, suffix)) }, bytes))
+    let bytes = memory_size(&result);
+    Ok((Body::Streaming { length, chunks: Box::new(chunks(result, suffix)) }, bytes))
 }
 
-/// Estimates the memory that `answer` uses, in bytes.
-fn memory_size(answer: &Answer) -> usize {
+/// Estimates the memory that `result` uses, in bytes.
+fn memory_size(result: &Answer) -> usize {
     // A histogram sample is a time and a pointer, plus the histogram itself.
     let histogram_bytes = |value: &Distribution| size_of::<(i64, usize)>() + value.bytes();
     let sample_bytes = |sample: &InstantSample| {
@@ -259,7 +273,7 @@ fn memory_size(answer: &Answer) -> usize {
         let floats = range.floats.capacity() * size_of::<(i64, f64)>();
         size_of_val(range) + range.labels.bytes() + floats + histograms.sum::<usize>()
     };
-    match answer {
+    match result {
         Answer::Vector(samples) => samples.iter().map(sample_bytes).sum(),
         Answer::Matrix(ranges) => ranges.iter().map(range_bytes).sum(),
         _ => 0,
@@ -294,28 +308,28 @@ mod tests {
                 Sample::Float(index as f64)
             },
         };
-        let answers = [
+        let results = [
             Answer::Matrix(ranges.to_vec()),
             Answer::Matrix(Vec::new()),
             Answer::Vector((0..4).map(instant).collect()),
             Answer::Scalar { time_ms: 1_000, value: 1.5 },
             Answer::Text { time_ms: 1_000, value: "\"".to_owned() },
         ];
-        for answer in answers {
-            let complete = data(&answer).unwrap();
+        for result in results {
+            let complete = data_json(&result).unwrap();
             let json: serde_json::Value = serde_json::from_str(&complete).unwrap();
             assert!(json["result"].is_array(), "{complete}");
-            for size in [1, 40, 100, 300] {
+            for target_len in [1, 40, 100, 300] {
                 let (mut text, mut next, mut chunks) = (String::new(), Some(START), 0);
                 while let Some(position) = next {
                     let mut chunk = Json::new(usize::MAX);
-                    next = write_data(&answer, position, size, &mut chunk);
+                    next = write_data(&result, position, target_len, &mut chunk);
                     text += &chunk.text;
                     chunks += 1;
                 }
-                assert_eq!(text + "}", complete, "{size}");
+                assert_eq!(text + "}", complete, "{target_len}");
                 // With a chunk size of 1, a result that has series must be split.
-                assert!(chunks > 1 || size > 1 || !complete.contains("metric"), "{complete}");
+                assert!(chunks > 1 || target_len > 1 || !complete.contains("metric"), "{complete}");
             }
         }
     }

@@ -9,8 +9,8 @@ fn success(data: &str) -> String {
 #[test]
 fn parses_every_result_type_and_rejects_malformed_results() {
     let read = |kind: &str, result: &str| {
-        answer(&success(&format!(r#"{{"resultType":"{kind}","result":{result}}}"#)))
-            .map(|(answer, _)| answer)
+        query_result(&success(&format!(r#"{{"resultType":"{kind}","result":{result}}}"#)))
+            .map(|(query_result, _)| query_result)
     };
     let scalar = Answer::Scalar { time_ms: 5_250, value: f64::INFINITY };
     assert_eq!(read("scalar", r#"[5.25,"+Inf"]"#), Ok(scalar));
@@ -60,7 +60,7 @@ fn responses_of_the_wrong_shape_are_rejected() {
     ] {
         assert!(Shape::List.check(text).is_err(), "{text}");
     }
-    assert!(answer(&success(r#"["scalar",[1,"2"]]"#)).is_err());
+    assert!(query_result(&success(r#"["scalar",[1,"2"]]"#)).is_err());
     let parsed = error(r#"{"status":"error","errorType":"bad_data","error":"x"}"#);
     assert_eq!(parsed, Some(("bad_data".to_owned(), "x".to_owned())));
     assert_eq!(error(r#"{"error":"x"}"#), None);

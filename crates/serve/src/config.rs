@@ -2,10 +2,10 @@
 
 use crate::assets::Asset;
 use crate::auth::Auth;
-use crate::calls::{CustomEndpoints, Endpoint};
+use crate::dispatch::{CustomEndpoints, Endpoint};
 use crate::formats::Formats;
-use crate::health::NodeHealth;
-use crate::metrics::Path;
+use crate::health::HealthProvider;
+use crate::metrics::PathLabel;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(super) struct Config {
     pub(super) sum_over: SumOver,
     pub(super) auth: Auth,
     pub(super) limits: Limits,
-    pub(super) health: Option<Arc<dyn NodeHealth>>,
+    pub(super) health: Option<Arc<dyn HealthProvider>>,
     pub(super) custom_endpoints: CustomEndpoints,
     /// Whether the query API is served.
     pub(super) serves_api: bool,
@@ -35,14 +35,14 @@ pub(super) struct Config {
     pub(super) serves_alerts: bool,
     /// Whether queries are forwarded to a remote server (a backend), which may have its own rules.
     pub(super) has_backend: bool,
-    pub(super) dashboard_disabled: bool,
+    pub(super) is_dashboard_disabled: bool,
 }
 
 impl Config {
     /// Whether the dashboard is served. Without queries or rules, it would have nothing to show.
     pub(super) fn has_dashboard(&self) -> bool {
         cfg!(feature = "page")
-            && !self.dashboard_disabled
+            && !self.is_dashboard_disabled
             && (self.serves_api || self.serves_alerts)
     }
 
@@ -62,19 +62,21 @@ impl Config {
     }
 
     /// Returns the label under which the listener's metrics count requests for `path`. The label is
-    /// [`Path::Other`] if nothing is served at `path`.
-    pub(super) fn path_label(&self, path: &str) -> Path {
+    /// [`PathLabel::Other`] if nothing is served at `path`.
+    pub(super) fn path_label(&self, path: &str) -> PathLabel {
         match (self.endpoint(path), path) {
-            (Some(Endpoint::Aggregated), _) => Path::Aggregated,
-            (Some(Endpoint::Custom), _) => Path::Custom,
-            (Some(_), _) => Path::Api,
-            (None, "" | "/") => Path::Root,
-            (None, "/metrics") => Path::Metrics,
-            (None, "/health" | "/health/ready" | "/health/live") => Path::Health,
-            (None, "/stats") => Path::Stats,
-            (None, "/api/v1/events") if self.serves_alerts => Path::Events,
-            _ if self.has_dashboard() && Asset::from_path(path, "").is_some() => Path::Dashboard,
-            _ => Path::Other,
+            (Some(Endpoint::Aggregated), _) => PathLabel::Aggregated,
+            (Some(Endpoint::Custom), _) => PathLabel::Custom,
+            (Some(_), _) => PathLabel::Api,
+            (None, "" | "/") => PathLabel::Root,
+            (None, "/metrics") => PathLabel::Metrics,
+            (None, "/health" | "/health/ready" | "/health/live") => PathLabel::Health,
+            (None, "/stats") => PathLabel::Stats,
+            (None, "/api/v1/events") if self.serves_alerts => PathLabel::Events,
+            _ if self.has_dashboard() && Asset::from_path(path, "").is_some() => {
+                PathLabel::Dashboard
+            }
+            _ => PathLabel::Other,
         }
     }
 }
@@ -92,8 +94,8 @@ pub(super) struct Limits {
     /// The maximum size of a request line and its headers.
     pub(super) header_bytes: usize,
     /// The timeout from a request's first byte to its last.
-    pub(super) request_time: Duration,
-    /// The maximum number of distinct scrape responses rendered in one turn of the event loop.
+    pub(super) request_timeout: Duration,
+    /// The maximum number of distinct scrape responses rendered in one iteration of the event loop.
     pub(super) renders: usize,
 }
 
@@ -102,7 +104,7 @@ impl Default for Limits {
         Limits {
             connections: MAX_HTTP_CONNECTIONS,
             header_bytes: MAX_HTTP_HEADER_BYTES,
-            request_time: HTTP_HEADER_TIMEOUT,
+            request_timeout: HTTP_HEADER_TIMEOUT,
             renders: MAX_HTTP_RENDERS,
         }
     }
@@ -110,10 +112,10 @@ impl Default for Limits {
 
 impl Limits {
     pub(super) fn check(&self) -> Result<(), Error> {
-        let request_times = Duration::from_millis(10)..=HTTP_IDLE_TIMEOUT;
+        let request_timeouts = Duration::from_millis(10)..=HTTP_IDLE_TIMEOUT;
         check_range("connections", self.connections, &(1..=1 << 16))?;
         check_range("header_bytes", self.header_bytes, &(256..=1 << 20))?;
-        check_range("request_time", self.request_time, &request_times)?;
+        check_range("request_time", self.request_timeout, &request_timeouts)?;
         check_range("concurrent_renders", self.renders, &(1..=MAX_HTTP_PAGES))
     }
 }

@@ -1,7 +1,7 @@
 //! The parameters of a request to the query API or a custom endpoint. Parameters in a POST body
 //! take precedence over the query string, as in Go's `http.Request`.
 
-use crate::query::pairs;
+use crate::query_string::pairs;
 use tachometer_support::limits::MAX_HTTP_PARAMETERS;
 
 /// Names and values, percent-decoded.
@@ -29,16 +29,16 @@ impl Form {
     }
 
     pub(crate) fn any_value_contains(&self, text: &str) -> bool {
-        self.0.iter().any(|pair| pair.1.contains(text))
+        self.0.iter().any(|(_, value)| value.contains(text))
     }
 
     /// Returns a copy with each value replaced by `replace(name, old_value)`.
-    pub(crate) fn map(&self, replace: impl Fn(&str, &str) -> String) -> Form {
+    pub(crate) fn map(&self, mut replace: impl FnMut(&str, &str) -> String) -> Form {
         Form(self.0.iter().map(|(name, old)| (name.clone(), replace(name, old))).collect())
     }
 
     /// Returns every value of a parameter, starting with the values from the body.
     pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(move |pair| pair.0 == name).map(|pair| &*pair.1)
+        self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 }

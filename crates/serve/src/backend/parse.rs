@@ -22,7 +22,7 @@ impl Shape {
     /// Checks that `text` is a successful response of this shape.
     pub(crate) fn check(self, text: &str) -> Result<(), String> {
         let check = |data: Json<'_>, _: &Allowance| match self {
-            Shape::QueryResult => result(data).map(drop),
+            Shape::QueryResult => result_fields(data).map(drop),
             Shape::List => list(data, "data").map(drop),
             Shape::Object => members(data, "data").map(drop),
         };
@@ -55,7 +55,8 @@ fn parse_success<T>(
     read: impl FnOnce(Json<'_>, &Allowance) -> Result<T, String>,
 ) -> Result<(T, Option<String>), String> {
     let document = Document::parse(text.as_bytes()).map_err(parse_error)?;
-    let (root, allowance) = (document.root(), Allowance::for_input(text.len(), 0));
+    let root = document.root();
+    let allowance = Allowance::for_input(text.len(), 0);
     let status = string(field(root, "status")?, "status")?;
     let mut partial_reason = None;
     for warning in optional_list(root, "warnings")? {
@@ -126,37 +127,35 @@ fn read_all<'a, T>(
 ) -> Result<Vec<T>, String> {
     let count = items.clone().count();
     allowance.take(count.saturating_mul(size_of::<T>()))?;
-    let mut all = Vec::with_capacity(count);
+    let mut values = Vec::with_capacity(count);
     for item in items {
-        all.push(read(item)?);
+        values.push(read(item)?);
     }
-    Ok(all)
+    Ok(values)
 }
 
 /// Returns the `resultType` and the `result` of a query response.
-fn result(data: Json<'_>) -> Result<(&str, Items<'_>), String> {
+fn result_fields(data: Json<'_>) -> Result<(&str, Items<'_>), String> {
     Ok((string(field(data, "resultType")?, "resultType")?, list(field(data, "result")?, "result")?))
 }
 
 /// Parses the result of a query. If the result is partial, also returns the reason.
-pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
+pub(super) fn query_result(text: &str) -> Result<(Answer, Option<String>), String> {
     parse_success(text, |data, allowance| {
-        let (kind, result) = result(data)?;
+        let (kind, items) = result_fields(data)?;
+        let sample = |series| instant_sample(series, allowance);
+        let range = |series| sample_range(series, allowance);
         Ok(match kind {
             "scalar" => {
-                let (time_ms, value) = point(result)?;
+                let (time_ms, value) = point(items)?;
                 Answer::Scalar { time_ms, value: number(value)? }
             }
             "string" => {
-                let (time_ms, value) = point(result)?;
+                let (time_ms, value) = point(items)?;
                 Answer::Text { time_ms, value: string(value, "the result")?.to_owned() }
             }
-            "vector" => Answer::Vector(read_all(result, allowance, |series| {
-                instant_sample(series, allowance)
-            })?),
-            "matrix" => Answer::Matrix(read_all(result, allowance, |series| {
-                sample_range(series, allowance)
-            })?),
+            "vector" => Answer::Vector(read_all(items, allowance, sample)?),
+            "matrix" => Answer::Matrix(read_all(items, allowance, range)?),
             other => return Err(format!("{other:.30?} is not a result type")),
         })
     })
@@ -254,9 +253,9 @@ pub(super) fn names(text: &str) -> Result<Vec<String>, String> {
 pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
     const KINDS: [&str; 6] = ["counter", "gauge", "histogram", "summary", "info", "stateset"];
     let read = |data: Json<'_>, allowance: &Allowance| {
-        let mut all = Vec::new();
+        let mut values = Vec::new();
         for (metric, entries) in members(data, "data")? {
-            all.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
+            values.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
                 // Each entry gets its own copy of the metric's name.
                 allowance.take(metric.len())?;
                 let text =
@@ -264,15 +263,15 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
                 let kind = string(field(entry, "type")?, "type")?;
                 Ok(Metadata {
                     metric: metric.to_owned(),
-                    kind: KINDS.into_iter().find(|known| *known == kind).unwrap_or("unknown"),
+                    kind: KINDS.into_iter().find(|name| *name == kind).unwrap_or("unknown"),
                     help: text("help")?.to_owned(),
                     unit: text("unit")?.to_owned(),
                 })
             })?);
         }
-        Ok(all)
+        Ok(values)
     };
-    parse_success(text, read).map(|(all, _)| all)
+    parse_success(text, read).map(|(values, _)| values)
 }
 
 #[cfg(test)]
