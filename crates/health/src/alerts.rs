@@ -19,7 +19,7 @@ pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 struct Candidate<'a> {
     state: HealthState,
     since_ms: i64,
-    /// The position among all candidates in rule order, which breaks ties when they are sorted.
+    /// The original position in the candidate's list, which keeps ties in rule order.
     position: usize,
     group: &'a Group,
     rule: &'a Rule,
@@ -51,8 +51,8 @@ struct Candidates<'a> {
 struct Components<'a, 'b> {
     /// The components that appear in every report.
     declared_components: &'a BTreeSet<String>,
-    found: BTreeMap<&'b str, Candidates<'b>>,
-    /// The number of components in `found` that are neither declared nor `other`.
+    by_name: BTreeMap<&'b str, Candidates<'b>>,
+    /// The number of components in `by_name` that are neither declared nor `other`.
     undeclared_count: usize,
 }
 
@@ -62,23 +62,22 @@ impl<'b> Components<'_, 'b> {
     /// `name` is `None`, this returns the candidates of the component named `other`.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
-        let exists = self.found.contains_key(name) || self.declared_components.contains(name);
-        // One place within the limit is reserved for `other`.
-        let has_capacity =
-            self.declared_components.len() + self.undeclared_count + 1 < MAX_HEALTH_COMPONENTS;
-        let fits = exists || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
-        let name = if fits { name } else { OTHER };
-        if !exists && fits && name != OTHER {
+        let exists = self.by_name.contains_key(name) || self.declared_components.contains(name);
+        if !exists && name != OTHER {
+            // One place within the limit is reserved for `other`.
+            let count = self.declared_components.len() + self.undeclared_count + 1;
+            if count >= MAX_HEALTH_COMPONENTS || name.len() > MAX_HEALTH_NAME_BYTES {
+                return (self.by_name.entry(OTHER).or_default(), false);
+            }
             self.undeclared_count += 1;
         }
-        (self.found.entry(name).or_default(), fits)
+        (self.by_name.entry(name).or_default(), true)
     }
 }
 
 /// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
-/// `declared_components` has the components that appear in every report. `failing_since` holds the
-/// rules that failed in the previous evaluation, and is updated to hold those that failed in this
-/// one.
+/// `declared_components` has the components that appear in every report. `failing_since` is carried
+/// over from the previous evaluation, and is updated.
 pub(super) fn summarize(
     rules: &Rules,
     now_ms: i64,
@@ -90,15 +89,15 @@ pub(super) fn summarize(
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
     let mut components =
-        Components { declared_components, found: BTreeMap::new(), undeclared_count: 0 };
+        Components { declared_components, by_name: BTreeMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     let has_silences = rules.silences().next().is_some();
-    let mut position = 0;
-    let worst_alert = &mut summary.worst_alert;
-    let groups = tachometer_rules::status::groups(rules).iter().zip(rules.status());
-    for (group_state, (file, group, statuses)) in groups {
-        let states = group_state.rules.iter().zip(statuses);
-        for (index, (rule, (rule_state, status))) in group.rules().iter().zip(states).enumerate() {
+
+    for group_state in tachometer_rules::status::groups(rules) {
+        let group = &*group_state.group;
+        for (index, (rule, rule_state)) in group.rules().iter().zip(&group_state.rules).enumerate()
+        {
+            let status = &rule_state.status;
             // List the rule's component even if it has no alerts. This is impossible if the label
             // is a template (`{{ … }}`), so such a component is only listed through its alerts.
             let component_label = rule.labels().find(|(name, _)| *name == "component");
@@ -114,15 +113,15 @@ pub(super) fn summarize(
             }
             if let Some(error) = &status.last_error {
                 counts.failing_rules += 1;
-                let key = (file.to_owned(), group.name().to_owned(), index);
+                let key = (group_state.file.clone(), group.name().to_owned(), index);
                 let since_ms =
                     failing_since.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
                 still_failing.insert(key, since_ms);
                 let kind = Kind::Failure(error);
                 let state = HealthState::Warning;
-                let issue = Candidate { state, since_ms, position, group, rule, kind };
-                components.get_or_insert(Some(METRICS)).0.issues.push(issue);
-                position += 1;
+                let (component, _) = components.get_or_insert(Some(METRICS));
+                let position = component.issues.len();
+                component.issues.push(Candidate { state, since_ms, position, group, rule, kind });
             }
             for alert in rule_state.alerts.values() {
                 let (component, fits) = components.get_or_insert(alert.labels.get("component"));
@@ -142,20 +141,20 @@ pub(super) fn summarize(
                         (&mut component.informational, &mut counts.informational)
                     }
                     AlertState::Firing => {
-                        *worst_alert = state.max(*worst_alert);
+                        summary.worst_alert = summary.worst_alert.max(state);
                         (&mut component.issues, &mut counts.firing)
                     }
                 };
                 *count += 1;
                 counts.unknown_severities += usize::from(severity_state.is_none());
-                let (since_ms, kind) = (alert.active_at_ms, Kind::Alert(alert));
-                list.push(Candidate { state, since_ms, position, group, rule, kind });
-                position += 1;
+                let since_ms = alert.active_at_ms;
+                let kind = Kind::Alert(alert);
+                list.push(Candidate { state, since_ms, position: list.len(), group, rule, kind });
             }
         }
     }
     *failing_since = still_failing;
-    for (name, candidates) in components.found {
+    for (name, candidates) in components.by_name {
         summary.components.push(candidates.into_report(name));
     }
     summary
@@ -183,17 +182,17 @@ fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
     let order = |candidate: &Candidate<'_>| {
         (Reverse(candidate.state), candidate.since_ms, candidate.position)
     };
-    let left_out = candidates.len().saturating_sub(MAX_HEALTH_ISSUES);
-    if left_out > 0 {
+    let omitted = candidates.len().saturating_sub(MAX_HEALTH_ISSUES);
+    if omitted > 0 {
         candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, order);
         candidates.truncate(MAX_HEALTH_ISSUES);
     }
     candidates.sort_unstable_by_key(order);
-    (candidates.iter().map(build_issue).collect(), left_out)
+    (candidates.iter().map(build_issue).collect(), omitted)
 }
 
 fn build_issue(candidate: &Candidate<'_>) -> Issue {
-    let (group, rule) = (candidate.group, candidate.rule);
+    let Candidate { group, rule, .. } = candidate;
     let mut issue_rule = IssueRule {
         group: truncate_text(group.name()),
         name: truncate_text(rule.name()),
@@ -204,14 +203,16 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
         Kind::Alert(alert) => alert,
         Kind::Failure(error) => {
             let (rule, group) = (rule.name(), group.name());
-            let what = format!("rule {rule:?} of group {group:?} cannot be evaluated: {error}");
-            let issue = Issue::new(&what, candidate.state, candidate.since_ms);
+            let description =
+                format!("rule {rule:?} of group {group:?} cannot be evaluated: {error}");
+            let issue = Issue::new(&description, candidate.state, candidate.since_ms);
             return Issue { rule: Some(issue_rule), ..issue };
         }
     };
     issue_rule.severity = alert.labels.get("severity").map(truncate_text);
     let annotation = |name: &str| alert.annotations.get(name);
-    let what = annotation("summary").or_else(|| annotation("description")).unwrap_or(rule.name());
+    let description =
+        annotation("summary").or_else(|| annotation("description")).unwrap_or(rule.name());
     let is_user_label = |name: &str| !["alertname", "component", "severity"].contains(&name);
     let labels = alert.labels.iter().filter(|(name, _)| is_user_label(name)).take(MAX_LABELS);
     let threshold = tachometer_rules::status::threshold(rule);
@@ -220,7 +221,7 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
         threshold: threshold.map(|(operator, value)| Threshold { operator, value }),
         labels: labels.map(|(name, value)| (truncate_text(name), truncate_text(value))).collect(),
         rule: Some(issue_rule),
-        ..Issue::new(what, candidate.state, candidate.since_ms)
+        ..Issue::new(description, candidate.state, candidate.since_ms)
     }
 }
 

@@ -107,8 +107,8 @@ impl HealthBuilder {
     pub fn start(mut self, engine: &Engine) -> Result<Health, Error> {
         self.validate()?;
         if !engine.is_running() {
-            let why = "health needs the snapshots of a running engine; start an engine first";
-            return Err(Error::NotRunning(why));
+            let reason = "health needs the snapshots of a running engine; start an engine first";
+            return Err(Error::NotRunning(reason));
         }
         let metrics = HealthMetrics::register(engine.registry(), &mut self.checks)?;
         let intervals: Vec<_> = self.checks.iter().map(|check| check.interval).collect();
@@ -130,7 +130,8 @@ impl HealthBuilder {
         // is a thread that calls `run` repeatedly, and waits for the returned delay in between.
         // With a manual clock, `self.check_fns` is empty by now, so no thread is started.
         for (index, mut check_fn) in self.check_fns.into_iter().enumerate() {
-            let (shared, interval) = (shared.clone(), intervals[index]);
+            let shared = shared.clone();
+            let interval = intervals[index];
             let run = move || {
                 shared.run_check(index, &mut check_fn);
                 Some(interval)
@@ -182,10 +183,10 @@ impl HealthBuilder {
             return invalid("rules_every", reason);
         }
         // One place within the component limit is reserved for the component `other`.
-        let declared = self.components.iter().filter(|name| *name != OTHER).count();
+        let declared_count = self.components.iter().filter(|name| *name != OTHER).count();
         let (what, limit, advice) = if self.checks.len() > MAX_HEALTH_CHECKS {
             ("health checks", MAX_HEALTH_CHECKS, "combine several checks into one")
-        } else if declared >= MAX_HEALTH_COMPONENTS {
+        } else if declared_count >= MAX_HEALTH_COMPONENTS {
             ("components", MAX_HEALTH_COMPONENTS, "combine several components into one")
         } else {
             return Ok(());

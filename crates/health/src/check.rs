@@ -96,9 +96,9 @@ fn panic_message(panic: &(dyn Any + Send)) -> &str {
 /// A call that has not returned yet.
 #[derive(Debug)]
 struct RunningCall {
-    started: Moment,
+    started_at: Moment,
     /// Whether the call has already been counted as a timeout.
-    timed_out: bool,
+    has_timed_out: bool,
 }
 
 /// The state of a check, without its function.
@@ -109,7 +109,7 @@ pub(super) struct Check {
     pub(super) interval: Duration,
     pub(super) timeout: Duration,
     /// The call in progress, if any.
-    running: Option<RunningCall>,
+    running_call: Option<RunningCall>,
     /// The latest result. It has no state until the check first returns or times out.
     pub(super) report: CheckReport,
     /// `None` if self-monitoring is disabled.
@@ -124,12 +124,12 @@ impl Check {
         timeout: Duration,
     ) -> Check {
         let report = CheckReport { name, ..CheckReport::default() };
-        Check { component, interval, timeout, running: None, report, metrics: None }
+        Check { component, interval, timeout, running_call: None, report, metrics: None }
     }
 
     /// Records that a call of the check starts.
     pub(super) fn begin(&mut self, now: Moment) {
-        self.running = Some(RunningCall { started: now, timed_out: false });
+        self.running_call = Some(RunningCall { started_at: now, has_timed_out: false });
         self.report.runs += 1;
     }
 
@@ -137,19 +137,20 @@ impl Check {
     /// always too slow would appear healthy most of the time.
     pub(super) fn finish(&mut self, now: Moment, outcome: CheckOutcome, panicked: bool) {
         self.poll_timeout(now);
-        let Some(call) = self.running.take() else { return };
-        let took = now.elapsed.saturating_sub(call.started.elapsed);
+        let Some(call) = self.running_call.take() else { return };
+        let duration = now.elapsed.saturating_sub(call.started_at.elapsed);
         self.report.panics += u64::from(panicked);
         self.report.answered_at_ms = Some(unix_ms(now));
-        self.report.took = Some(took);
+        self.report.took = Some(duration);
         if let Some(metrics) = &self.metrics {
-            metrics.duration.record_duration(took);
+            metrics.duration.record_duration(duration);
             metrics.panics.add(panicked.into());
         }
         let timeout = self.timeout;
-        if took > timeout {
-            let what = format!("the check took {took:?}, which exceeds its timeout of {timeout:?}");
-            self.record(CheckOutcome::failing(what), call.started);
+        if duration > timeout {
+            let what =
+                format!("the check took {duration:?}, which exceeds its timeout of {timeout:?}");
+            self.record(CheckOutcome::failing(what), call.started_at);
         } else {
             self.record(outcome, now);
         }
@@ -159,27 +160,27 @@ impl Check {
     /// first time for each call.
     pub(super) fn poll_timeout(&mut self, now: Moment) -> bool {
         let timeout = self.timeout;
-        let Some(call) = &mut self.running else { return false };
-        if call.timed_out || now.elapsed.saturating_sub(call.started.elapsed) <= timeout {
+        let Some(call) = &mut self.running_call else { return false };
+        if call.has_timed_out || now.elapsed.saturating_sub(call.started_at.elapsed) <= timeout {
             return false;
         }
-        call.timed_out = true;
-        let started = call.started;
+        call.has_timed_out = true;
+        let started_at = call.started_at;
         self.report.timeouts += 1;
         if let Some(metrics) = &self.metrics {
             metrics.timeouts.inc();
         }
         let what = format!("the check has not returned for more than {timeout:?}");
-        self.record(CheckOutcome::failing(what), started);
+        self.record(CheckOutcome::failing(what), started_at);
         true
     }
 
-    /// Stores an outcome. If the state changes, `onset` becomes the time at which the new state
+    /// Stores an outcome. If the state changes, `changed_at` becomes the time at which the new state
     /// began.
-    fn record(&mut self, outcome: CheckOutcome, onset: Moment) {
+    fn record(&mut self, outcome: CheckOutcome, changed_at: Moment) {
         if self.report.state != Some(outcome.state) {
             self.report.state = Some(outcome.state);
-            self.report.since_ms = Some(unix_ms(onset));
+            self.report.since_ms = Some(unix_ms(changed_at));
         }
         self.report.what = outcome.what;
         self.report.value = outcome.value;
@@ -197,8 +198,8 @@ impl Check {
 }
 
 /// Returns the wall-clock time in Unix milliseconds.
-pub(super) fn unix_ms(at: Moment) -> i64 {
-    i64::try_from(at.unix.as_millis()).unwrap_or(i64::MAX)
+pub(super) fn unix_ms(moment: Moment) -> i64 {
+    i64::try_from(moment.unix.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -12,12 +12,12 @@
 mod alerts;
 mod builder;
 mod check;
+mod engine_state;
 mod metrics;
 pub mod probe;
 mod report;
 mod rollup;
 mod shared;
-mod vitals;
 
 pub use builder::HealthBuilder;
 pub use check::CheckOutcome;
@@ -78,7 +78,16 @@ impl Health {
     /// If a check never returns, neither does this method. A check that exceeds its timeout
     /// according to the engine's clock is failing, as usual.
     pub fn run_checks(&self) {
-        self.shared.run_checks();
+        if self.shared.engine.is_inherited() {
+            return;
+        }
+
+        // Return at once if the checks are already running. Waiting would deadlock if a check
+        // itself calls this method.
+        let Some(mut check_fns) = self.shared.check_fns.try_lock() else { return };
+        for (index, check_fn) in check_fns.iter_mut().enumerate() {
+            self.shared.run_check(index, check_fn);
+        }
     }
 
     /// Returns the current report as a single line of JSON, as served at `/health`. This is useful
@@ -88,7 +97,7 @@ impl Health {
     /// since the last request are not serialized again.
     pub fn to_json(&self) -> String {
         let with_details = true;
-        let (_, json) = self.shared.report_with_json(with_details);
+        let (_, json) = probe::report_with_json(self, with_details);
         json
     }
 }

@@ -1,13 +1,13 @@
 //! Combines the results of rules and checks, and their freshness, into a state for each component.
-//! This module reads no clock: the caller passes in the current time, as part of [`Vitals`].
+//! This module reads no clock: the caller passes in the current time, as part of [`EngineState`].
 //!
 //! A [`PreparedReport`] is built after a change and shared by all requests until the next change.
 //! It omits the values that differ for each request, such as the current time and ages.
 
 use super::METRICS;
 use super::check::{Check, unix_ms};
+use super::engine_state::{EngineState, is_late};
 use super::report::{ComponentReport, DegradationReport, HealthState, Issue, RulesReport};
-use super::vitals::{Vitals, is_late};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -23,12 +23,12 @@ pub(super) struct RollUp {
     pub(super) checks: Vec<Check>,
     pub(super) rule_summary: Option<RuleSummary>,
     /// The expected interval between rule evaluations, if the application declared one.
-    pub(super) rules_every: Option<Duration>,
+    pub(super) rules_interval: Option<Duration>,
     /// The state of each component and the time at which that state began, in Unix milliseconds.
     /// The entry with the empty name holds the overall status.
     state_since: BTreeMap<String, (HealthState, i64)>,
     /// The last report. It is dropped when the results of rules or checks change.
-    prepared: Option<(CacheKey, Arc<PreparedReport>)>,
+    cached_report: Option<Arc<PreparedReport>>,
 }
 
 /// The result of the latest rule evaluation.
@@ -46,19 +46,19 @@ pub(super) struct RuleSummary {
 }
 
 impl RuleSummary {
-    pub(super) fn age(&self, vitals: &Vitals) -> Duration {
-        vitals.now.elapsed.saturating_sub(self.elapsed)
+    pub(super) fn age(&self, engine: &EngineState) -> Duration {
+        engine.now.elapsed.saturating_sub(self.elapsed)
     }
 }
 
 /// The inputs of a prepared report, apart from the results of rules and checks. The report is
 /// reused while these inputs stay equal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct CacheKey {
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct ReportInputs {
     engine_state: &'static str,
     /// The reason the node is still starting, if it is.
-    startup_reason: Option<String>,
-    rules_late: bool,
+    pub(super) startup_reason: Option<String>,
+    pub(super) are_rules_late: bool,
     degradations: Vec<Degradation>,
 }
 
@@ -71,9 +71,7 @@ pub(super) struct PreparedReport {
     pub(super) readiness: HealthState,
     pub(super) degraded: Vec<DegradationReport>,
     pub(super) since_ms: i64,
-    /// The reason the node is still starting, if it is.
-    pub(super) startup_reason: Option<String>,
-    pub(super) rules_late: bool,
+    pub(super) inputs: ReportInputs,
     pub(super) rule_counts: Option<RulesReport>,
     pub(super) components: Vec<ComponentReport>,
     /// The JSON of `components`, serialized on first use.
@@ -102,18 +100,14 @@ impl RollUp {
     pub(super) fn new(
         declared_components: BTreeSet<String>,
         checks: Vec<Check>,
-        rules_every: Option<Duration>,
+        rules_interval: Option<Duration>,
     ) -> RollUp {
-        RollUp {
-            declared_components: Arc::new(declared_components),
-            checks,
-            rules_every,
-            ..RollUp::default()
-        }
+        let declared_components = Arc::new(declared_components);
+        RollUp { declared_components, checks, rules_interval, ..RollUp::default() }
     }
 
     pub(super) fn invalidate(&mut self) {
-        self.prepared = None;
+        self.cached_report = None;
     }
 
     /// Stores a new rule summary and returns the previous one. The prepared report stays valid if
@@ -121,70 +115,72 @@ impl RollUp {
     #[cfg(feature = "rules")]
     pub(super) fn set_rule_summary(&mut self, summary: RuleSummary) -> Option<RuleSummary> {
         let evaluated_at_ms = summary.counts.evaluated_at_ms;
-        let unchanged = self.rule_summary.as_ref().is_some_and(|previous| {
+        let is_unchanged = self.rule_summary.as_ref().is_some_and(|previous| {
             previous.components == summary.components
                 && previous.worst_alert == summary.worst_alert
                 && RulesReport { evaluated_at_ms, ..previous.counts } == summary.counts
         });
-        if !unchanged {
+        if !is_unchanged {
             self.invalidate();
         }
         self.rule_summary.replace(summary)
     }
 
-    /// Returns the current report. `onset_ms` becomes the start time of any state that has changed.
-    pub(super) fn prepare(&mut self, vitals: &Vitals, onset_ms: i64) -> Arc<PreparedReport> {
+    /// Returns the current report. `changed_at_ms` becomes the start time of any state that has changed.
+    pub(super) fn prepare(
+        &mut self,
+        engine: &EngineState,
+        changed_at_ms: i64,
+    ) -> Arc<PreparedReport> {
         for check in &mut self.checks {
-            if check.poll_timeout(vitals.now) {
-                self.prepared = None;
+            if check.poll_timeout(engine.now) {
+                self.cached_report = None;
             }
         }
-        let interval = self.rules_every.unwrap_or(vitals.interval).max(vitals.min_rules_interval);
-        let is_overdue = |summary: &RuleSummary| is_late(summary.age(vitals), interval);
-        let key = CacheKey {
-            engine_state: vitals.status.state(),
-            startup_reason: self.startup_reason(vitals),
+        let interval =
+            self.rules_interval.unwrap_or(engine.interval).max(engine.min_rules_interval);
+        let is_overdue = |summary: &RuleSummary| is_late(summary.age(engine), interval);
+        let inputs = ReportInputs {
+            engine_state: engine.status.state(),
+            startup_reason: self.startup_reason(engine),
             // If the engine is late or has stopped, that is the cause, so do not also report the
             // rules as late.
-            rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_overdue),
-            degradations: vitals.degradations.clone(),
+            are_rules_late: !engine.is_stale()
+                && self.rule_summary.as_ref().is_some_and(is_overdue),
+            degradations: engine.degradations.clone(),
         };
-        if let Some((cached, prepared)) = &self.prepared
-            && *cached == key
-        {
-            return prepared.clone();
-        }
-        let prepared = Arc::new(self.build(&key, interval, vitals, onset_ms));
-        self.prepared = Some((key, prepared.clone()));
-        prepared
+        let report = match self.cached_report.take() {
+            Some(report) if report.inputs == inputs => report,
+            _ => Arc::new(self.build(inputs, interval, engine, changed_at_ms)),
+        };
+        self.cached_report = Some(report.clone());
+        report
     }
 
     /// Returns why the node is still starting: the engine, the rules or a check has no result yet.
     /// An engine that is late or has stopped does not count as starting.
-    fn startup_reason(&self, vitals: &Vitals) -> Option<String> {
-        if vitals.is_stale() {
+    fn startup_reason(&self, engine: &EngineState) -> Option<String> {
+        if engine.is_stale() {
             return None;
         }
-        if vitals.generation.is_none() {
+        if engine.generation.is_none() {
             return Some("the first snapshot has not been taken yet".to_owned());
         }
-        if self.rules_every.is_some() && self.rule_summary.is_none() {
+        if self.rules_interval.is_some() && self.rule_summary.is_none() {
             return Some("rules have not been evaluated yet".to_owned());
         }
         let check = self.checks.iter().find(|check| check.report.state.is_none())?;
-        Some(format!(
-            "the check {:?} of {:?} has not returned yet",
-            check.report.name, check.component
-        ))
+        let Check { component, report, .. } = check;
+        Some(format!("the check {:?} of {component:?} has not returned yet", report.name))
     }
 
     /// Builds a report. `interval` is the expected time between rule evaluations.
     fn build(
         &mut self,
-        key: &CacheKey,
+        inputs: ReportInputs,
         interval: Duration,
-        vitals: &Vitals,
-        onset_ms: i64,
+        engine: &EngineState,
+        changed_at_ms: i64,
     ) -> PreparedReport {
         let mut by_name: BTreeMap<&str, ComponentReport> = BTreeMap::new();
         let from_rules = self.rule_summary.iter().flat_map(|summary| &summary.components);
@@ -195,21 +191,25 @@ impl RollUp {
         let mut readiness =
             self.rule_summary.as_ref().map(|summary| summary.worst_alert).unwrap_or_default();
         for check in &self.checks {
-            readiness = readiness.max(check.issue().map(|issue| issue.state).unwrap_or_default());
+            readiness = readiness.max(check.report.state.unwrap_or_default());
             let component = get_or_insert(&mut by_name, &check.component);
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
         let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
-        if let Some(what) = vitals.stale_reason() {
+        if let Some(what) = engine.stale_reason() {
             readiness = HealthState::Failing;
-            issues.push(Issue::new(&what, HealthState::Failing, vitals.stale_since_ms(onset_ms)));
+            issues.push(Issue::new(
+                &what,
+                HealthState::Failing,
+                engine.stale_since_ms(changed_at_ms),
+            ));
         }
-        for Degradation { what, since, .. } in &key.degradations {
+        for Degradation { what, since, .. } in &inputs.degradations {
             issues.push(Issue::new(what, HealthState::Warning, unix_ms(*since)));
         }
         let counts = self.rule_summary.as_ref().map(|summary| summary.counts);
-        if key.rules_late
+        if inputs.are_rules_late
             && let Some(counts) = counts
         {
             let what = format!(
@@ -225,18 +225,17 @@ impl RollUp {
             component.no_data &= component.checks.is_empty() && component.name != METRICS;
             status = status.max(component.state);
         }
-        if key.startup_reason.is_some() {
+        if inputs.startup_reason.is_some() {
             status = HealthState::Failing;
         }
-        let since_ms = self.update_since(&mut components, status, onset_ms);
-        let degradations = key.degradations.iter().take(MAX_HEALTH_ISSUES);
+        let since_ms = self.update_since(&mut components, status, changed_at_ms);
+        let degradations = inputs.degradations.iter().take(MAX_HEALTH_ISSUES);
         PreparedReport {
             status,
             readiness,
             degraded: degradations.map(DegradationReport::new).collect(),
             since_ms,
-            startup_reason: key.startup_reason.clone(),
-            rules_late: key.rules_late,
+            inputs,
             rule_counts: counts,
             components,
             json: OnceLock::new(),
@@ -249,13 +248,14 @@ impl RollUp {
         &mut self,
         components: &mut [ComponentReport],
         status: HealthState,
-        onset_ms: i64,
+        changed_at_ms: i64,
     ) -> i64 {
         let previous = std::mem::take(&mut self.state_since);
         let mut update = |name: &str, state: HealthState| {
-            let unchanged =
-                previous.get(name).filter(|(previous_state, _)| *previous_state == state);
-            let since_ms = unchanged.map_or(onset_ms, |(_, since_ms)| *since_ms);
+            let since_ms = match previous.get(name) {
+                Some(&(previous_state, since_ms)) if previous_state == state => since_ms,
+                _ => changed_at_ms,
+            };
             self.state_since.insert(name.to_owned(), (state, since_ms));
             since_ms
         };

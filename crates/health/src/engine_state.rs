@@ -10,7 +10,7 @@ use tachometer_engine::runtime::{EngineHandle, EngineStatus, LATE_INTERVALS};
 
 /// The state of the engine at one moment.
 #[derive(Clone, Debug)]
-pub(super) struct Vitals {
+pub(super) struct EngineState {
     pub(super) now: Moment,
     pub(super) status: EngineStatus,
     pub(super) interval: Duration,
@@ -27,9 +27,11 @@ pub(super) struct Vitals {
     pub(super) min_rules_interval: Duration,
 }
 
-impl Vitals {
-    pub(super) fn new(engine: &EngineHandle) -> Vitals {
-        let (now, latest, interval) = (engine.now(), engine.latest(), engine.interval());
+impl EngineState {
+    pub(super) fn new(engine: &EngineHandle) -> EngineState {
+        let now = engine.now();
+        let latest = engine.latest();
+        let interval = engine.interval();
         let generation = (latest.generation() > 0).then_some(latest.generation());
         let age = generation.map(|_| now.elapsed.saturating_sub(latest.elapsed()));
         let mut status = engine.current_status();
@@ -44,7 +46,7 @@ impl Vitals {
         }
         let min_rules_interval =
             if has_manual_clock { Duration::ZERO } else { Processor::now().rules_step };
-        Vitals {
+        EngineState {
             now,
             status,
             interval,
@@ -57,8 +59,8 @@ impl Vitals {
     }
 
     /// Returns the state of an engine that was dropped, or that belongs to a parent process.
-    pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
-        Vitals {
+    pub(super) fn stopped(now: Moment, interval: Duration) -> EngineState {
+        EngineState {
             now,
             status: EngineStatus::Stopped,
             interval,
@@ -76,7 +78,7 @@ impl Vitals {
     }
 
     /// Describes why the engine is not taking snapshots on time. Returns `None` if it is on time.
-    pub(super) fn why(&self) -> Option<String> {
+    pub(super) fn describe_problem(&self) -> Option<String> {
         match (self.status, self.age) {
             (EngineStatus::Late(_), Some(age)) if self.has_manual_clock => Some(format!(
                 "the latest snapshot is {:.3} s old (the interval is {:.3} s); the engine has a \
@@ -89,7 +91,7 @@ impl Vitals {
     }
 
     /// Describes why the data is stale, or returns `None` if it is fresh. Unlike the text of
-    /// [`why`](Self::why), this text does not vary with time, so a cached report can contain it.
+    /// [`Self::describe_problem`], this text does not vary with time, so a cached report can contain it.
     pub(super) fn stale_reason(&self) -> Option<String> {
         match self.status {
             EngineStatus::Late(_) => Some(format!(
@@ -97,7 +99,7 @@ impl Vitals {
                 self.interval
             )),
             EngineStatus::Died | EngineStatus::Stopped => {
-                self.status.why(self.interval).map(|why| format!("the data is stale: {why}"))
+                self.status.why(self.interval).map(|reason| format!("the data is stale: {reason}"))
             }
             EngineStatus::Running | EngineStatus::Manual => None,
         }
