@@ -16,11 +16,11 @@
 //! use tachometer::{Engine, Health, ManualClock, Registry};
 //! let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
 //! let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start()?;
-//! let (interval, time_limit) = (Duration::from_secs(10), Duration::from_secs(1));
+//! let (interval, timeout) = (Duration::from_secs(10), Duration::from_secs(1));
 //! let mut free = vec![0.5, 0.04].into_iter(); // a real check would query the system
 //! let health = Health::builder()
 //!     .component("ledger")
-//!     .check("storage", "disk space", interval, time_limit, move || match free.next().unwrap_or_default() {
+//!     .check("storage", "disk space", interval, timeout, move || match free.next().unwrap_or_default() {
 //!         free if free < 0.05 => CheckOutcome::critical("the disk is almost full").value(free).threshold("<", 0.05),
 //!         free => CheckOutcome::healthy().value(free),
 //!     })
@@ -34,7 +34,7 @@
 //! engine.refresh();
 //! health.run_checks();
 //! let report = health.report();
-//! let storage = report.component("storage").ok_or("there is one")?;
+//! let storage = report.component("storage").ok_or("no such component")?;
 //! assert_eq!((storage.state, storage.since_ms), (HealthState::Critical, 1_700_000_003_000));
 //! assert_eq!(storage.issues[0].what, "the disk is almost full");
 //!

@@ -14,9 +14,9 @@
 //! use tachometer::query::{Answer, Distribution, Labels, Matcher, Query, QueryError, Sample, Series, Settings, Source};
 //!
 //! /// A counter that rises by ten a second.
-//! struct Rising(Labels);
+//! struct RisingCounter(Labels);
 //!
-//! impl Series for Rising {
+//! impl Series for RisingCounter {
 //!     fn labels(&self) -> &Labels {
 //!         &self.0
 //!     }
@@ -27,16 +27,16 @@
 //!     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
 //! }
 //!
-//! struct One(Arc<Rising>);
+//! struct SingleSeries(Arc<RisingCounter>);
 //!
-//! impl Source for One {
+//! impl Source for SingleSeries {
 //!     fn select(&self, matchers: &[Matcher], _: i64, _: i64) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-//!         let taken = matchers.iter().all(|matcher| matcher.matches(self.0.labels()));
-//!         Ok(taken.then(|| self.0.clone() as Arc<dyn Series>).into_iter().collect())
+//!         let is_match = matchers.iter().all(|matcher| matcher.matches(self.0.labels()));
+//!         Ok(is_match.then(|| self.0.clone() as Arc<dyn Series>).into_iter().collect())
 //!     }
 //! }
 //!
-//! let source = One(Arc::new(Rising(Labels::new([("__name__", "commits_total"), ("node", "n1")]))));
+//! let source = SingleSeries(Arc::new(RisingCounter(Labels::new([("__name__", "commits_total"), ("node", "n1")]))));
 //! let query = Query::parse("sum by (node) (rate(commits_total[1m]))")?;
 //! let Answer::Vector(samples) = query.instant(&source, 600_000, &Settings::default())? else { unreachable!() };
 //! assert_eq!(samples[0].labels.to_string(), r#"{node="n1"}"#);

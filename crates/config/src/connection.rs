@@ -65,10 +65,10 @@ impl ConnectionKeys {
     /// are set together.
     pub(super) fn check(&self, path: &[&str]) -> Result<(), KeyError> {
         let key = |name| key_in(path, name);
-        let has_whole_identity = self.client_certificate.is_some() == self.client_key.is_some();
+        let is_identity_complete = self.client_certificate.is_some() == self.client_key.is_some();
         for (first, second, is_complete) in [
             (key("user"), key("password"), self.user.is_some() == self.password.is_some()),
-            (key("client_certificate"), key("client_key"), has_whole_identity),
+            (key("client_certificate"), key("client_key"), is_identity_complete),
         ] {
             if !is_complete {
                 let reason = format!("expected both `{first}` and `{second}`, or neither");

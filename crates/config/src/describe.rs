@@ -70,11 +70,7 @@ impl Config {
         }
         let limit = recording.family_limit;
         let every = recording.sample_every;
-        let _ = write!(
-            line,
-            "; {limit} series per family; sampled metrics record one event in {every}"
-        );
-        line
+        format!("{line}; {limit} series per family; sampled metrics record one event in {every}")
     }
 
     fn alerts_line(&self) -> Option<String> {
@@ -110,11 +106,8 @@ impl ListenerConfig {
             None => format!("listener: {scheme}://{}{prefix}/metrics", self.address),
         };
         for (user, password) in &self.users {
-            let _ = write!(
-                line,
-                "; accepts the user {user}, whose password is {}",
-                password.location()
-            );
+            let location = password.location();
+            let _ = write!(line, "; accepts the user {user}, whose password is {location}");
         }
         for token in &self.bearer_tokens {
             let _ = write!(line, "; accepts a token that is {}", token.location());
@@ -141,8 +134,8 @@ impl TargetConfig {
         let passwords = self.password.iter().map(|password| ("password", password));
         let tokens = self.bearer_token.iter().chain(&self.token).map(|token| ("token", token));
         let headers = self.headers.iter().map(|(header, value)| (header.as_str(), value));
-        for (what, secret) in passwords.chain(tokens).chain(headers) {
-            let _ = write!(line, ", {what} {}", secret.location());
+        for (key, secret) in passwords.chain(tokens).chain(headers) {
+            let _ = write!(line, ", {key} {}", secret.location());
         }
         if let Some(file) = &self.spool_file {
             let _ = write!(line, ", spool in {}", file.display());

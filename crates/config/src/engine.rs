@@ -108,9 +108,9 @@ impl EngineConfig {
         for (name, value) in &self.labels {
             // The label is added to every kind of metric. Check it as a histogram's label, because
             // histograms reserve the most label names.
-            let checked = check_label_name(name, Kind::Histogram);
-            let checked = checked.and_then(|()| check_label_value(name, value));
-            checked.map_err(|error| KeyError::from_error(&["engine", "labels", name], error))?;
+            check_label_name(name, Kind::Histogram)
+                .and_then(|()| check_label_value(name, value))
+                .map_err(|error| KeyError::from_error(&["engine", "labels", name], error))?;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use tachometer_engine::Error;
 use tachometer_support::input::text::find_typographic_char;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeTable;
 
 /// An error in a configuration, with its location.
 #[derive(Clone, PartialEq, Eq)]
@@ -54,13 +54,18 @@ impl KeyError {
     /// Attributes a component's error about a setting to that setting's key in the table at `path`.
     /// Any other error is attributed to the table itself.
     ///
-    /// A key normally has the same name as its setting. `renamed` lists the exceptions, as
+    /// A key normally has the same name as its setting. `key_aliases` lists the exceptions, as
     /// `(setting, key)` pairs.
-    pub(super) fn for_setting(path: &[&str], error: Error, renamed: &[(&str, &str)]) -> KeyError {
+    pub(super) fn for_setting(
+        path: &[&str],
+        error: Error,
+        key_aliases: &[(&str, &str)],
+    ) -> KeyError {
         let Error::InvalidSetting { setting, reason } = error else {
             return KeyError::at(path, error.to_string());
         };
-        let key = renamed.iter().find(|(name, _)| *name == setting).map_or(setting, |(_, key)| key);
+        let key =
+            key_aliases.iter().find(|(name, _)| *name == setting).map_or(setting, |(_, key)| key);
         KeyError::in_table(path, key, reason)
     }
 
@@ -130,7 +135,7 @@ pub(super) fn may_hold_secret(name: &str) -> bool {
 
 /// Replaces serde's name for the expected type with one that the author of a TOML file knows.
 fn with_toml_type_names(message: &str) -> String {
-    let Some((found, expected)) = message.rsplit_once(", expected ") else {
+    let Some((problem, expected)) = message.rsplit_once(", expected ") else {
         return message.to_owned();
     };
     let expected = match expected {
@@ -141,7 +146,7 @@ fn with_toml_type_names(message: &str) -> String {
         "f64" => "a number",
         other => other,
     };
-    format!("{found}, expected {expected}")
+    format!("{problem}, expected {expected}")
 }
 
 /// Converts a byte offset in `text` to a line and a column, both starting at 1.
@@ -155,10 +160,7 @@ fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
 fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     let (first, rest) = path.split_first()?;
     let (key, value) = table.iter().find(|(key, _)| key.get_ref() == first)?;
-    let inner = match value.get_ref() {
-        DeValue::Table(table) => span_of(table, rest),
-        _ => None,
-    };
+    let inner = value.get_ref().as_table().and_then(|table| span_of(table, rest));
     Some(inner.unwrap_or(key.span()))
 }
 
@@ -178,10 +180,8 @@ fn find_path(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -
         path.push(key.get_ref().to_string());
         // A table's entries can be anywhere in the text, so search them even if `span` is outside
         // the span of the table itself.
-        let is_in_child = match value.get_ref() {
-            DeValue::Table(table) => find_path(table, span, path),
-            _ => false,
-        };
+        let child = value.get_ref().as_table();
+        let is_in_child = child.is_some_and(|child| find_path(child, span, path));
         if is_in_child || contains_span(key.span()) || contains_span(value.span()) {
             return true;
         }

@@ -8,19 +8,19 @@ use toml::de::{DeTable, DeValue};
 /// and `?`.
 pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
     let is_pattern = |part: &str| part.contains(['*', '?']);
-    let mut found = vec![PathBuf::new()];
+    let mut paths = vec![PathBuf::new()];
     for part in path.components().map(|part| part.as_os_str()) {
-        found = match part.to_str().filter(|part| is_pattern(part)) {
+        paths = match part.to_str().filter(|part| is_pattern(part)) {
             // If `path` exists as written, its `*` and `?` are ordinary characters.
             Some(pattern) if !path.exists() => {
-                found.iter().flat_map(|directory| matching_entries(directory, pattern)).collect()
+                paths.iter().flat_map(|directory| matching_entries(directory, pattern)).collect()
             }
-            _ => found.into_iter().map(|directory| directory.join(part)).collect(),
+            _ => paths.into_iter().map(|directory| directory.join(part)).collect(),
         };
     }
-    found.retain(|path| path.exists());
-    found.sort();
-    found
+    paths.retain(|path| path.exists());
+    paths.sort();
+    paths
 }
 
 /// Returns the entries of `directory` that match `pattern`.
@@ -39,7 +39,7 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
     match pattern_rest.next() {
         None => name.is_empty(),
         Some('*') => {
-            let mut suffixes = name.char_indices().map(|(at, _)| &name[at..]).chain([""]);
+            let mut suffixes = name.char_indices().map(|(index, _)| &name[index..]).chain([""]);
             suffixes.any(|suffix| matches_pattern(pattern_rest.as_str(), suffix))
         }
         Some(first) => {

@@ -188,7 +188,7 @@ settings! {
 
 impl Schema {
     /// Splits the sections between the two public structs.
-    fn into_views(mut self) -> (Config, SharedConfig) {
+    fn split(mut self) -> (Config, SharedConfig) {
         let shared = SharedConfig {
             queries: self.queries,
             budget: self.budget,
@@ -204,7 +204,7 @@ impl Schema {
             recording: self.recording,
             history: self.history,
             listener: self.listener,
-            rules: self.rules.into_view(),
+            rules: self.rules.into_public(),
             alerts: self.alerts,
             notify: self.notify,
             health: self.health,
@@ -218,6 +218,6 @@ impl Schema {
 
 impl From<Schema> for Config {
     fn from(schema: Schema) -> Config {
-        discard_shared(schema.into_views())
+        discard_shared(schema.split())
     }
 }

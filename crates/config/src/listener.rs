@@ -14,8 +14,7 @@ use tachometer_support::limits::{
 use {
     tachometer_engine::{Engine, Error},
     tachometer_net::secret::Credential,
-    tachometer_serve::{Address, InvalidNetwork, Network},
-    tachometer_serve::{Listener, ListenerBuilder, configure},
+    tachometer_serve::{Address, InvalidNetwork, Listener, ListenerBuilder, configure},
 };
 
 /// The prefix of an `address` that is the path of a Unix socket.
@@ -89,8 +88,8 @@ impl ListenerConfig {
         let is_valid = match self.socket_path() {
             Some(path) => !path.is_empty(),
             None => self.address.rsplit_once(':').is_some_and(|(host, port)| {
-                let bracketed = host.starts_with('[') && host.ends_with(']');
-                !host.is_empty() && is_port(port) && (bracketed || !host.contains(':'))
+                let is_bracketed = host.starts_with('[') && host.ends_with(']');
+                !host.is_empty() && is_port(port) && (is_bracketed || !host.contains(':'))
             }),
         };
         if !is_valid {
@@ -114,13 +113,13 @@ impl ListenerConfig {
         // With `Inputs::Skip`, the settings are validated even if the listener is disabled. Secrets
         // and TLS files are read only for an enabled listener.
         #[cfg(feature = "http")]
-        if inputs == Inputs::Skip {
-            configure::check_settings(&self.instantiate(inputs)?).map_err(attribute_error)?;
-        } else if self.enabled {
+        if inputs == Inputs::Skip || self.enabled {
             let builder = self.instantiate(inputs)?;
             configure::check_settings(&builder).map_err(attribute_error)?;
-            configure::check_files(&builder)
-                .map_err(|error| KeyError::from_error(&["listener", "tls"], error))?;
+            if inputs == Inputs::Read {
+                configure::check_files(&builder)
+                    .map_err(|error| KeyError::from_error(&["listener", "tls"], error))?;
+            }
         }
         Ok(())
     }
@@ -129,8 +128,8 @@ impl ListenerConfig {
 /// Attributes a listener builder's error to the key that caused it.
 #[cfg(feature = "http")]
 fn attribute_error(error: Error) -> KeyError {
-    let renamed = [("basic_auth", "users"), ("bearer_token", "bearer_tokens")];
-    KeyError::for_setting(&["listener"], error, &renamed)
+    let key_aliases = [("basic_auth", "users"), ("bearer_token", "bearer_tokens")];
+    KeyError::for_setting(&["listener"], error, &key_aliases)
 }
 
 /// The error message for TLS settings in a build without the `tls` feature.
@@ -234,10 +233,9 @@ impl ListenerConfig {
             builder = builder.page(self.page);
         }
         for network in &self.allow {
-            let network: Network = network.parse().map_err(|error: InvalidNetwork| {
-                KeyError::at(&["listener", "allow"], error.to_string())
-            })?;
-            builder = builder.allow(network);
+            let invalid =
+                |error: InvalidNetwork| KeyError::at(&["listener", "allow"], error.to_string());
+            builder = builder.allow(network.parse().map_err(invalid)?);
         }
         for (user, password) in &self.users {
             let invalid = |reason| KeyError::at(&["listener", "users", user], reason);

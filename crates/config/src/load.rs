@@ -14,7 +14,7 @@ use tachometer_support::limits::MAX_CONFIG_BYTES;
 use toml::de::{DeTable, Deserializer};
 
 /// A configuration that has been read and checked.
-struct Loaded {
+struct LoadedConfig {
     config: Config,
     shared: SharedConfig,
     /// The names of the environment variables that overrode a key.
@@ -79,7 +79,8 @@ impl Config {
     /// # Errors
     /// See [`Config::load_checked`].
     pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
-        let Loaded { config, shared, variables } = load(Some(path.as_ref()), None, Inputs::Read)?;
+        let LoadedConfig { config, shared, variables } =
+            load(Some(path.as_ref()), None, Inputs::Read)?;
         let description = config.describe(&shared, &variables);
         #[cfg(all(feature = "history", feature = "rules"))]
         let description = description + &config.retention_warnings();
@@ -128,7 +129,7 @@ impl Config {
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
-        let Loaded { config, shared, variables } = parse(text, None, None, environment)?;
+        let LoadedConfig { config, shared, variables } = parse(text, None, None, environment)?;
         Ok((discard_shared((config, shared)), variables))
     }
 }
@@ -136,15 +137,19 @@ impl Config {
 /// Loads the file at `path`, if there is one, and the process's environment. With [`Inputs::Read`],
 /// this also runs the checks of [`Config::check_for_startup`]. `address` replaces the listener's
 /// default address.
-fn load(path: Option<&Path>, address: Option<&str>, inputs: Inputs) -> Result<Loaded, ConfigError> {
+fn load(
+    path: Option<&Path>,
+    address: Option<&str>,
+    inputs: Inputs,
+) -> Result<LoadedConfig, ConfigError> {
     let in_file = |error| ConfigError { file: path.map(Path::to_owned), ..error };
     let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
     // An error without a position comes from an environment variable, not from the file.
     let loaded = parse(&text, path.and_then(Path::parent), address, std::env::vars_os())
         .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
     if inputs == Inputs::Read {
-        let checked = loaded.config.check_startup_requirements(&loaded.shared);
-        checked.map_err(|error| in_file(error.with_position_in(&text)))?;
+        let result = loaded.config.check_startup_requirements(&loaded.shared);
+        result.map_err(|error| in_file(error.with_position_in(&text)))?;
     }
     Ok(loaded)
 }
@@ -156,7 +161,7 @@ fn parse(
     directory: Option<&Path>,
     address: Option<&str>,
     environment: impl Iterator<Item = (OsString, OsString)>,
-) -> Result<Loaded, ConfigError> {
+) -> Result<LoadedConfig, ConfigError> {
     let to_config_error = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
     let deserialize =
         |document| Schema::deserialize(Deserializer::from(document)).map_err(to_config_error);
@@ -183,14 +188,14 @@ fn parse(
         schema = Schema::deserialize(table).map_err(to_config_error)?;
     }
 
-    let (mut config, shared) = schema.into_views();
+    let (mut config, shared) = schema.split();
     if !has_address && let Some(address) = address {
         address.clone_into(&mut config.listener.address);
     }
-    config
-        .check_sections(Inputs::Skip)
-        .map_err(|error| attribute_error(error, &overrides, text))?;
-    Ok(Loaded { config, shared, variables: overrides.into_iter().map(|it| it.name).collect() })
+    let result = config.check_sections(Inputs::Skip);
+    result.map_err(|error| attribute_error(error, &overrides, text))?;
+    let variables = overrides.into_iter().map(|variable| variable.name).collect();
+    Ok(LoadedConfig { config, shared, variables })
 }
 
 /// Reads and decodes the file at `path`, which may have at most [`MAX_CONFIG_BYTES`].

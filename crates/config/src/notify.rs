@@ -62,11 +62,11 @@ types! {
 }
 
 impl NotifyConfig {
-    /// Returns the connection keys. Those without a field here are stored in the URLs.
+    /// Returns the connection keys. Keys that have no field are stored in the URLs.
     fn connection(&self) -> ConnectionKeys {
-        let stored = ConnectionKeys::stored_in(&self.urls);
+        let url_keys = ConnectionKeys::stored_in(&self.urls);
         let NotifyConfig { headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..stored }
+        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..url_keys }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
@@ -81,8 +81,8 @@ impl NotifyConfig {
         self.connection().check(&path)?;
         #[cfg(feature = "notify")]
         {
-            let renamed = [("url", "urls"), ("header", "headers")];
-            let invalid = |error| KeyError::for_setting(&path, error, &renamed);
+            let key_aliases = [("url", "urls"), ("header", "headers")];
+            let invalid = |error| KeyError::for_setting(&path, error, &key_aliases);
             let handler = self.instantiate(name, inputs)?;
             tachometer_notify::check_settings(&handler).map_err(invalid)?;
             if inputs == Inputs::Read {
@@ -94,11 +94,11 @@ impl NotifyConfig {
 
     pub(super) fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", NotifyType::name);
-        let hosts: Vec<_> = self.urls.iter().map(TargetUrl::origin).collect();
-        if hosts.is_empty() {
+        let origins: Vec<_> = self.urls.iter().map(TargetUrl::origin).collect();
+        if origins.is_empty() {
             format!("alerts are sent to {name}: {kind}")
         } else {
-            format!("alerts are sent to {name}: {kind} at {}", hosts.join(", "))
+            format!("alerts are sent to {name}: {kind} at {}", origins.join(", "))
         }
     }
 

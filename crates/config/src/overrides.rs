@@ -66,12 +66,13 @@ pub(super) fn apply_variables(
 /// <https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables>
 pub fn service_variables() -> Vec<String> {
     let text = |text: OsString| text.into_string().unwrap_or_default();
-    let all = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-    let found =
-        all.filter(|(name, value)| name.starts_with(PREFIX) && is_service_variable(name, value));
-    let mut found: Vec<String> = found.map(|(name, _)| name).collect();
-    found.sort();
-    found
+    let mut names: Vec<String> = std::env::vars_os()
+        .map(|(name, value)| (text(name), text(value)))
+        .filter(|(name, value)| name.starts_with(PREFIX) && is_service_variable(name, value))
+        .map(|(name, _)| name)
+        .collect();
+    names.sort();
+    names
 }
 
 fn is_service_variable(name: &str, value: &str) -> bool {
@@ -86,15 +87,16 @@ fn is_service_variable(name: &str, value: &str) -> bool {
 
 /// Attributes an error to the variable that set its key, or else to a line of `text`.
 pub(super) fn attribute_error(error: KeyError, overrides: &[Override], text: &str) -> ConfigError {
-    let sets_key = overrides.iter().find(|variable| error.path.starts_with(&variable.path));
-    let sets_inner_key = overrides.iter().find(|variable| variable.path.starts_with(&error.path));
+    let key_override = overrides.iter().find(|variable| error.path.starts_with(&variable.path));
+    let inner_key_override =
+        overrides.iter().find(|variable| variable.path.starts_with(&error.path));
     let error = error.with_position_in(text);
     // If the error is about a whole table, a variable that sets a key in that table is blamed only
     // if the error has no position in `text`. The table was then created by variables alone.
-    match sets_key.or(sets_inner_key.filter(|_| error.place.is_none())) {
-        Some(found) => ConfigError::new(format!("the variable {}: {}", found.name, error.reason)),
-        None => error,
-    }
+    let cause =
+        if error.place.is_some() { key_override } else { key_override.or(inner_key_override) };
+    let Some(variable) = cause else { return error };
+    ConfigError::new(format!("the variable {}: {}", variable.name, error.reason))
 }
 
 /// Sets the key that the variable `name` refers to, and returns the key's path. The value's type is
@@ -119,13 +121,13 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
         // itself become a bearer token.
         let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
         if may_be_list_item
-            && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
+            && result.as_ref().is_err_and(|error| error.message().contains("expected a sequence"))
         {
             result = with_value(table, &path, Value::Array(vec![candidate]));
         }
         match result {
-            Ok(changed) => {
-                *table = changed;
+            Ok(new_table) => {
+                *table = new_table;
                 return Ok(path);
             }
             Err(error) => first_error.get_or_insert(error),
@@ -140,9 +142,9 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
 /// Returns a copy of `table` with `value` at `path`, or an error if the copy does not match the
 /// schema, for example because `value` has the wrong type.
 fn with_value(table: &Table, path: &[String], value: Value) -> Result<Table, toml::de::Error> {
-    let mut changed = table.clone();
-    insert(&mut changed, path, value);
-    Schema::deserialize(changed.clone()).map(|_| changed)
+    let mut new_table = table.clone();
+    insert(&mut new_table, path, value);
+    Schema::deserialize(new_table.clone()).map(|_| new_table)
 }
 
 fn insert(table: &mut Table, path: &[String], value: Value) {
@@ -219,10 +221,8 @@ fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> 
 
 /// Strips `key` and the following `_` from the start of `name`.
 fn strip_key<'a>(name: &'a str, key: &str) -> Option<&'a str> {
-    let rest = name.strip_prefix(key)?;
-    if rest.is_empty() {
-        Some(rest)
-    } else {
-        rest.strip_prefix('_').filter(|rest| !rest.is_empty())
+    match name.strip_prefix(key)? {
+        "" => Some(""),
+        rest => rest.strip_prefix('_').filter(|rest| !rest.is_empty()),
     }
 }

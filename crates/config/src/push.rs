@@ -96,10 +96,13 @@ impl TargetConfig {
         if self.plain == Some(true) {
             target = target.plain();
         }
-        let resource = self.resource.iter();
-        let target = resource.fold(target, |target, (key, value)| target.resource(key, value));
-        let grouping = self.grouping.iter();
-        Ok(grouping.fold(target, |target, (name, value)| target.grouping(name, value)))
+        for (key, value) in &self.resource {
+            target = target.resource(key, value);
+        }
+        for (name, value) in &self.grouping {
+            target = target.grouping(name, value);
+        }
+        Ok(target)
     }
 
     /// Creates the target from its type and the keys that the type requires, such as `url`. Assumes

@@ -40,12 +40,12 @@ impl RulesConfig {
     /// Returns the files that [`load`](Self::load) reads, with wildcards expanded.
     #[doc(hidden)]
     pub fn paths(&self) -> Vec<PathBuf> {
-        let expanded = self.files.iter().flat_map(|path| match matching_files(path) {
+        let paths = self.files.iter().flat_map(|path| match matching_files(path) {
             // Keep a path that matches nothing, so that reading it reports an error.
-            found if found.is_empty() => vec![path.clone()],
-            found => found,
+            matches if matches.is_empty() => vec![path.clone()],
+            matches => matches,
         });
-        expanded.collect()
+        paths.collect()
     }
 
     /// Reads and parses all rule files.

@@ -146,13 +146,12 @@ impl<T: Setting> Setting for BTreeMap<String, T> {
 ///
 /// A public struct cannot gain fields after its release, because that would break struct literals.
 /// Declare newer keys after the struct, as `struct Schema adds { … }`. This creates a private
-/// *schema* struct with both the old and the new keys. The public struct, which has only the old
-/// keys, is called the schema's *view*.
+/// struct with both the old and the new keys, and conversions to and from the public struct.
 macro_rules! settings {
     ($(#[$attribute:meta])* $vis:vis struct $name:ident { $(
         $(#[$key_attribute:meta])* pub $key:ident $(as $text:literal)?: $type:ty
             $(= $default:expr)? $(=> $($rule:ident($($argument:expr)?)).+)?,
-    )+ } $(views $schema:ident)?) => {
+    )+ } $(extended_by $schema:ident)?) => {
         #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
         $(#[$attribute])*
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
@@ -188,60 +187,60 @@ macro_rules! settings {
             }
         };
 
-        $crate::schema::view_conversions!($name { $($key)+ } $($schema)?);
+        $crate::schema::public_conversions!($name { $($key)+ } $($schema)?);
     };
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
-     struct $schema:ident adds { $($added:tt)+ }) => {
-        $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($added)+ } }
-        $crate::schema::settings! { $(#[$attribute])* pub struct $name { $($keys)+ } views $schema }
+     struct $schema:ident adds { $($new_keys:tt)+ }) => {
+        $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($new_keys)+ } }
+        $crate::schema::settings! { $(#[$attribute])* pub struct $name { $($keys)+ } extended_by $schema }
     };
     // `adds to url` is for newer keys that configure the connection to a URL, such as `proxy`. The
-    // view has no fields for them, so the `TargetUrl` in its field `url` carries their values next
-    // to the URL's text, and converting to the view loses nothing. Each such key must be a field of
+    // public struct has no fields for them, so the `TargetUrl` in its field `url` carries their values next
+    // to the URL's text, and converting to the public struct loses nothing. Each such key must be a field of
     // `connection::ConnectionKeys`, which the calling module must import.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
-        $($added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
+        $($new_keys:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
     }) => {
         $crate::schema::settings! {
             $(#[$attribute])* pub struct $name { $($keys)+ }
-            struct $schema adds { $(pub $added $(as $text)?: $type $(=> $rule())?,)+ }
+            struct $schema adds { $(pub $new_keys $(as $text)?: $type $(=> $rule())?,)+ }
         }
 
         impl TryFrom<$schema> for $name {
             type Error = String;
 
             fn try_from(mut schema: $schema) -> Result<Self, String> {
-                let added = ConnectionKeys { $($added: schema.$added.take(),)+ ..Default::default() };
-                added.store_in(&mut schema.$url, stringify!($url))?;
-                Ok(schema.into_view())
+                let new_keys = ConnectionKeys { $($new_keys: schema.$new_keys.take(),)+ ..Default::default() };
+                new_keys.store_in(&mut schema.$url, stringify!($url))?;
+                Ok(schema.into_public())
             }
         }
 
         impl From<$name> for $schema {
-            fn from(view: $name) -> Self {
-                let added = ConnectionKeys::stored_in(&view.$url);
-                $schema { $($added: added.$added,)+ ..$schema::from_view(view) }
+            fn from(public: $name) -> Self {
+                let new_keys = ConnectionKeys::stored_in(&public.$url);
+                $schema { $($new_keys: new_keys.$new_keys,)+ ..$schema::from_public(public) }
             }
         }
     };
 }
 
-/// Defines the conversions between a view and its schema (see [`settings!`]). Expands to nothing
+/// Defines the conversions between a public struct and its schema (see [`settings!`]). Expands to nothing
 /// for a struct that has no separate schema.
-macro_rules! view_conversions {
-    ($view:ident $keys:tt) => {};
-    ($view:ident { $($key:ident)+ } $schema:ident) => {
+macro_rules! public_conversions {
+    ($public:ident $keys:tt) => {};
+    ($public:ident { $($key:ident)+ } $schema:ident) => {
         impl $schema {
-            // Only serializing a view through its schema calls this. `[rules]` is serialized
+            // Only serializing a public struct through its schema calls this. `[rules]` is serialized
             // directly, so the function is unused for that table.
             #[allow(dead_code, reason = "unused for `[rules]`")]
-            fn from_view(view: $view) -> Self {
-                $schema { $($key: view.$key,)+ ..Default::default() }
+            fn from_public(public: $public) -> Self {
+                $schema { $($key: public.$key,)+ ..Default::default() }
             }
 
-            pub(crate) fn into_view(self) -> $view {
-                $view { $($key: self.$key,)+ }
+            pub(crate) fn into_public(self) -> $public {
+                $public { $($key: self.$key,)+ }
             }
         }
     };
@@ -288,7 +287,7 @@ macro_rules! set_if_some {
         })+
     };
 }
-pub(crate) use {first, set_if_some, settings, types, view_conversions};
+pub(crate) use {first, public_conversions, set_if_some, settings, types};
 
 /// Checks that the table at `path` has a `type` key, has every key that this type requires, and has
 /// no key that is only for other types. `kind` is the value of `type`, and `all_kinds` lists its
@@ -308,20 +307,17 @@ pub(crate) fn check_type<T: Setting + Table>(
         let reason = format!("has no `type`; expected one of {}", quoted(all_kinds));
         return Err(KeyError::at(path, reason));
     };
-    let present = table.non_default_keys();
+    let present_keys = table.non_default_keys();
     // Report misplaced keys first, because a wrong type would also explain any missing ones.
     for key in T::SHAPE.keys() {
         let accepted_by = key.accepted_by.unwrap_or(all_kinds);
-        if present.contains(&key.name) && !accepted_by.contains(&kind) {
-            return Err(KeyError::in_table(
-                path,
-                key.name,
-                describe_misplaced(kind, &quoted(accepted_by)),
-            ));
+        if present_keys.contains(&key.name) && !accepted_by.contains(&kind) {
+            let reason = describe_misplaced(kind, &quoted(accepted_by));
+            return Err(KeyError::in_table(path, key.name, reason));
         }
     }
     for key in T::SHAPE.keys() {
-        if key.required_by.contains(&kind) && !present.contains(&key.name) {
+        if key.required_by.contains(&kind) && !present_keys.contains(&key.name) {
             let reason = format!("has no `{}`, which type {kind:?} needs", key.name);
             return Err(KeyError::at(path, reason));
         }

@@ -63,14 +63,13 @@ impl Secret {
                 .map(|text| text.trim_start_matches('\u{feff}').to_owned())
                 .map_err(|error| error.to_string()),
         };
-        // A trailing newline usually comes from a pipe, and is not valid in a header.
-        let text = text.map(|text| text.trim_end_matches(['\r', '\n']).to_owned());
         let text =
             text.map_err(|error| format!("cannot read the secret {}: {error}", self.location()))?;
-        if text.is_empty() {
-            Err(format!("the secret {} is empty", self.location()))
-        } else {
-            Ok(text)
+
+        // A trailing newline usually comes from a pipe, and is not valid in a header.
+        match text.trim_end_matches(['\r', '\n']) {
+            "" => Err(format!("the secret {} is empty", self.location())),
+            text => Ok(text.to_owned()),
         }
     }
 
@@ -89,7 +88,8 @@ impl Secret {
     }
 }
 
-const UNQUOTED_VALUE_ERROR: &str = "a number or boolean (not shown), expected a string in quotes, { file = \"…\" } or { env = \"…\" }";
+const UNQUOTED_VALUE_ERROR: &str = "a number or boolean (not shown), expected a string in quotes, \
+                                    { file = \"…\" } or { env = \"…\" }";
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

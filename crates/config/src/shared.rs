@@ -233,8 +233,8 @@ impl FormatsConfig {
     /// let registry = Registry::new();
     /// registry.counter("requests_total", "Requests.")?;
     /// let engine = Engine::builder().registry(&registry).start()?;
-    /// let page = OpenMetricsEncoder::new().to_vec(&engine.refresh());
-    /// assert!(!String::from_utf8_lossy(&page).contains("_created"));
+    /// let response = OpenMetricsEncoder::new().to_vec(&engine.refresh());
+    /// assert!(!String::from_utf8_lossy(&response).contains("_created"));
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn apply(&self) {

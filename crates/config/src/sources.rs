@@ -124,17 +124,11 @@ pub enum SourceMetricType {
 }
 
 impl SourceConfig {
-    /// Returns the connection keys. Those without a field here are stored in the URL.
+    /// Returns the connection keys. Keys that have no field are stored in the URL.
     fn connection(&self) -> ConnectionKeys {
         let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        ConnectionKeys {
-            headers,
-            user,
-            password,
-            bearer_token,
-            ca_file,
-            ..ConnectionKeys::stored_in(&url)
-        }
+        let url_keys = ConnectionKeys::stored_in(&url);
+        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..url_keys }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
@@ -167,8 +161,8 @@ impl SourceConfig {
 
 /// Attributes an error of the source `name` to the key that caused it.
 fn attribute_error(name: &str, error: Error) -> KeyError {
-    let renamed = [("mapping", "metrics"), ("header", "headers")];
-    KeyError::for_setting(&["sources", name], error, &renamed)
+    let key_aliases = [("mapping", "metrics"), ("header", "headers")];
+    KeyError::for_setting(&["sources", name], error, &key_aliases)
 }
 
 /// Requires the `source` feature.
@@ -248,18 +242,18 @@ impl SourceConfig {
                 SourceMetricType::Histogram => SampleKind::Histogram,
                 SourceMetricType::Summary => SampleKind::Summary,
             };
-            let mut mapped = MetricMapping::new(name, kind, &metric.path)
+            let mut mapping = MetricMapping::new(name, kind, &metric.path)
                 .help(&metric.help)
                 .unit(&metric.unit)
                 .scale(metric.scale.unwrap_or(1.0))
                 .optional(metric.optional);
             for (name, text) in &metric.labels {
-                mapped = mapped.label(name, text);
+                mapping = mapping.label(name, text);
             }
             for (name, path) in &metric.label_paths {
-                mapped = mapped.label_path(name, path);
+                mapping = mapping.label_path(name, path);
             }
-            mapped
+            mapping
         }))
     }
 }
@@ -286,9 +280,9 @@ impl Config {
             return Ok(None);
         }
         let mut builder = Sources::builder();
-        for (name, source) in &self.sources {
-            let (built, settings) = source.source(name)?;
-            builder = builder.source(built, settings);
+        for (name, section) in &self.sources {
+            let (source, settings) = section.source(name)?;
+            builder = builder.source(source, settings);
         }
         Ok(Some(builder))
     }

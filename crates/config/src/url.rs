@@ -25,8 +25,8 @@ impl TargetUrl {
     /// Returns only the scheme, host and port. Use this where the path can also be secret, as in a
     /// webhook's URL.
     pub(super) fn origin(&self) -> String {
-        let shown = self.to_string();
-        let origin = shown.split('/').take(3).collect::<Vec<_>>().join("/");
+        let redacted_url = self.to_string();
+        let origin = redacted_url.split('/').take(3).collect::<Vec<_>>().join("/");
         origin.split('?').next().unwrap_or_default().to_owned()
     }
 }
@@ -53,8 +53,8 @@ impl fmt::Display for TargetUrl {
         if after_authority.contains('@') && may_hold_credentials(authority) {
             return write!(f, "{scheme}://********");
         }
-        let shown = authority.rfind('@').map_or(rest, |at| &rest[at + 1..]);
-        write!(f, "{scheme}://{shown}{query}")
+        let redacted_url = authority.rfind('@').map_or(rest, |index| &rest[index + 1..]);
+        write!(f, "{scheme}://{redacted_url}{query}")
     }
 }
 

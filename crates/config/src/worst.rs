@@ -10,7 +10,7 @@ use tachometer_engine::{Combine, Error, Worst};
 settings! {
     /// The `[worst]` section: ranks the values of a label by a metric, such as Raft groups by their
     /// commit latency. Separate series are exported only for the worst values, and the series of
-    /// all other values are combined into a *remainder*. See [`Worst`].
+    /// all other values are combined into a remainder. See [`Worst`].
     #[non_exhaustive]
     pub struct WorstConfig {
         /// The label whose values are ranked. If unset, every series is exported.

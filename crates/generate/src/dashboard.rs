@@ -62,9 +62,9 @@ impl Dashboard {
     pub(super) fn from_sections(title: &str, parts: &[(&Bundle, &[&str])]) -> Dashboard {
         let mut dashboard = Dashboard::new(title);
         let mut headlines = Vec::new();
-        for (bundle, selected) in parts {
+        for (bundle, section_names) in parts {
             for (section, series) in bundle.sections() {
-                if !selected.is_empty() && !selected.contains(&section) {
+                if !section_names.is_empty() && !section_names.contains(&section) {
                     continue;
                 }
                 let mut details = Vec::new();
@@ -87,7 +87,8 @@ impl Dashboard {
         // The variables take their values from the labels of one metric. Use the first bundle's
         // first metric that is recorded directly, and not derived from an expression.
         if let Some((bundle, _)) = parts.first()
-            && let Some(series) = bundle.series().iter().find(|it| it.expression().is_none())
+            && let Some(series) =
+                bundle.series().iter().find(|series| series.expression().is_none())
         {
             let name = series.full_name();
             dashboard.subject = match series.kind() {
@@ -159,7 +160,9 @@ impl Dashboard {
     pub fn to_json(&self) -> Value {
         // `y` is the top of the next row. A row's header is one unit high. It takes the ID
         // `last_id + 1`, and the row's panels take the following IDs.
-        let (mut panels, mut last_id, mut y) = (Vec::new(), 0, 0);
+        let mut y = 0;
+        let mut last_id = 0;
+        let mut panels = Vec::new();
         let columns = GRID_WIDTH / PANEL_WIDTH;
         for row in &self.rows {
             let grafana_panels: Vec<_> =

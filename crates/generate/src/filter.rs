@@ -23,7 +23,7 @@ pub fn filtered(expression: &str, matchers: &str) -> String {
         // `is_of_name` accepts the characters of a metric name.
         let end = match first {
             '"' | '\'' | '`' => quoted(rest),
-            '[' => rest.find(']').map_or(rest.len(), |at| at + 1),
+            '[' => rest.find(']').map_or(rest.len(), |offset| offset + 1),
             '{' => braces_len(rest),
             c if is_name_start(c) => word_len(rest, is_of_name),
             // Consume a whole number, duration or variable, so that its letters are not mistaken
@@ -49,8 +49,11 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
     let lowercase = token.to_ascii_lowercase();
     let next = rest.trim_start();
     if LABEL_LIST_KEYWORDS.contains(&lowercase.as_str()) {
-        let end =
-            if next.starts_with('(') { rest.find(')').map_or(rest.len(), |at| at + 1) } else { 0 };
+        let end = if next.starts_with('(') {
+            rest.find(')').map_or(rest.len(), |offset| offset + 1)
+        } else {
+            0
+        };
         *out += &rest[..end];
         return &rest[end..];
     }
@@ -99,26 +102,26 @@ fn is_name_start(c: char) -> bool {
 /// Returns the length of the word at the start of `rest`. A word consists of Grafana variables
 /// (`$name` or `${name}`) and the characters that `is_part` accepts.
 fn word_len(rest: &str, is_part: fn(char) -> bool) -> usize {
-    let mut at = 0;
-    while let Some(c) = rest[at..].chars().next() {
-        if rest[at..].starts_with("${") {
-            at += 1 + braces_len(&rest[at + 1..]);
+    let mut offset = 0;
+    while let Some(c) = rest[offset..].chars().next() {
+        if rest[offset..].starts_with("${") {
+            offset += 1 + braces_len(&rest[offset + 1..]);
         } else if c == '$' || is_part(c) {
-            at += c.len_utf8();
+            offset += c.len_utf8();
         } else {
             break;
         }
     }
-    at
+    offset
 }
 
 /// Returns the length of the matcher list at the start of `rest`, ignoring braces in strings.
 fn braces_len(rest: &str) -> usize {
-    let mut at = 1;
-    while let Some(c) = rest[at..].chars().next() {
-        at += match c {
-            '}' => return at + 1,
-            '"' | '\'' | '`' => quoted(&rest[at..]),
+    let mut offset = 1;
+    while let Some(c) = rest[offset..].chars().next() {
+        offset += match c {
+            '}' => return offset + 1,
+            '"' | '\'' | '`' => quoted(&rest[offset..]),
             c => c.len_utf8(),
         };
     }

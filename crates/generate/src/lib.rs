@@ -6,16 +6,16 @@
 
 #![warn(missing_docs)]
 
+mod built_in;
 mod dashboard;
 mod filter;
 mod name;
 mod panel;
 mod scrape;
-mod shipped;
 
+pub use built_in::grafana;
 pub use dashboard::Dashboard;
 pub use scrape::{Scrape, ScrapeError};
-pub use shipped::grafana;
 
 pub use filter::filtered;
 use name::Name;
@@ -37,7 +37,8 @@ use tachometer_rules::recipes::RecipeError;
 pub fn rules<'a>(
     bundles: impl IntoIterator<Item = &'a Bundle>,
 ) -> Result<Vec<RuleFile>, RecipeError> {
-    let (mut files, mut taken_stems) = (Vec::new(), HashSet::new());
+    let mut files = Vec::new();
+    let mut taken_stems = HashSet::new();
     for bundle in bundles {
         let mut name = Name::new(bundle.title());
         name.make_unique(&taken_stems);

@@ -29,10 +29,10 @@ impl Name {
         Name { title: title.to_owned(), attempt: 0 }
     }
 
-    /// Changes the name until its [file stem](Self::file_stem) is not in `taken`. This also makes
+    /// Changes the name until its [file stem](Self::file_stem) is not in `taken_stems`. This also makes
     /// the uid unique, because names with different file stems have different uids.
-    pub(crate) fn make_unique(&mut self, taken: &HashSet<String>) {
-        while taken.contains(&self.file_stem()) {
+    pub(crate) fn make_unique(&mut self, taken_stems: &HashSet<String>) {
+        while taken_stems.contains(&self.file_stem()) {
             self.attempt += 1;
         }
     }
@@ -46,15 +46,15 @@ impl Name {
         format!("{UID_PREFIX}{}", self.slug(MAX_UID_LEN - UID_PREFIX.len(), '-', '_'))
     }
 
-    /// Returns the name, at most `limit` bytes long.
-    fn slug(&self, limit: usize, separator: char, hash_separator: char) -> String {
+    /// Returns the name, at most `max_len` bytes long.
+    fn slug(&self, max_len: usize, separator: char, hash_separator: char) -> String {
         let normalize =
             |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { separator };
         let mut name: String = self.title.chars().map(normalize).collect();
-        if self.attempt == 0 && self.title.is_ascii() && name.len() <= limit {
+        if self.attempt == 0 && self.title.is_ascii() && name.len() <= max_len {
             return name;
         }
-        name.truncate(limit - HASH_SUFFIX_LEN);
+        name.truncate(max_len - HASH_SUFFIX_LEN);
         format!("{name}{hash_separator}{:016x}", self.hash())
     }
 

@@ -27,21 +27,27 @@ pub(super) fn data_source() -> Value {
 
 /// Returns the Grafana panels for a declared panel.
 pub(super) fn grafana_panels(panel: &Panel) -> Vec<GrafanaPanel<'_>> {
-    let histogram = panel.histogram.as_deref().filter(|_| panel.kind == PanelKind::Heatmap);
-    let heatmap =
-        histogram.map(|histogram| GrafanaPanel { panel, heatmap_histogram: Some(histogram) });
-    heatmap.into_iter().chain([GrafanaPanel { panel, heatmap_histogram: None }]).collect()
+    let main_panel = GrafanaPanel { panel, heatmap_histogram: None };
+    if panel.kind == PanelKind::Heatmap && panel.histogram.is_some() {
+        let heatmap = GrafanaPanel { panel, heatmap_histogram: panel.histogram.as_deref() };
+        return vec![heatmap, main_panel];
+    }
+    vec![main_panel]
 }
 
 impl GrafanaPanel<'_> {
     pub(super) fn to_json(&self, id: usize, position: Value) -> Value {
         let (kind, options, custom) = match (self.heatmap_histogram, self.panel.kind) {
-            (Some(_), _) => ("heatmap", heatmap_options(self.panel), heatmap_custom()),
+            (Some(_), _) => ("heatmap", heatmap_options(self.panel), heatmap_field_config()),
             (_, PanelKind::Timeline) => {
                 ("state-timeline", timeline_options(), json!({"fillOpacity": 70, "lineWidth": 0}))
             }
-            (_, PanelKind::Figure) => ("stat", figure_options(), json!({})),
-            _ => ("timeseries", lines_options(), lines_custom(!self.panel.thresholds.is_empty())),
+            (_, PanelKind::Figure) => ("stat", stat_options(), json!({})),
+            _ => (
+                "timeseries",
+                lines_options(),
+                lines_field_config(!self.panel.thresholds.is_empty()),
+            ),
         };
         let suffix = if self.heatmap_histogram.is_some() { ", distribution" } else { "" };
         json!({
@@ -144,18 +150,18 @@ fn color(severity: Severity) -> &'static str {
 fn threshold_steps(thresholds: &[Threshold]) -> Vec<Value> {
     let mut sorted: Vec<&Threshold> = thresholds.iter().collect();
     sorted.sort_by(|a, b| a.bound.value().total_cmp(&b.bound.value()));
-    let (lower, upper): (Vec<&Threshold>, Vec<&Threshold>) = sorted
+    let (lower_bounds, upper_bounds): (Vec<&Threshold>, Vec<&Threshold>) = sorted
         .into_iter()
         .partition(|threshold| matches!(threshold.bound, Bound::Below(_) | Bound::AtMost(_)));
     // A lower bound's color applies below the bound, so its step starts at the preceding bound.
     let mut steps = Vec::new();
     let mut start = None;
-    for threshold in lower {
+    for threshold in lower_bounds {
         steps.push(json!({"color": color(threshold.severity), "value": start}));
         start = Some(threshold.bound.value());
     }
     steps.push(json!({"color": "green", "value": start}));
-    for threshold in upper {
+    for threshold in upper_bounds {
         steps.push(json!({"color": color(threshold.severity), "value": threshold.bound.value()}));
     }
     steps
@@ -178,7 +184,7 @@ fn lines_options() -> Value {
 }
 
 /// Returns `fieldConfig.defaults.custom` for a time series panel.
-fn lines_custom(has_thresholds: bool) -> Value {
+fn lines_field_config(has_thresholds: bool) -> Value {
     json!({
         "drawStyle": "line", "lineInterpolation": "linear", "lineWidth": 1, "fillOpacity": 8, "showPoints": "never",
         "spanNulls": false, "thresholdsStyle": {"mode": if has_thresholds { "dashed" } else { "off" }},
@@ -205,7 +211,7 @@ fn heatmap_options(panel: &Panel) -> Value {
 }
 
 /// Returns `fieldConfig.defaults.custom` for a heat map.
-fn heatmap_custom() -> Value {
+fn heatmap_field_config() -> Value {
     json!({"hideFrom": {"legend": false, "tooltip": false, "viz": false}, "scaleDistribution": {"type": "linear"}})
 }
 
@@ -217,7 +223,7 @@ fn timeline_options() -> Value {
     })
 }
 
-fn figure_options() -> Value {
+fn stat_options() -> Value {
     json!({
         "reduceOptions": {"calcs": ["lastNotNull"], "fields": "", "values": false},
         "orientation": "auto", "textMode": "auto", "colorMode": "value", "graphMode": "area", "justifyMode": "auto",

@@ -61,7 +61,7 @@ impl Scrape {
         /// Prometheus replaces them.
         ///
         /// Enable this when scraping `tacho fleet`, which serves the series of other processes.
-        honor_labels(wanted: bool) => honor_labels;
+        honor_labels(enabled: bool) => honor_labels;
     }
 
     /// Adds a rule file, by its path relative to the configuration.

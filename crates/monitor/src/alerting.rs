@@ -1,8 +1,8 @@
 //! The history, the rules that read it, and the notifications that they send.
 
-use crate::bundles::{BundleRules, BundleWatch};
+use crate::bundles::{BundleRules, BundleWatcher};
 use crate::error::{StartError, in_section};
-use crate::rule_files::{FileWatch, Fingerprint};
+use crate::rule_files::{FileWatcher, Fingerprint};
 use std::sync::Arc;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::{Engine, Error};
@@ -29,11 +29,10 @@ pub(crate) struct Alerting {
     pub(crate) rules: Arc<RuleManager>,
     pub(crate) notifier: Option<Arc<Notifier>>,
     pub(crate) history: History,
-    /// Watches for newly registered bundles (sets of metrics that are declared with their alerts).
-    /// `None` if the application has set its own default rules.
-    pub(crate) bundle_watch: Option<Arc<BundleWatch>>,
+    /// Watches for newly registered bundles. `None` if the application has set default rules.
+    pub(crate) bundle_watcher: Option<Arc<BundleWatcher>>,
     /// `None` if no rule files are configured.
-    _file_watch: Option<FileWatch>,
+    _file_watcher: Option<FileWatcher>,
 }
 
 impl Alerting {
@@ -60,15 +59,15 @@ impl Alerting {
         let in_rules = in_section("rules");
         // Hash the rule files before loading them, so that a change in between causes a reload.
         let fingerprint = Fingerprint::read(&config.rules);
-        let configured = config.rule_manager().map_err(&in_rules)?;
+        let configured_builder = config.rule_manager().map_err(&in_rules)?;
         // Configured rules replace the application's default rules, which replace the rules of the
         // bundles. If configured rules apply, the bundles are watched only to log that their alerts
         // are not evaluated.
         let watches_bundles = default_files.is_none();
-        let evaluates_bundles = watches_bundles && configured.is_none();
+        let evaluates_bundles = watches_bundles && configured_builder.is_none();
         let mut bundle_rules =
             evaluates_bundles.then(|| BundleRules::new(engine, app_files.clone()));
-        let mut builder = configured
+        let mut builder = configured_builder
             .unwrap_or_else(|| config.rules.builder().files(default_files.unwrap_or_default()))
             // Load the bundles' rules now. If they were added later, their alerts would not be
             // restored from the state file.
@@ -78,11 +77,11 @@ impl Alerting {
             builder = builder.observer(observer);
         }
         let rules = Arc::new(builder.start(engine, &history).map_err(&in_rules)?);
-        let file_watch =
-            FileWatch::start(config, fingerprint, app_files, &rules, engine).map_err(in_rules)?;
-        let bundle_watch =
-            watches_bundles.then(|| BundleWatch::start(engine, &rules, bundle_rules));
-        Ok(Some(Alerting { rules, notifier, history, bundle_watch, _file_watch: file_watch }))
+        let file_watcher =
+            FileWatcher::start(config, fingerprint, app_files, &rules, engine).map_err(in_rules)?;
+        let bundle_watcher =
+            watches_bundles.then(|| BundleWatcher::start(engine, &rules, bundle_rules));
+        Ok(Some(Alerting { rules, notifier, history, bundle_watcher, _file_watcher: file_watcher }))
     }
 }
 

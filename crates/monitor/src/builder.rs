@@ -143,8 +143,8 @@ impl MonitorBuilder {
         mut self,
         customize: impl FnOnce(HealthBuilder) -> HealthBuilder + Send + 'static,
     ) -> Self {
-        let earlier = self.health;
-        self.health = Box::new(|builder| customize(earlier(builder)));
+        let customize_earlier = self.health;
+        self.health = Box::new(|builder| customize(customize_earlier(builder)));
         self
     }
 
@@ -205,8 +205,8 @@ impl MonitorBuilder {
             ConfigSource::Environment(path) => {
                 Config::load_checked(path.as_deref(), self.address.as_deref())?
             }
-            ConfigSource::Explicit(given) => {
-                let (mut config, shared) = *given;
+            ConfigSource::Explicit(settings) => {
+                let (mut config, shared) = *settings;
                 config.listener.address = self.address.unwrap_or(config.listener.address);
                 config.check_for_startup(&shared)?;
                 (config, shared)

@@ -1,5 +1,4 @@
-//! Keeps the rules up to date with a registry's bundles. A *bundle* is a set of metrics that is
-//! declared together with its alerts.
+//! Keeps the rules up to date with a registry's bundles. Each [`Bundle`] declares its alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -77,18 +76,17 @@ impl BundleRules {
     }
 }
 
-/// Reloads the rules when the registry gains a bundle, or when the last metrics of a bundle are
+/// Reloads the rules when a bundle is registered, or when the last metrics of a bundle are
 /// unregistered.
 #[derive(Debug)]
-pub(crate) struct BundleWatch {
+pub(crate) struct BundleWatcher {
     registry: Registry,
     /// The [`registered_flags`] at the last snapshot.
     flags: Mutex<Vec<bool>>,
     /// Receives a message when the last reload in the background has finished.
     reload_finished: Mutex<Option<Receiver<()>>>,
     has_manual_clock: bool,
-    /// Locked during a reload, so that concurrent reloads cannot overwrite newer rules with older
-    /// ones.
+    /// Locked during a reload, so that a concurrent reload cannot restore outdated rules.
     reloader: Arc<Mutex<Reloader>>,
 }
 
@@ -102,27 +100,28 @@ struct Reloader {
     checked_ids: BTreeSet<String>,
 }
 
-impl BundleWatch {
+impl BundleWatcher {
     pub(crate) fn start(
         engine: &Engine,
         rules: &Arc<RuleManager>,
         bundle_rules: Option<BundleRules>,
-    ) -> Arc<BundleWatch> {
+    ) -> Arc<BundleWatcher> {
         // Without `bundle_rules`, start with no flags, so that the first snapshot counts as a
         // change and the existing bundles are checked.
-        let flags = bundle_rules.as_ref().map(|it| it.initial_flags.clone()).unwrap_or_default();
+        let flags =
+            bundle_rules.as_ref().map(|rules| rules.initial_flags.clone()).unwrap_or_default();
         let reloader =
             Reloader { rules: rules.clone(), bundle_rules, checked_ids: BTreeSet::new() };
-        let watch = Arc::new(BundleWatch {
+        let watcher = Arc::new(BundleWatcher {
             registry: engine.registry().clone(),
             flags: Mutex::new(flags),
             reload_finished: Mutex::default(),
             has_manual_clock: engine.handle().is_manual(),
             reloader: Arc::new(Mutex::new(reloader)),
         });
-        let subscriber = Arc::downgrade(&watch);
+        let subscriber = Arc::downgrade(&watcher);
         engine.handle().subscribe(subscriber, |_, _| {});
-        watch
+        watcher
     }
 
     /// Loads the rules of bundles that were registered since the last snapshot, waiting at most
@@ -140,12 +139,13 @@ impl BundleWatch {
     /// new thread, so that the caller does not wait for an evaluation in progress.
     fn reload_if_changed(&self, in_background: bool) {
         let mut flags = self.flags.lock();
-        let current = registered_flags(&self.registry);
-        if *flags == current {
+        let current_flags = registered_flags(&self.registry);
+        if *flags == current_flags {
             return;
         }
-        *flags = current;
-        let (reloader, registry) = (self.reloader.clone(), self.registry.clone());
+        *flags = current_flags;
+        let reloader = self.reloader.clone();
+        let registry = self.registry.clone();
         let (finished, reload_finished) = channel();
         let run = move || {
             reloader.lock().reload_or_log(&registry);
@@ -160,7 +160,7 @@ impl BundleWatch {
     }
 }
 
-impl Subscriber for BundleWatch {
+impl Subscriber for BundleWatcher {
     fn published(&self, _: &Snapshot) {
         // Reload in the background, so that the thread that takes snapshots is not delayed. With a
         // manual clock, reload on this thread instead.
@@ -184,7 +184,7 @@ impl Reloader {
     /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include at
     /// least one of them.
     fn log_if_not_evaluated(&self, bundle: &Bundle) {
-        let is_built_in = BUILT_IN_PREFIXES.iter().any(|it| bundle.prefix().starts_with(it));
+        let is_built_in = BUILT_IN_PREFIXES.iter().any(|name| bundle.prefix().starts_with(name));
         let alerts: BTreeSet<&str> = bundle.alerts().map(|alert| alert.name).collect();
         let is_evaluated = |rules: &Rules| {
             let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());

@@ -99,8 +99,8 @@ impl Monitor {
         let Some(listener) = &self.listener else { return };
         let Config { listener: settings, history, .. } = &self.config;
         let has_dashboard = settings.page && (history.enabled || history.backend.is_some());
-        let (what, path) = if has_dashboard { ("dashboard", "/") } else { ("metrics", "/metrics") };
-        log_message(Level::Info, format_args!("{what} at {}", settings.location(listener, path)));
+        let (name, path) = if has_dashboard { ("dashboard", "/") } else { ("metrics", "/metrics") };
+        log_message(Level::Info, format_args!("{name} at {}", settings.location(listener, path)));
     }
 
     /// Returns the settings in effect.
@@ -187,13 +187,14 @@ impl Monitor {
             let started = Instant::now();
             // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
             // Skip the loading in a forked child, which has only inherited the engine.
-            if let Some(bundle_watch) =
-                self.alerting.as_ref().and_then(|it| it.bundle_watch.as_ref())
+            if let Some(Alerting { bundle_watcher: Some(bundle_watcher), .. }) = &self.alerting
                 && !self.engine.handle().is_inherited()
             {
-                bundle_watch.load_new_bundles(timeout / 4);
+                bundle_watcher.load_new_bundles(timeout / 4);
             }
-            if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
+            if let Some(rules) = self.rules()
+                && self.config.history.directory.is_some()
+            {
                 // Evaluate the rules first, so that the final snapshot stores the alerts that the
                 // last updates caused.
                 evaluator(rules).flush(timeout / 4);

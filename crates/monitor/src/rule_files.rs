@@ -37,7 +37,7 @@ impl Fingerprint {
 
 /// Watches the rule files until it is dropped.
 #[derive(Debug)]
-pub(crate) struct FileWatch {
+pub(crate) struct FileWatcher {
     /// The thread that polls the files. `None` if the engine has a manual clock.
     _thread: Option<Caller>,
     _reloader: Arc<Reloader>,
@@ -57,22 +57,22 @@ struct Reloader {
 #[derive(Debug)]
 struct Fingerprints {
     /// The fingerprint at the last poll.
-    polled: Fingerprint,
+    last_polled: Fingerprint,
     /// The fingerprint at the last attempt to load the files, whether or not it succeeded.
-    loaded: Fingerprint,
+    last_loaded: Fingerprint,
 }
 
-impl FileWatch {
-    /// Starts watching, unless there are no files. `loaded` is the fingerprint of the files that
+impl FileWatcher {
+    /// Starts watching, unless there are no files. `last_loaded` is the fingerprint of the files that
     /// `rules` holds. It must have been computed before those files were loaded, so that no change
     /// is missed. `app_files` are the application's rules.
     pub(crate) fn start(
         config: &Config,
-        loaded: Fingerprint,
+        last_loaded: Fingerprint,
         app_files: Vec<RuleFile>,
         rules: &Arc<RuleManager>,
         engine: &Engine,
-    ) -> Result<Option<FileWatch>, Error> {
+    ) -> Result<Option<FileWatcher>, Error> {
         if config.rules.files.is_empty() {
             return Ok(None);
         }
@@ -82,12 +82,12 @@ impl FileWatch {
             other_rules: config.threshold_rules()?.into_iter().chain(app_files).collect(),
             rules: rules.clone(),
             reload_failure: engine.condition(Part::Rules, "the rule files are valid again"),
-            fingerprints: Mutex::new(Fingerprints { polled: loaded, loaded }),
+            fingerprints: Mutex::new(Fingerprints { last_polled: last_loaded, last_loaded }),
         });
         let weak_reloader = Arc::downgrade(&reloader);
         if engine.is_manual() {
             engine.subscribe(weak_reloader, |_, _| {});
-            return Ok(Some(FileWatch { _thread: None, _reloader: reloader }));
+            return Ok(Some(FileWatcher { _thread: None, _reloader: reloader }));
         }
         let poll = move || {
             if engine.current_status() == EngineStatus::Stopped {
@@ -98,7 +98,7 @@ impl FileWatch {
         };
         let operation = "start the thread that watches the rule files";
         let thread = Caller::start("tachometer-files", operation, poll)?;
-        Ok(Some(FileWatch { _thread: Some(thread), _reloader: reloader }))
+        Ok(Some(FileWatcher { _thread: Some(thread), _reloader: reloader }))
     }
 }
 
@@ -109,8 +109,8 @@ impl Reloader {
         let current = Fingerprint::read(&self.config);
         // A half-written file can be valid, and loading it would discard alerts, so a change must
         // persist for two polls.
-        let is_stable = std::mem::replace(&mut fingerprints.polled, current) == current;
-        if !is_stable || current == fingerprints.loaded {
+        let is_stable = std::mem::replace(&mut fingerprints.last_polled, current) == current;
+        if !is_stable || current == fingerprints.last_loaded {
             return;
         }
         let result = self.config.load();
@@ -118,7 +118,7 @@ impl Reloader {
         if Fingerprint::read(&self.config) != current {
             return;
         }
-        fingerprints.loaded = current;
+        fingerprints.last_loaded = current;
         match result {
             Ok(files) => {
                 self.rules.replace(files.into_iter().chain(self.other_rules.iter().cloned()));

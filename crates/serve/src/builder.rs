@@ -118,8 +118,8 @@ impl ListenerBuilder {
     /// }
     /// let engine = Engine::builder().registry(&registry).start()?;
     /// let responder = Listener::builder().sum_over("group", ["raft_*"]).responder(&engine)?;
-    /// let answer = responder.respond("GET", "/metrics?name[]=raft_commits_total", []);
-    /// assert!(answer.body().ends_with(b"\nraft_commits_total 4\n"));
+    /// let response = responder.respond("GET", "/metrics?name[]=raft_commits_total", []);
+    /// assert!(response.body().ends_with(b"\nraft_commits_total 4\n"));
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn sum_over(

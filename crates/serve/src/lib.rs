@@ -151,10 +151,10 @@ impl fmt::Display for Address {
 ///
 /// let mut scraper = std::net::TcpStream::connect(listener.local_addr())?;
 /// scraper.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
-/// let mut page = String::new();
-/// scraper.read_to_string(&mut page)?;
-/// assert!(page.starts_with("HTTP/1.1 200 OK\r\n"));
-/// assert!(page.contains("\nrequests_total 3\n"));
+/// let mut response = String::new();
+/// scraper.read_to_string(&mut response)?;
+/// assert!(response.starts_with("HTTP/1.1 200 OK\r\n"));
+/// assert!(response.contains("\nrequests_total 3\n"));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]

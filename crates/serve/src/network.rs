@@ -10,11 +10,11 @@ use std::str::FromStr;
 ///
 /// ```
 /// use tachometer::serve::Network;
-/// let inside: Network = "10.0.0.0/8".parse()?;
-/// assert!(inside.contains("10.1.2.3".parse().unwrap()));
-/// assert!(!inside.contains("192.0.2.1".parse().unwrap()));
-/// let wrong = "10.1.0.0/8".parse::<Network>().unwrap_err();
-/// assert!(wrong.to_string().contains("10.0.0.0/8"));
+/// let network: Network = "10.0.0.0/8".parse()?;
+/// assert!(network.contains("10.1.2.3".parse().unwrap()));
+/// assert!(!network.contains("192.0.2.1".parse().unwrap()));
+/// let error = "10.1.0.0/8".parse::<Network>().unwrap_err();
+/// assert!(error.to_string().contains("10.0.0.0/8"));
 /// # Ok::<(), tachometer::serve::InvalidNetwork>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

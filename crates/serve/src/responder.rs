@@ -31,9 +31,9 @@ use tachometer_engine::{Engine, Error};
 /// let engine = Engine::builder().registry(&registry).start()?;
 /// let responder = Responder::new(&engine)?;
 /// let headers = [("Accept", &b"text/plain"[..])];
-/// let answer = responder.respond("GET", "/metrics?name[]=requests_total", headers);
-/// assert_eq!(answer.status(), 200);
-/// assert!(answer.body().ends_with(b"\nrequests_total 3\n"));
+/// let response = responder.respond("GET", "/metrics?name[]=requests_total", headers);
+/// assert_eq!(response.status(), 200);
+/// assert!(response.body().ends_with(b"\nrequests_total 3\n"));
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone)]
@@ -48,8 +48,8 @@ tachometer_engine::debug! { Responder {} }
 /// ```
 /// # use tachometer::{Engine, Registry, serve::Responder};
 /// # let engine = Engine::builder().registry(&Registry::new()).start()?;
-/// let answer = Responder::new(&engine)?.respond("GET", "/stats", []);
-/// assert!(answer.headers().any(|header| header == ("Content-Type", "application/json")));
+/// let response = Responder::new(&engine)?.respond("GET", "/stats", []);
+/// assert!(response.headers().any(|header| header == ("Content-Type", "application/json")));
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug)]

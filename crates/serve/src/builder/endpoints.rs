@@ -45,8 +45,8 @@ impl ListenerBuilder {
     /// let builder = Listener::builder().query(Arc::new(Nothing), Settings::default());
     /// let listener = builder.clone().bind(&engine, "127.0.0.1:0")?;
     /// // The same without a socket.
-    /// let answer = builder.responder(&engine)?.respond("GET", "/api/v1/query?query=1%2B1&time=5", []);
-    /// assert_eq!(answer.body(), br#"{"status":"success","data":{"resultType":"scalar","result":[5,"2"]}}"#);
+    /// let response = builder.responder(&engine)?.respond("GET", "/api/v1/query?query=1%2B1&time=5", []);
+    /// assert_eq!(response.body(), br#"{"status":"success","data":{"resultType":"scalar","result":[5,"2"]}}"#);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     #[cfg(feature = "promql")]
@@ -98,7 +98,7 @@ impl ListenerBuilder {
     /// let responder = Listener::builder()
     ///     .endpoint("/api/v1/double", |request| {
     ///         let number = request.parameter("number").and_then(|text| text.parse::<i32>().ok());
-    ///         let number = number.ok_or_else(|| EndpointError::BadRequest("`number` is no number".to_owned()))?;
+    ///         let number = number.ok_or_else(|| EndpointError::BadRequest("`number` is not an integer".to_owned()))?;
     ///         Ok(EndpointAnswer::json(format!("{}", i64::from(number) * 2)))
     ///     })
     ///     .responder(&engine)?;

@@ -41,7 +41,7 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
 ///
 /// ```
 /// use tachometer::{catalogue, generate};
-/// let titles: Vec<_> = generate::grafana(&catalogue::declarations()).iter().map(|one| one.title().to_owned()).collect();
+/// let titles: Vec<_> = generate::grafana(&catalogue::declarations()).iter().map(|dashboard| dashboard.title().to_owned()).collect();
 /// assert_eq!(titles, ["Consensus", "Network", "Storage", "System", "Event store", "Nodes", "Fleet"]);
 /// ```
 pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
@@ -49,27 +49,29 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
     // compare the titles too.
     let catalogue = tachometer_catalogue::declarations();
     let (built_in, custom): (Vec<&Bundle>, Vec<&Bundle>) = bundles.iter().partition(|bundle| {
-        catalogue.iter().any(|it| it.name() == bundle.name() && it.title() == bundle.title())
+        catalogue
+            .iter()
+            .any(|entry| entry.name() == bundle.name() && entry.title() == bundle.title())
     });
     let mut dashboards = Vec::new();
     for (title, parts) in DASHBOARDS {
-        let mut selected = Vec::new();
+        let mut bundle_sections = Vec::new();
         for (name, sections) in *parts {
             let matching = built_in.iter().filter(|bundle| bundle.name() == *name);
-            selected.extend(matching.map(|bundle| (*bundle, *sections)));
+            bundle_sections.extend(matching.map(|bundle| (*bundle, *sections)));
         }
-        if !selected.is_empty() {
-            dashboards.push(Dashboard::from_sections(title, &selected));
+        if !bundle_sections.is_empty() {
+            dashboards.push(Dashboard::from_sections(title, &bundle_sections));
         }
     }
     dashboards.extend(custom.into_iter().map(Dashboard::of_bundle));
     if !bundles.is_empty() {
         dashboards.push(fleet_dashboard(&built_in));
     }
-    let mut taken = HashSet::new();
+    let mut taken_stems = HashSet::new();
     for dashboard in &mut dashboards {
-        dashboard.name.make_unique(&taken);
-        taken.insert(dashboard.name.file_stem());
+        dashboard.name.make_unique(&taken_stems);
+        taken_stems.insert(dashboard.name.file_stem());
     }
     dashboards
 }
@@ -92,7 +94,7 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
             ),
     ];
     if find("RaftMetrics").is_some() {
-        overview.push(
+        overview.extend([
             Panel::new("Raft: commits by instance", PanelKind::Lines)
                 .asks("How many entries does each group commit on each instance?")
                 .plots(
@@ -101,13 +103,11 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
                     "{{instance}} {{group}}",
                 )
                 .shown_in(PanelUnit::PerSecond),
-        );
-        overview.push(
             Panel::new("Raft: slowest followers", PanelKind::Lines)
                 .asks("Which followers lag behind the quorum?")
                 .plots("topk(5, raft_follower_lag_seconds)", "{{instance}} {{group}} {{follower}}")
                 .shown_in(PanelUnit::Seconds),
-        );
+        ]);
     }
     if find("ConsensusMetrics").is_some() {
         overview.push(
@@ -117,17 +117,15 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
         );
     }
     if find("ProcessMetrics").is_some() {
-        overview.push(
+        overview.extend([
             Panel::new("Memory by instance", PanelKind::Lines)
                 .asks("How much memory does each instance use?")
                 .plots("process_resident_memory_bytes", "{{instance}}")
                 .shown_in(PanelUnit::Bytes),
-        );
-        overview.push(
             Panel::new("CPU usage by instance", PanelKind::Lines)
                 .asks("How many CPU cores does each instance use?")
                 .plots("rate(process_cpu_seconds_total[$window])", "{{instance}}"),
-        );
+        ]);
     }
     overview.push(
         Panel::new("Scrape duration", PanelKind::Lines)
