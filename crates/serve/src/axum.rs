@@ -62,7 +62,7 @@ impl ListenerBuilder {
     pub fn router(self, engine: &Engine) -> Result<Router, Error> {
         let responder = self.responder(engine)?;
         let config = &responder.service.config;
-        let has_api = config.serves_api || config.serves_alerts;
+        let has_api = config.serves_api || config.serves_rules();
         let mut paths = vec!["/metrics", "/health", "/health/live", "/health/ready", "/stats"];
         if has_api {
             paths.extend(["/api/v1/{*rest}", "/metrics/aggregated"]);
@@ -83,7 +83,7 @@ impl ListenerBuilder {
             paths.push("");
         }
         let mut router = Router::new();
-        if config.serves_alerts {
+        if config.serves_rules() {
             let path = format!("{}/api/v1/events", config.prefix);
             router = router.route(&path, any(events::handle_request));
         }

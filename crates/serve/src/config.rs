@@ -3,6 +3,7 @@
 use crate::assets::Asset;
 use crate::auth::Auth;
 use crate::dispatch::{CustomEndpoints, Endpoint};
+use crate::events::EventLog;
 use crate::formats::Formats;
 use crate::health::HealthProvider;
 use crate::metrics::PathLabel;
@@ -31,19 +32,22 @@ pub(super) struct Config {
     pub(super) custom_endpoints: CustomEndpoints,
     /// Whether the query API is served.
     pub(super) serves_api: bool,
-    /// Whether local rules and alerts are served.
-    pub(super) serves_alerts: bool,
+    /// The log of alert events. It is set if and only if local rules are served.
+    pub(super) events: Option<Arc<EventLog>>,
     /// Whether queries are forwarded to a remote server (a backend), which may have its own rules.
     pub(super) has_backend: bool,
     pub(super) is_dashboard_disabled: bool,
 }
 
 impl Config {
+    pub(super) fn serves_rules(&self) -> bool {
+        self.events.is_some()
+    }
+
     /// Whether the dashboard is served. Without queries or rules, it would have nothing to show.
     pub(super) fn has_dashboard(&self) -> bool {
-        cfg!(feature = "page")
-            && !self.is_dashboard_disabled
-            && (self.serves_api || self.serves_alerts)
+        let has_content = self.serves_api || self.serves_rules();
+        cfg!(feature = "page") && !self.is_dashboard_disabled && has_content
     }
 
     /// Returns the endpoint at `path`, if it is enabled.
@@ -52,11 +56,11 @@ impl Config {
             return Some(Endpoint::Custom);
         }
         Endpoint::from_path(path).filter(|endpoint| match endpoint {
-            Endpoint::Rules | Endpoint::Alerts => self.serves_alerts || self.has_backend,
+            Endpoint::Rules | Endpoint::Alerts => self.serves_rules() || self.has_backend,
             Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
             // Clients request the build information before anything else, so it is served even if
             // the listener serves only rules.
-            Endpoint::BuildInfo => self.serves_api || self.serves_alerts,
+            Endpoint::BuildInfo => self.serves_api || self.serves_rules(),
             _ => self.serves_api,
         })
     }
@@ -72,7 +76,7 @@ impl Config {
             (None, "/metrics") => PathLabel::Metrics,
             (None, "/health" | "/health/ready" | "/health/live") => PathLabel::Health,
             (None, "/stats") => PathLabel::Stats,
-            (None, "/api/v1/events") if self.serves_alerts => PathLabel::Events,
+            (None, "/api/v1/events") if self.serves_rules() => PathLabel::Events,
             _ if self.has_dashboard() && Asset::from_path(path, "").is_some() => {
                 PathLabel::Dashboard
             }

@@ -35,9 +35,9 @@
 
 mod streams;
 
+use crate::dashboard::DashboardStream;
 use crate::dispatch::{ApiCall, ApiError, Queue};
 use crate::events::{EventStream, HEARTBEAT};
-use crate::live::DashboardStream;
 use crate::metrics::{CloseReason, Code};
 use crate::outbox::Outbox;
 use crate::reply::Reply;

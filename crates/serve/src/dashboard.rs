@@ -54,7 +54,7 @@ impl DashboardStream {
         DashboardStream {
             next_call: Some(call),
             last_update_at: now,
-            _dashboard_guard: service.events.as_deref().map(EventLog::dashboard_guard),
+            _dashboard_guard: service.config.events.as_deref().map(EventLog::dashboard_guard),
             generation: service.generation(),
         }
     }

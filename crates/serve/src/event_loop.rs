@@ -89,7 +89,7 @@ impl EventLoop {
         } else {
             Some(Pool::start(&service.dispatcher, service.config.has_dashboard(), &waker)?)
         };
-        if let Some(events) = &service.events {
+        if let Some(events) = &service.config.events {
             events.subscribe(&waker);
         }
         Ok(EventLoop {
@@ -330,7 +330,7 @@ impl EventLoop {
         let generation = self.service.generation();
         let interval = self.service.engine.if_alive().map(EngineHandle::interval);
         let config = &self.service.config;
-        let schedule = UpdateSchedule::new(interval, config.serves_alerts, config.has_backend);
+        let schedule = UpdateSchedule::new(interval, config.serves_rules(), config.has_backend);
         let deadline = now + HTTP_LIVE_TIME_LIMIT + HTTP_QUERY_GRACE;
         for (id, connection) in &mut self.connections {
             if let Some(call) = connection.take_due_update(now, generation, schedule) {

@@ -43,6 +43,8 @@ pub(super) struct EventLog {
     inner: Mutex<Inner>,
 }
 
+tachometer_engine::debug! { EventLog {} }
+
 #[derive(Default)]
 struct Inner {
     ring: VecDeque<Arc<str>>,

@@ -4,7 +4,7 @@
 use crate::ListenerBuilder;
 use crate::config::Config;
 use crate::dispatch::{CancelToken, Dispatcher};
-use crate::events::{EventLog, EventStream};
+use crate::events::EventStream;
 use crate::metrics::{Code, ListenerMetrics, PathLabel};
 use crate::reply::Reply;
 use crate::request::Route;
@@ -23,8 +23,6 @@ pub(crate) struct Service {
     pub(crate) config: Config,
     pub(crate) metrics: ListenerMetrics,
     pub(crate) dispatcher: Arc<Dispatcher>,
-    /// The log of alert events, if rules are served.
-    pub(crate) events: Option<Arc<EventLog>>,
     /// Locked during encoding, so that a concurrent scrape can reuse the result.
     renderer: Mutex<ScrapeRenderer>,
 }
@@ -35,14 +33,13 @@ impl Service {
         config.sum_over.extend(&configure::process_sums());
         let metrics = ListenerMetrics::register(engine)?;
         #[cfg(feature = "promql")]
-        let (events, api) = (builder.queries.events(), builder.queries.start(engine, &config)?);
+        let api = builder.queries.start(engine, &config)?;
         #[cfg(not(feature = "promql"))]
-        let (events, api) = (None, None);
+        let api = None;
         Ok(Service {
             engine: engine.handle(),
             metrics,
             dispatcher: Arc::new(Dispatcher::new(api, &config)),
-            events,
             renderer: Mutex::new(ScrapeRenderer::new(&engine.handle(), &config)),
             config,
         })
@@ -137,7 +134,7 @@ impl Service {
     /// Opens an event stream and records the request in the listener's metrics. On failure, returns
     /// the error response, which the caller must record instead.
     pub(crate) fn open_events(&self, last_id: Option<&str>) -> Result<EventStream, Reply> {
-        let stream = self.events.as_ref().and_then(|events| events.open_stream(last_id));
+        let stream = self.config.events.as_ref().and_then(|events| events.open_stream(last_id));
         let stream = stream.ok_or_else(|| Reply::overloaded("too many open event streams"))?;
         self.metrics.record_response(PathLabel::Events, Code::Ok);
         Ok(stream)

@@ -272,7 +272,7 @@ fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     let manager = tachometer_rules::RuleManager::builder().start(&engine, &history).unwrap();
     let service = Service::new(&engine, ListenerBuilder::default().rules(&manager)).unwrap();
     let wakes = Arc::new(WakeCount::default());
-    service.events.as_ref().unwrap().subscribe(&wakes);
+    service.config.events.as_ref().unwrap().subscribe(&wakes);
     let wakes_after_a_snapshot = || {
         engine.refresh();
         wakes.0.load(Relaxed)

@@ -7,7 +7,7 @@ use super::parameters::{StepRange, client_settings, limit, parse_range, query, t
 use super::serialize::{
     decimal_number, number, points, quoted, response_too_large, timestamped, to_json,
 };
-use super::{Api, ApiError, Form, JsonResult, warn_if_truncated};
+use super::{Api, ApiError, Endpoint, Form, JsonResult, warn_if_truncated};
 use crate::json::{Json, Value, raw};
 use crate::reply::Body;
 use std::borrow::Borrow;
@@ -17,26 +17,21 @@ use tachometer_query::{Request, ResponseLimit, current};
 use tachometer_support::limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 
 impl Api {
-    /// Evaluates the query of a call to `/api/v1/query`.
-    pub(super) fn evaluate_instant(
+    /// Evaluates the query of a call to `/api/v1/query` or `/api/v1/query_range`.
+    pub(super) fn evaluate_query(
         &self,
+        endpoint: Endpoint,
         source: &dyn Source,
         context: &Context,
         form: &Form,
     ) -> Result<Answer, ApiError> {
-        let time = time(form, "time")?.unwrap_or_else(|| self.now_ms());
-        let context = context.with_settings(client_settings(context.settings(), form)?);
-        let limit = limit(form)?;
-        Ok(truncate(query(form)?.instant_in(source, time, &context)?, limit))
-    }
+        if endpoint == Endpoint::Query {
+            let time_ms = time(form, "time")?.unwrap_or_else(|| self.now_ms());
+            let context = context.with_settings(client_settings(context.settings(), form)?);
+            let limit = limit(form)?;
+            return Ok(truncate(query(form)?.instant_in(source, time_ms, &context)?, limit));
+        }
 
-    /// Evaluates the query of a call to `/api/v1/query_range`.
-    pub(super) fn evaluate_range(
-        &self,
-        source: &dyn Source,
-        context: &Context,
-        form: &Form,
-    ) -> Result<Answer, ApiError> {
         let StepRange { start_ms, end_ms, step_ms } = parse_range(form)?;
         let context = context.with_settings(client_settings(context.settings(), form)?);
         let limit = limit(form)?;
@@ -136,8 +131,8 @@ fn write_data(
                 if series > from.series && out.text.len() >= target_len {
                     return Some(Position { series, point: 0 });
                 }
-                let first_point = if series == from.series { from.point } else { 0 };
-                if let Some(point) = write_series(range, first_point, target_len, out) {
+                let start = if series == from.series { from.point } else { 0 };
+                if let Some(point) = write_series(range, start, target_len, out) {
                     return Some(Position { series, point });
                 }
             }
@@ -158,25 +153,25 @@ fn write_sample(InstantSample { labels, time_ms, value }: &InstantSample, out: &
     out.text.push('}');
 }
 
-/// Writes a series, starting at the point with index `first_point`. Points are numbered with the floats
+/// Writes a series, starting at the point with index `start`. Points are numbered with the floats
 /// first, and then the histograms. Stops once `out` has at least `target_len` bytes, and returns the
 /// index to resume from. Returns `None` once the whole series is written.
 fn write_series(
     range: &SampleRange,
-    first_point: usize,
+    start: usize,
     target_len: usize,
     out: &mut Json,
 ) -> Option<usize> {
     let float_count = range.floats.len();
     let total = float_count + range.histograms.len();
-    if first_point == 0 {
+    if start == 0 {
         out.separate();
         out.text.push('{');
         out.field("metric", &range.labels);
     }
-    let mut point = first_point;
+    let mut point = start;
     while point < total {
-        if point > first_point && out.text.len() >= target_len {
+        if point > start && out.text.len() >= target_len {
             return Some(point);
         }
         if point == float_count {

@@ -58,7 +58,7 @@ mod parameters;
 #[cfg(feature = "backend")]
 mod remote;
 #[cfg(all(feature = "history", feature = "rules"))]
-pub(super) mod rules;
+mod rules;
 pub(super) mod serialize;
 mod slowest;
 mod stats;
@@ -73,7 +73,6 @@ use super::config::Config;
 use super::dispatch::{
     ApiCall, ApiError, CancelToken, Endpoint, EndpointError, Form, QueryHandler, label_in_path,
 };
-use super::events::EventLog;
 use super::health::HealthProvider;
 use super::json::{self, fields, list};
 use super::metrics::Code;
@@ -109,6 +108,8 @@ pub(super) struct QueryConfig {
     #[cfg(feature = "backend")]
     pub(super) backend: Option<Backend>,
     pub(super) rules: Option<Arc<dyn RulesProvider>>,
+    /// The series that the rules read and record. Queries use them if there is no other source.
+    pub(super) rules_source: Option<Arc<dyn Source>>,
     /// Bundles for the dashboard, in addition to the bundles in the engine's registry.
     pub(super) bundles: Vec<Arc<Bundle>>,
 }
@@ -128,12 +129,6 @@ pub(super) trait RulesProvider: Send + Sync {
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.
     fn warnings(&self) -> JsonResult;
-
-    /// The log of alert state changes, which `/api/v1/events` streams.
-    fn events(&self) -> Arc<EventLog>;
-
-    /// The series that the rules read and record. Queries use them if there is no other source.
-    fn source(&self) -> Arc<dyn Source>;
 
     /// Sets the listener's URL as the base for links to the rules.
     fn set_url(&self, url: &str);
@@ -191,19 +186,13 @@ struct Api {
 tachometer_engine::debug! { QueryConfig {} }
 
 impl QueryConfig {
-    /// Returns the event log, if there are rules.
-    pub(super) fn events(&self) -> Option<Arc<EventLog>> {
-        self.rules.as_ref().map(|rules| rules.events())
-    }
-
     /// Creates the API handler, if there is anything to query.
     pub(super) fn start(
         self,
         engine: &Engine,
         config: &Config,
     ) -> Result<Option<Box<dyn QueryHandler>>, Error> {
-        let rules_source = self.rules.as_ref().map(|rules| (rules.source(), Settings::default()));
-        let source = self.source.or(rules_source);
+        let source = self.source.or(self.rules_source.map(|source| (source, Settings::default())));
         let remote: Option<Box<dyn Remote>> = None;
         #[cfg(feature = "backend")]
         let (source, remote) = match self.backend {
@@ -301,10 +290,8 @@ impl QueryHandler for Api {
         let source = counter.as_ref().map_or(&*self.source, |counter| counter);
         // Do not wait for the persisted history to load. The response gets a warning instead.
         let (body, bytes) = if matches!(call.endpoint, Endpoint::Query | Endpoint::QueryRange) {
-            let (result, is_loading) = request.without_waiting(|| match call.endpoint {
-                Endpoint::Query => self.evaluate_instant(source, &context, form),
-                _ => self.evaluate_range(source, &context, form),
-            });
+            let (result, is_loading) = request
+                .without_waiting(|| self.evaluate_query(call.endpoint, source, &context, form));
             let stats = counter.as_ref().map(|counter| counter.stats(started.elapsed()));
             // `stats` is the last field of the `data` object, which the brace closes.
             let suffix = stats.unwrap_or_default() + "}" + &response_end(&context, is_loading);

@@ -3,55 +3,28 @@
 
 use super::causes::{AlertEntry, summarize};
 use super::parameters::{matches_any, selectors, time_range};
-use super::write_number::{decimal_number, quoted, to_json};
+use super::serialize::{decimal_number, quoted, to_json};
 use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider};
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
-use std::sync::Arc;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::number::scientific;
 use tachometer_query::syntax::Inspect;
-use tachometer_query::{Labels, Matcher, Source};
+use tachometer_query::{Labels, Matcher};
 use tachometer_rules::status::{
-    EvaluationSubscriber, Evaluator, GroupState, Round, RuleState, evaluator, formatted,
+    EvaluationSubscriber, Evaluator, GroupState, Round, RuleState, formatted,
 };
-use tachometer_rules::{Alert, AlertState, Rule, RuleManager, Transition};
+use tachometer_rules::{Alert, AlertState, Rule, Transition};
 
-/// Serves the rules, alerts and alert events of a [`RuleManager`].
-pub(crate) struct RulesApi {
-    evaluator: Arc<Evaluator>,
-    source: Arc<dyn Source>,
-    events: Arc<EventLog>,
-}
-
-impl RulesApi {
-    pub(crate) fn new(manager: &RuleManager) -> RulesApi {
-        let evaluator = evaluator(manager).clone();
-        let events = Arc::new(EventLog::new());
-        // Subscribe the event log to the result of each evaluation.
-        let subscriber: Arc<dyn EvaluationSubscriber> = events.clone();
-        evaluator.add_follower(Arc::downgrade(&subscriber));
-        RulesApi { evaluator, source: manager.source(), events }
-    }
-}
-
-impl RulesProvider for RulesApi {
-    fn events(&self) -> Arc<EventLog> {
-        self.events.clone()
-    }
-
-    fn source(&self) -> Arc<dyn Source> {
-        self.source.clone()
-    }
-
+impl RulesProvider for Evaluator {
     fn set_url(&self, url: &str) {
-        self.evaluator.set_default_external_url(url);
+        self.set_default_external_url(url);
     }
 
     fn rules(&self, form: &Form) -> JsonResult {
         let filter = RuleFilter::parse(form)?;
-        let view = self.evaluator.view();
+        let view = self.view();
         let mut groups: Vec<&GroupState> =
             view.iter().filter(|group| filter.matches_group(group)).collect();
         groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
@@ -61,20 +34,20 @@ impl RulesProvider for RulesApi {
     }
 
     fn warnings(&self) -> JsonResult {
-        let view = self.evaluator.view();
+        let view = self.view();
         let rules = view.iter().flat_map(rules_of);
         let warnings = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
         to_json(list(warnings.map(list)))
     }
 
     fn alerts(&self) -> JsonResult {
-        let view = self.evaluator.view();
+        let view = self.view();
         let alerts = view.iter().flat_map(|group| &group.rules).flat_map(active_alerts);
         to_json(object! { "alerts": list(alerts.map(alert_json)) })
     }
 
     fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
-        let view = self.evaluator.view();
+        let view = self.view();
         let mut alerts = Vec::new();
         let mut entries = Vec::new();
         for (rule, state) in view.iter().flat_map(rules_of) {

@@ -4,8 +4,6 @@
 use super::ListenerBuilder;
 #[cfg(doc)]
 use crate::Responder;
-#[cfg(all(feature = "history", feature = "rules"))]
-use crate::api::rules::RulesApi;
 use crate::dispatch::{EndpointAnswer, EndpointError, EndpointRequest};
 use std::sync::Arc;
 #[cfg(feature = "health")]
@@ -13,7 +11,7 @@ use tachometer_health::Health;
 #[cfg(feature = "promql")]
 use tachometer_query::{Settings, Source};
 #[cfg(all(feature = "history", feature = "rules"))]
-use tachometer_rules::RuleManager;
+use {crate::events::EventLog, tachometer_rules::RuleManager};
 
 impl ListenerBuilder {
     /// Serves PromQL queries against `source`. Requires the `promql` feature.
@@ -171,8 +169,13 @@ impl ListenerBuilder {
     /// ```
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn rules(mut self, manager: &RuleManager) -> Self {
-        self.queries.rules = Some(Arc::new(RulesApi::new(manager)));
-        self.config.serves_alerts = true;
+        let evaluator = tachometer_rules::status::evaluator(manager);
+        let events = Arc::new(EventLog::new());
+        evaluator.add_follower(Arc::<EventLog>::downgrade(&events));
+
+        self.config.events = Some(events);
+        self.queries.rules = Some(evaluator.clone());
+        self.queries.rules_source = Some(manager.source());
         self
     }
 
