@@ -228,12 +228,11 @@ impl TargetConfig {
         })?;
         self.connection().check(&path)?;
         #[cfg(feature = "push")]
-        tachometer_push::check_target(
-            self.instantiate(name, inputs)?,
-            name,
-            inputs == Inputs::Read,
-        )
-        .map_err(|error| self.attribute_error(name, error))?;
+        {
+            let target = self.instantiate(name, inputs)?;
+            tachometer_push::check_target(target, name, inputs == Inputs::Read)
+                .map_err(|error| self.attribute_error(name, error))?;
+        }
         Ok(())
     }
 }

@@ -154,9 +154,8 @@ fn compressed_file(index: usize, coding: Coding) -> Option<Compressed> {
     /// Indexed by file and coding.
     static CACHE: [[OnceLock<Option<Compressed>>; Coding::ALL.len()]; FILES.len()] =
         [const { [const { OnceLock::new() }; Coding::ALL.len()] }; FILES.len()];
-    CACHE.get(index)?[coding as usize]
-        .get_or_init(|| compress(FILES[index].content, coding))
-        .clone()
+    let entry = &CACHE.get(index)?[coding as usize];
+    entry.get_or_init(|| compress(FILES[index].content, coding)).clone()
 }
 
 #[cfg(all(test, feature = "page"))]

@@ -5,12 +5,12 @@
 //! | `Reading` | a complete request, including any form in its body | `Pending` |
 //! | `Reading` | an invalid, oversized or late request | `Sending` |
 //! | `Pending` | `respond` | `Sending` |
-//! | `Pending` | `open_events` | `StreamingEvents` |
+//! | `Pending` | `open_events` | `EventStream` |
 //! | `Pending` | `await_call` | `Evaluating` |
-//! | `Evaluating` | `deliver` | `Sending`, or `StreamingDashboard` for a dashboard's first update |
+//! | `Evaluating` | `deliver` | `Sending`, or `DashboardStream` for a dashboard's first update |
 //! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
-//! `StreamingEvents` and `StreamingDashboard` last until the connection ends. A `StreamingDashboard` connection repeats its API
+//! `EventStream` and `DashboardStream` last until the connection ends. A `DashboardStream` connection repeats its API
 //! call for each update.
 //!
 //! Every state that waits for the client or the pool has a deadline, so a stalled connection always
@@ -21,7 +21,7 @@
 //! - `Evaluating`: the query timeout plus a grace period, shortened if the client half-closes. The
 //!   client then gets an error and the connection closes. Leaving this state cancels the call.
 //! - `Sending`: the write timeout.
-//! - `StreamingEvents`: the write timeout while there is data to send, and otherwise the time of the next
+//! - `EventStream`: the write timeout while there is data to send, and otherwise the time of the next
 //!   heartbeat.
 //! - `Closing`: the linger timeout. Remaining input is discarded in this state, so that a TCP reset
 //!   does not overtake the response.
@@ -104,8 +104,8 @@ enum State {
         opens_dashboard: bool,
     },
     Sending,
-    StreamingEvents(EventStream),
-    StreamingDashboard(DashboardStream),
+    EventStream(EventStream),
+    DashboardStream(DashboardStream),
     Closing,
 }
 
@@ -147,8 +147,8 @@ impl<S: Stream + ?Sized> Connection<S> {
             State::Pending => Progress::Waiting,
             State::Evaluating { .. } => self.poll_disconnect(now),
             State::Sending => self.send_response(now),
-            State::StreamingEvents(_) => self.send_events(now),
-            State::StreamingDashboard(_) => self.flush_updates(),
+            State::EventStream(_) => self.send_events(now),
+            State::DashboardStream(_) => self.flush_updates(),
             State::Closing => self.discard_input(),
         }
     }
@@ -202,7 +202,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         if now < self.deadline {
             return Progress::Waiting;
         }
-        let is_flushed = self.outbox.buffer.is_empty();
+        let is_idle = self.outbox.buffer.is_empty() && self.cancel_guard.is_none();
         match self.state {
             State::Reading if self.is_excess => self.reject_over_limit(now),
             State::Reading if self.input.is_empty() => {
@@ -221,17 +221,15 @@ impl<S: Stream + ?Sized> Connection<S> {
                 self.request_info.keep_alive = false;
                 self.respond(expired_call_error(self.is_read_closed).into_reply(), now)
             }
-            State::StreamingEvents(_) if is_flushed => {
+            State::EventStream(_) if is_idle => {
                 self.outbox.buffer.extend_from_slice(HEARTBEAT);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
                 self.send_events(now)
             }
             // Between updates, `take_due_update` maintains the deadline.
-            State::StreamingDashboard(_) if is_flushed && self.cancel_guard.is_none() => {
-                Progress::Waiting
-            }
+            State::DashboardStream(_) if is_idle => Progress::Waiting,
             // The client is not reading, or the data source hangs while an update is evaluated.
-            State::Sending | State::StreamingEvents(_) | State::StreamingDashboard(_) => {
+            State::Sending | State::EventStream(_) | State::DashboardStream(_) => {
                 self.service.metrics.record_closed(CloseReason::Write);
                 Progress::Ended
             }

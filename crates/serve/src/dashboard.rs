@@ -6,8 +6,6 @@
 //! snapshots. That loses nothing, because no update depends on an earlier one.
 
 use crate::dispatch::ApiCall;
-use crate::events::EventLog;
-use crate::service::Service;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_support::limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
@@ -26,11 +24,7 @@ impl UpdateSchedule {
     /// rule evaluation wakes the stream. Without rules, the stream polls once per `interval`, or
     /// once per `HTTP_LIVE_PATIENCE` if that is shorter. Updates are further apart if queries are
     /// forwarded to a remote server (`has_backend`).
-    pub(super) fn new(
-        interval: Option<Duration>,
-        has_rules: bool,
-        has_backend: bool,
-    ) -> UpdateSchedule {
+    pub(super) fn new(interval: Option<Duration>, has_rules: bool, has_backend: bool) -> Self {
         let min_gap = if has_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
         let max_gap = if has_rules { HTTP_LIVE_PATIENCE } else { poll_interval };
@@ -46,18 +40,7 @@ pub(super) struct DashboardStream {
     /// The sequence number of the engine's latest snapshot at `last_update_at`.
     pub(super) generation: Option<u64>,
     /// Makes each rule evaluation wake the listener.
-    _dashboard_guard: Option<Arc<()>>,
-}
-
-impl DashboardStream {
-    pub(super) fn new(call: ApiCall, now: Instant, service: &Service) -> DashboardStream {
-        DashboardStream {
-            next_call: Some(call),
-            last_update_at: now,
-            _dashboard_guard: service.config.events.as_deref().map(EventLog::dashboard_guard),
-            generation: service.generation(),
-        }
-    }
+    pub(super) _guard: Option<Arc<()>>,
 }
 
 #[cfg(test)]

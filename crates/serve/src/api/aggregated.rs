@@ -21,8 +21,7 @@ use std::fmt::Write as _;
 use tachometer_query::current::charge;
 use tachometer_query::number::{quantile_of_sorted, sort};
 use tachometer_query::{
-    Content, Distribution, Labels, Layout, QueryError, Request, Series, Source, is_label_name,
-    is_stale,
+    Content, Distribution, Labels, Layout, QueryError, Request, Source, is_label_name, is_stale,
 };
 use tachometer_support::limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
 
@@ -52,7 +51,7 @@ pub(super) fn render(
     // `from_ms` is inclusive, so a window that excludes its start begins one millisecond later.
     let from_ms =
         to_ms.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
-    let mut reader = Reader { request, from_ms, to_ms, floats: Vec::new() };
+
     let metadata = source.metadata(None);
     let counters = metadata.iter().filter(|entry| entry.kind == "counter");
     let counters: HashSet<&str> = counters.map(|entry| &*entry.metric).collect();
@@ -66,7 +65,8 @@ pub(super) fn render(
             || (family.is_some() && !with_metadata.contains(name))
     };
     let mut groups: BTreeMap<(String, Labels), Group> = BTreeMap::new();
-    for series in source.select(&[], reader.from_ms, reader.to_ms)? {
+    let mut floats = Vec::new();
+    for series in source.select(&[], from_ms, to_ms)? {
         let Some(name) = series.labels().metric() else { continue };
         let labels = match by {
             None => series.labels().without_name(),
@@ -75,7 +75,28 @@ pub(super) fn render(
         let group_bytes = labels.bytes() + name.len() + size_of::<Group>();
         let previous_len = groups.len();
         let group = groups.entry((name.to_owned(), labels)).or_default();
-        reader.add(group, &*series, is_counter(name))?;
+        let previous_bytes = group.bytes();
+
+        floats.clear();
+        // Skip the floats of a histogram series, because they are all staleness markers.
+        if series.content() != Content::Histograms {
+            series.floats(from_ms, to_ms, &mut floats);
+            floats.retain(|(_, value)| !is_stale(*value));
+        }
+        group.add_floats(&floats, is_counter(name));
+
+        let mut samples_read = floats.len();
+        if series.content() != Content::Floats
+            && let Some(increase) = series.increase(from_ms, to_ms)
+        {
+            // Each bucket counts as one sample, and so does the histogram itself.
+            samples_read += increase.delta.buckets().len() + 1;
+            group.histogram.add(&increase.delta);
+        }
+
+        request.charge(group.bytes().saturating_sub(previous_bytes))?;
+        request.count_samples(samples_read)?;
+        request.check()?;
         // If the group is new, count it towards the request's memory limit.
         request.charge((groups.len() - previous_len) * group_bytes)?;
     }
@@ -87,57 +108,6 @@ pub(super) fn render(
         write_metric(&mut out, metric_rows, window_ms)?;
     }
     Ok(out)
-}
-
-/// Reads the samples of a window, within the limits of a query.
-struct Reader<'a> {
-    request: &'a Request,
-    /// The first and last millisecond of the window, since the Unix epoch.
-    from_ms: i64,
-    to_ms: i64,
-    /// A buffer for the times and values of one series, which is reused for each series.
-    floats: Vec<(i64, f64)>,
-}
-
-impl Reader<'_> {
-    /// Adds the samples of `series` in the window to `group`. Fails if the request exceeds a limit.
-    fn add(
-        &mut self,
-        group: &mut Group,
-        series: &dyn Series,
-        is_counter: bool,
-    ) -> Result<(), QueryError> {
-        let previous_bytes = group.bytes();
-        let floats = &mut self.floats;
-        floats.clear();
-        // Skip the floats of a histogram series, because they are all staleness markers.
-        if series.content() != Content::Histograms {
-            series.floats(self.from_ms, self.to_ms, floats);
-            floats.retain(|(_, value)| !is_stale(*value));
-        }
-        group.values.reserve(floats.len());
-        let mut samples_read = floats.len();
-        if is_counter {
-            for pair in floats.windows(2) {
-                let [(old_time, old), (new_time, new)] = [pair[0], pair[1]];
-                let delta = if new < old { new } else { new - old };
-                group.values.push(delta / ((new_time - old_time) as f64 / 1000.0));
-                *group.counter_increase.get_or_insert(0.0) += delta;
-            }
-        } else {
-            group.values.extend(floats.iter().map(|(_, value)| *value));
-        }
-        if series.content() != Content::Floats
-            && let Some(increase) = series.increase(self.from_ms, self.to_ms)
-        {
-            // Each bucket counts as one sample, and so does the histogram itself.
-            samples_read += increase.delta.buckets().len() + 1;
-            group.histogram.add(&increase.delta);
-        }
-        self.request.charge(group.bytes().saturating_sub(previous_bytes))?;
-        self.request.count_samples(samples_read)?;
-        self.request.check()
-    }
 }
 
 /// Series that are aggregated together.
@@ -152,6 +122,19 @@ struct Group {
 }
 
 impl Group {
+    fn add_floats(&mut self, floats: &[(i64, f64)], is_counter: bool) {
+        self.values.reserve(floats.len());
+        if is_counter {
+            for (&(old_ms, old), &(new_ms, new)) in floats.iter().zip(floats.iter().skip(1)) {
+                let delta = if new < old { new } else { new - old };
+                self.values.push(delta / ((new_ms - old_ms) as f64 / 1000.0));
+                *self.counter_increase.get_or_insert(0.0) += delta;
+            }
+        } else {
+            self.values.extend(floats.iter().map(|(_, value)| *value));
+        }
+    }
+
     fn bytes(&self) -> usize {
         self.values.capacity() * size_of::<f64>() + self.histogram.bytes()
     }

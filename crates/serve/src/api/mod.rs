@@ -267,7 +267,8 @@ impl QueryHandler for Api {
         // through the `current` module.
         let _entered = current::enter(&context);
         // Expanding `$window` reads samples. Do not wait for the persisted history to load.
-        let (expanded_form, _) = request.without_waiting(|| self.expand_windows(call, form));
+        let (expanded_form, _) =
+            request.without_waiting(|| self.expand_windows(call.endpoint, form));
         let expanded_form = expanded_form?;
         // Reset the request's memory use to zero, so that the memory for expanding `$window` does
         // not count towards the query's limit.

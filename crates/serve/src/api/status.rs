@@ -61,9 +61,9 @@ impl Api {
     /// Returns the `data` of `/api/v1/status/tsdb`: the metrics and labels with the most series.
     /// Only series that have a sample within the query lookback period are counted.
     pub(super) fn cardinality(&self, request: &Request, form: &Form) -> JsonResult {
-        let max_entries = match limit(form)? {
+        let limit = match limit(form)? {
             usize::MAX => DEFAULT_LIMIT,
-            max_entries => max_entries,
+            limit => limit,
         };
         let to_ms = self.now_ms();
         let from_ms = to_ms.saturating_sub(self.settings.lookback.as_millis() as i64);
@@ -97,25 +97,22 @@ impl Api {
                 "minTime": from_ms,
                 "maxTime": to_ms,
             },
-            "seriesCountByMetricName": top(series_by_metric, max_entries),
-            "labelValueCountByLabelName": top(values_by_label, max_entries),
-            "memoryInBytesByLabelName": top(bytes_by_label, max_entries),
-            "seriesCountByLabelValuePair": top(series_by_pair, max_entries),
+            "seriesCountByMetricName": top(series_by_metric, limit),
+            "labelValueCountByLabelName": top(values_by_label, limit),
+            "memoryInBytesByLabelName": top(bytes_by_label, limit),
+            "seriesCountByLabelValuePair": top(series_by_pair, limit),
         })
     }
 }
 
-/// Lists the `max_entries` names with the highest counts.
-fn top<N: Ord + Value>(
-    counts: impl IntoIterator<Item = (N, usize)>,
-    max_entries: usize,
-) -> impl Value {
+/// Lists the `limit` names with the highest counts.
+fn top<N: Ord + Value>(counts: impl IntoIterator<Item = (N, usize)>, limit: usize) -> impl Value {
     let mut counts = Vec::from_iter(counts);
     counts.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     list(
         counts
             .into_iter()
-            .take(max_entries)
+            .take(limit)
             .map(|(name, count)| object! { "name": name, "value": count }),
     )
 }

@@ -2,7 +2,7 @@
 //! evaluation time.
 
 use super::parameters::{StepRange, duration_ns, parse_range, time};
-use super::{Api, ApiCall, ApiError, Endpoint, Form};
+use super::{Api, ApiError, Endpoint, Form};
 use crate::window::{self, Chart, PROBED_SERIES, SCRAPE_LOOKBACK_MS};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ impl Api {
     /// Returns the form with `$window` expanded, or `None` if it has no such placeholder.
     pub(super) fn expand_windows(
         &self,
-        call: &ApiCall,
+        endpoint: Endpoint,
         form: &Form,
     ) -> Result<Option<Form>, ApiError> {
         if !form.any_value_contains(WINDOW) {
@@ -23,7 +23,7 @@ impl Api {
         }
         let duration_ms =
             |name| duration_ns(form, name).map(|ns| ns.unwrap_or(0).max(0) / 1_000_000);
-        let StepRange { start_ms, end_ms, step_ms } = match call.endpoint {
+        let StepRange { start_ms, end_ms, step_ms } = match endpoint {
             Endpoint::QueryRange | Endpoint::Heatmap => parse_range(form)?,
             // Other calls have a single `time` parameter. A dashboard update also has a `range`,
             // which ends at that time.
@@ -58,7 +58,7 @@ impl Api {
                 let external_spacing = window::max_spacing(&*self.source, query, from_ms, end_ms);
                 spacing.max(external_spacing.unwrap_or_default())
             };
-            let is_column = name == "heatmap" || call.endpoint == Endpoint::Heatmap;
+            let is_column = name == "heatmap" || endpoint == Endpoint::Heatmap;
             let chart = if is_column { Chart::Column } else { Chart::Line };
             let text = duration::format(window::fit_window(spacing_from, start_ms, step, chart));
             // Pad to the placeholder's width, so that errors report positions in the original
@@ -76,12 +76,11 @@ impl Api {
         }
         // Extend a short range, which might contain no scrape.
         let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
-        let scrapes = || {
-            let name = Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME)?;
-            self.source.select(&[name], from_ms, to_ms)
-        };
         // If the engine has no series of its own, everything in the source comes from elsewhere.
-        self.engine.latest().series().next().is_none() || scrapes().is_ok_and(|all| !all.is_empty())
+        self.engine.latest().series().next().is_none()
+            || Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME)
+                .and_then(|name| self.source.select(&[name], from_ms, to_ms))
+                .is_ok_and(|series| !series.is_empty())
     }
 
     /// Returns the time between samples in the given period, estimated
@@ -98,12 +97,8 @@ impl Api {
             scalars.take(PROBED_SERIES).find_map(|series| {
                 let labels = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let pairs = labels.chain([(METRIC_NAME, &*series.definition.name)]);
-                window::min_spacing(
-                    &*self.source,
-                    &window::equality_matchers(pairs)?,
-                    from_ms,
-                    to_ms,
-                )
+                let matchers = window::equality_matchers(pairs)?;
+                window::min_spacing(&*self.source, &matchers, from_ms, to_ms)
             })
         };
         measured_spacing.or(self.interval()).unwrap_or_default()

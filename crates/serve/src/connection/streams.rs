@@ -18,7 +18,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         match self.service.open_events(last_id) {
             Ok(events) => {
                 self.outbox = Outbox::event_stream();
-                self.state = State::StreamingEvents(events);
+                self.state = State::EventStream(events);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
                 self.send_events(now)
             }
@@ -29,7 +29,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// Sends events until there are no more or the stream blocks. Input is not read, so a
     /// disconnect is detected by the next write.
     pub(super) fn send_events(&mut self, now: Instant) -> Progress {
-        let State::StreamingEvents(events) = &mut self.state else { return Progress::Again };
+        let State::EventStream(events) = &mut self.state else { return Progress::Again };
         loop {
             match self.outbox.send(&mut self.stream) {
                 Ok(()) => {}
@@ -53,18 +53,23 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     /// Whether the connection streams alert events.
     pub(crate) fn is_event_stream(&self) -> bool {
-        matches!(self.state, State::StreamingEvents(_))
+        matches!(self.state, State::EventStream(_))
     }
 
     /// Sends the result of an update, or an error in its place. The first update starts the stream.
     pub(super) fn send_update(&mut self, call: ApiCall, update: Reply, now: Instant) -> Progress {
-        if let State::StreamingDashboard(dashboard) = &mut self.state {
+        if let State::DashboardStream(dashboard) = &mut self.state {
             // Keep the call, so that it can be repeated for the next update.
             dashboard.next_call = Some(call);
         } else {
             self.service.metrics.record_response(self.request_info.path_label, update.code);
             self.outbox = Outbox::event_stream();
-            self.state = State::StreamingDashboard(DashboardStream::new(call, now, &self.service));
+            self.state = State::DashboardStream(DashboardStream {
+                next_call: Some(call),
+                last_update_at: now,
+                _guard: self.service.config.events.as_ref().map(|events| events.dashboard_guard()),
+                generation: self.service.generation(),
+            });
         }
         self.has_query = false;
         // One `data:` line holds all of the JSON, because newlines in strings are escaped.
@@ -89,7 +94,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     pub(crate) fn is_dashboard_stream(&self) -> bool {
         matches!(
             self.state,
-            State::StreamingDashboard(_) | State::Evaluating { opens_dashboard: true }
+            State::DashboardStream(_) | State::Evaluating { opens_dashboard: true }
         )
     }
 
@@ -104,7 +109,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         generation: Option<u64>,
         schedule: UpdateSchedule,
     ) -> Option<ApiCall> {
-        let State::StreamingDashboard(dashboard) = &mut self.state else { return None };
+        let State::DashboardStream(dashboard) = &mut self.state else { return None };
         // Wait until the previous update has been evaluated and sent.
         if dashboard.next_call.is_none() || !self.outbox.buffer.is_empty() {
             return None;

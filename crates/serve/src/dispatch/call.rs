@@ -1,6 +1,6 @@
 //! A call to the query API or a custom endpoint.
 
-/// The endpoint that a [`ApiCall`] is for. [`Endpoint::from_path`] lists the built-in paths.
+/// The endpoint that an [`ApiCall`] is for. [`Endpoint::from_path`] lists the built-in paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Query,

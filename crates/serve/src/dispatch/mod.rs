@@ -96,16 +96,14 @@ impl Dispatcher {
     /// Handles a call. `update_timeout` applies only if the call is for a dashboard update.
     fn handle(&self, call: &ApiCall, cancel_token: CancelToken, update_timeout: Duration) -> Reply {
         let timeout = if call.is_dashboard_update() { update_timeout } else { Duration::MAX };
-        let form = Form::parse(call.form.as_deref().unwrap_or_default(), &call.query);
-        let result = match (form, &self.api) {
-            (Err(error), _) => {
-                Err(ApiError::bad_data(format!("error parsing form values: {error}")))
-            }
-            (Ok(form), Some(api)) if call.endpoint != Endpoint::Custom => {
+        let form = Form::parse(call.form.as_deref().unwrap_or_default(), &call.query)
+            .map_err(|reason| ApiError::bad_data(format!("error parsing form values: {reason}")));
+        form.and_then(|form| match &self.api {
+            Some(api) if call.endpoint != Endpoint::Custom => {
                 api.handle(call, &form, cancel_token, timeout)
             }
-            (Ok(form), _) => self.custom_endpoints.handle(&call.path, &form),
-        };
-        result.unwrap_or_else(ApiError::into_reply)
+            _ => self.custom_endpoints.handle(&call.path, &form),
+        })
+        .unwrap_or_else(ApiError::into_reply)
     }
 }
