@@ -46,6 +46,7 @@ impl Config {
             let reason = format!("{} is a file; expected a directory", path.display());
             return Err(KeyError::at(&["history", "directory"], reason));
         }
+
         for (section, is_set) in [
             ("rules", !self.rules.non_default_keys().is_empty()),
             ("alerts", self.alerts.thresholds().next().is_some()),
@@ -80,6 +81,7 @@ impl Config {
                 return Err(KeyError::at(&[section], reason));
             }
         }
+
         for (name, handler) in &self.notify {
             handler.check(name, inputs)?;
         }

@@ -75,6 +75,7 @@ impl ConnectionKeys {
                 return Err(KeyError::in_table(path, &first, reason));
             }
         }
+
         let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
         // The query backend, in `[history]`, may have both an Authorization header and a token,
         // because an earlier release accepted that combination.
@@ -112,6 +113,7 @@ impl ConnectionKeys {
         for (name, value) in &self.headers {
             http.header(name, credential("headers", value)?);
         }
+
         if let (Some(user), Some(password)) = (self.user, &self.password) {
             http.authorize(Scheme::Basic(user), credential("password", password)?);
         }
@@ -121,6 +123,7 @@ impl ConnectionKeys {
         if let Some(token) = &self.token {
             http.authorize(Scheme::Token("Token"), credential("token", token)?);
         }
+
         // An OTLP target may already have certificate files from the environment. Keep them unless
         // the table sets its own.
         http.ca = self.ca_file.or(http.ca.take());

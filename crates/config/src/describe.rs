@@ -41,6 +41,7 @@ impl Config {
         if !variables.is_empty() {
             lines.push(format!("overridden by the environment: {}", variables.join(", ")));
         }
+
         let services = service_variables();
         if !services.is_empty() {
             let names = services.join(", ");
@@ -96,6 +97,7 @@ impl ListenerConfig {
         if !self.enabled {
             return "listener: none".to_owned();
         }
+
         let scheme = if self.is_encrypted() { "https" } else { "http" };
         let prefix = self.prefix.trim_end_matches('/');
         let mut line = match self.socket_path() {
@@ -105,6 +107,7 @@ impl ListenerConfig {
             ),
             None => format!("listener: {scheme}://{}{prefix}/metrics", self.address),
         };
+
         for (user, password) in &self.users {
             let location = password.location();
             let _ = write!(line, "; accepts the user {user}, whose password is {location}");
@@ -115,6 +118,7 @@ impl ListenerConfig {
         if !self.asks_for_credentials() {
             line += "; no authentication";
         }
+
         if !self.allow.is_empty() {
             let _ = write!(line, "; from {}", self.allow.join(", "));
         }
@@ -161,6 +165,7 @@ impl SharedConfig {
                  as in Prometheus {version}{experimental_note}"
             ));
         }
+
         if !formats.created {
             lines.push("formats: OpenMetrics without `_created` lines".to_owned());
         }
@@ -173,6 +178,7 @@ impl SharedConfig {
         if let WorstConfig { label: Some(label), count, .. } = worst {
             lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
         }
+
         let window = peaks.window.map_or(String::new(), |window| format!(" over {window}"));
         if !peaks.histograms.is_empty() {
             lines.push(format!("peaks: the maximum of {}{window}", peaks.histograms.join(", ")));

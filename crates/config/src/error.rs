@@ -102,6 +102,7 @@ impl ConfigError {
             Some(key) if !message.contains(&format!("`{key}`")) => format!("`{key}`: {message}"),
             _ => message,
         };
+
         // `path` is `None` if `text` has a syntax error, which a typographic character may explain.
         if path.is_none()
             && let Some((_, character)) = find_typographic_char(line)

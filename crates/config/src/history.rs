@@ -147,12 +147,14 @@ impl HistoryConfig {
                 return Err(KeyError::at(&["history", key], "this key requires `backend`"));
             }
         }
+
         #[cfg(feature = "backend")]
         self.instantiate_backend(inputs)?;
         if self.tiers.is_empty() {
             let reason = "expected at least one tier, such as { step = \"1s\", span = \"15m\" }";
             return Err(KeyError::at(&["history", "tiers"], reason));
         }
+
         #[cfg(feature = "history")]
         tachometer_history::check(&self.builder()).map_err(|error| match error {
             Error::InvalidSetting { .. } => {

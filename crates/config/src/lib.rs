@@ -198,6 +198,7 @@ impl Schema {
             peaks: self.peaks,
             external_labels: std::mem::take(&mut self.rules.external_labels),
         };
+
         let config = Config {
             process: self.process,
             engine: self.engine,

@@ -100,6 +100,7 @@ impl ListenerConfig {
             );
             return invalid("address", &reason);
         }
+
         if self.socket_mode > 0o777 {
             let reason = "expected a file mode from 0o000 to 0o777, such as 0o660";
             return invalid("socket_mode", reason);
@@ -110,6 +111,7 @@ impl ListenerConfig {
         if self.is_encrypted() && cfg!(not(feature = "tls")) {
             return invalid("tls", NO_TLS);
         }
+
         // With `Inputs::Skip`, the settings are validated even if the listener is disabled. Secrets
         // and TLS files are read only for an enabled listener.
         #[cfg(feature = "http")]
@@ -232,11 +234,13 @@ impl ListenerConfig {
         {
             builder = builder.page(self.page);
         }
+
         for network in &self.allow {
             let invalid =
                 |error: InvalidNetwork| KeyError::at(&["listener", "allow"], error.to_string());
             builder = builder.allow(network.parse().map_err(invalid)?);
         }
+
         for (user, password) in &self.users {
             let invalid = |reason| KeyError::at(&["listener", "users", user], reason);
             builder = match password.credential(inputs).map_err(invalid)? {
@@ -244,6 +248,7 @@ impl ListenerConfig {
                 Credential::File(path) => builder.basic_auth_file(user, path),
             };
         }
+
         for token in &self.bearer_tokens {
             let invalid = |reason| KeyError::at(&["listener", "bearer_tokens"], reason);
             builder = match token.credential(inputs).map_err(invalid)? {
@@ -251,6 +256,7 @@ impl ListenerConfig {
                 Credential::File(path) => builder.bearer_token_file(path),
             };
         }
+
         #[cfg(feature = "tls")]
         if let (Some(certificate), Some(key)) = (&self.tls.certificate, &self.tls.key) {
             builder = builder.tls_pem_files(certificate, key);

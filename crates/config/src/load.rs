@@ -173,6 +173,7 @@ fn parse(
         resolve_paths(directory, Schema::SHAPE, document.get_mut());
         schema = deserialize(document.clone())?;
     }
+
     let listener = document.get_ref().get("listener");
     let mut has_address =
         listener.is_some_and(|section| section.get_ref().get("address").is_some());
@@ -192,6 +193,7 @@ fn parse(
     if !has_address && let Some(address) = address {
         address.clone_into(&mut config.listener.address);
     }
+
     let result = config.check_sections(Inputs::Skip);
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     let variables = overrides.into_iter().map(|variable| variable.name).collect();

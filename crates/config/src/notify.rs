@@ -78,6 +78,7 @@ impl NotifyConfig {
             let reason = "a webhook has one URL; add a separate handler for each";
             return Err(KeyError::in_table(&path, "urls", reason));
         }
+
         self.connection().check(&path)?;
         #[cfg(feature = "notify")]
         {

@@ -112,6 +112,7 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
     let literal = toml::from_str::<Table>(&format!("value = {value}"));
     let literal = literal.ok().and_then(|mut table| table.remove("value"));
     let text = Value::String(value.to_owned());
+
     // Try the value as a TOML literal first, and then as a plain string.
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
@@ -133,6 +134,7 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
             Err(error) => first_error.get_or_insert(error),
         };
     }
+
     let error = first_error.map(|error| redact_value(&path, error.message())).unwrap_or_default();
     let (key, section) = path.split_last().expect("a key path is not empty");
     let section = section.join(".");
@@ -185,6 +187,7 @@ fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> 
     if name.is_empty() {
         return Some(Split::default());
     }
+
     let mut splits = Vec::new();
     // Adds the best split that starts with `key`. `rest` is the part of `name` after `key`, or
     // `None` if `name` does not start with `key`.
@@ -196,6 +199,7 @@ fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> 
             splits.push(split);
         }
     };
+
     for key in shape.keys() {
         try_key(key.name, strip_key(name, key.name), key.shape, false);
     }

@@ -70,6 +70,7 @@ impl TargetConfig {
         let mut target = target
             .retry(self.retry_first.0, self.retry_longest.0)
             .spool(self.spool_entries, self.spool_bytes);
+
         // Set the interval and the timeout only if they differ from their defaults, because setting
         // them overrides the `OTEL_*` environment variables.
         let non_default = |span: Span, default| (span.0 != default).then_some(span.0);
@@ -96,6 +97,7 @@ impl TargetConfig {
         if self.plain == Some(true) {
             target = target.plain();
         }
+
         for (key, value) in &self.resource {
             target = target.resource(key, value);
         }
@@ -182,6 +184,7 @@ impl TargetConfig {
             "tls" => self.key_of_mentioned_file(&reason),
             other => other,
         };
+
         let prefix = format!("push target {name:?}: ");
         let reason = reason.strip_prefix(&prefix).unwrap_or(&reason);
         let path = ["targets", name, key];

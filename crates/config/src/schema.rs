@@ -190,50 +190,52 @@ macro_rules! settings {
         $crate::schema::public_conversions!($name { $($key)+ } $($schema)?);
     };
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
-     struct $schema:ident adds { $($new_keys:tt)+ }) => {
-        $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($new_keys)+ } }
-        $crate::schema::settings! { $(#[$attribute])* pub struct $name { $($keys)+ } extended_by $schema }
+     struct $schema:ident adds { $($added:tt)+ }) => {
+        $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($added)+ } }
+        $crate::schema::settings! {
+            $(#[$attribute])* pub struct $name { $($keys)+ } extended_by $schema
+        }
     };
     // `adds to url` is for newer keys that configure the connection to a URL, such as `proxy`. The
-    // public struct has no fields for them, so the `TargetUrl` in its field `url` carries their values next
-    // to the URL's text, and converting to the public struct loses nothing. Each such key must be a field of
-    // `connection::ConnectionKeys`, which the calling module must import.
+    // public struct has no fields for them, so the `TargetUrl` in its field `url` carries their
+    // values next to the URL's text, and converting to the public struct loses nothing. Each such
+    // key must be a field of `connection::ConnectionKeys`, which the calling module must import.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
-        $($new_keys:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
+        $($added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
     }) => {
         $crate::schema::settings! {
             $(#[$attribute])* pub struct $name { $($keys)+ }
-            struct $schema adds { $(pub $new_keys $(as $text)?: $type $(=> $rule())?,)+ }
+            struct $schema adds { $(pub $added $(as $text)?: $type $(=> $rule())?,)+ }
         }
 
         impl TryFrom<$schema> for $name {
             type Error = String;
 
             fn try_from(mut schema: $schema) -> Result<Self, String> {
-                let new_keys = ConnectionKeys { $($new_keys: schema.$new_keys.take(),)+ ..Default::default() };
-                new_keys.store_in(&mut schema.$url, stringify!($url))?;
+                let added = ConnectionKeys { $($added: schema.$added.take(),)+ ..Default::default() };
+                added.store_in(&mut schema.$url, stringify!($url))?;
                 Ok(schema.into_public())
             }
         }
 
         impl From<$name> for $schema {
             fn from(public: $name) -> Self {
-                let new_keys = ConnectionKeys::stored_in(&public.$url);
-                $schema { $($new_keys: new_keys.$new_keys,)+ ..$schema::from_public(public) }
+                let added = ConnectionKeys::stored_in(&public.$url);
+                $schema { $($added: added.$added,)+ ..$schema::from_public(public) }
             }
         }
     };
 }
 
-/// Defines the conversions between a public struct and its schema (see [`settings!`]). Expands to nothing
-/// for a struct that has no separate schema.
+/// Defines the conversions between a public struct and its schema (see [`settings!`]). Expands to
+/// nothing for a struct that has no separate schema.
 macro_rules! public_conversions {
     ($public:ident $keys:tt) => {};
     ($public:ident { $($key:ident)+ } $schema:ident) => {
         impl $schema {
-            // Only serializing a public struct through its schema calls this. `[rules]` is serialized
-            // directly, so the function is unused for that table.
+            // Only serializing a public struct through its schema calls this. `[rules]` is
+            // serialized directly, so the function is unused for that table.
             #[allow(dead_code, reason = "unused for `[rules]`")]
             fn from_public(public: $public) -> Self {
                 $schema { $($key: public.$key,)+ ..Default::default() }
@@ -308,6 +310,7 @@ pub(crate) fn check_type<T: Setting + Table>(
         return Err(KeyError::at(path, reason));
     };
     let present_keys = table.non_default_keys();
+
     // Report misplaced keys first, because a wrong type would also explain any missing ones.
     for key in T::SHAPE.keys() {
         let accepted_by = key.accepted_by.unwrap_or(all_kinds);
@@ -316,6 +319,7 @@ pub(crate) fn check_type<T: Setting + Table>(
             return Err(KeyError::in_table(path, key.name, reason));
         }
     }
+
     for key in T::SHAPE.keys() {
         if key.required_by.contains(&kind) && !present_keys.contains(&key.name) {
             let reason = format!("has no `{}`, which type {kind:?} needs", key.name);

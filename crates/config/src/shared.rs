@@ -106,6 +106,7 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
     for (name, section) in sections {
         keys.extend(section.non_default_keys().iter().map(|key| format!("`{name}.{key}`")));
     }
+
     if !shared.external_labels.is_empty() {
         keys.push("`rules.external_labels`".to_owned());
     }

@@ -34,6 +34,7 @@ fn collect_keys(shape: Shape, value: &Value, path: &[&str], paths: &mut BTreeSet
             may_hold_secret(path[0]) && path[1..].iter().any(|key| may_hold_secret(key));
         assert!(is_recognized && matches!(shape, Shape::Secret), "{path:?}");
     }
+
     let (Value::Object(table), Shape::Table(_) | Shape::Map(_)) = (value, shape) else { return };
     // `[alerts]` and `[listener.tls]` have fixed keys, although their shape is `Shape::Map`.
     let has_fixed_keys =

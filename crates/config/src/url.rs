@@ -45,6 +45,7 @@ impl fmt::Display for TargetUrl {
             // Text that is not a URL could be a misplaced secret.
             _ => return f.write_str("********"),
         };
+
         let authority = rest.split('/').next().unwrap_or_default();
         // A password with an unescaped `/`, `?` or `#` extends beyond what was parsed as the
         // authority, as in `http://me:pass/word@host`. The `@` could instead belong to the path or

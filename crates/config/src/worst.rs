@@ -58,6 +58,7 @@ impl WorstConfig {
                 None => Ok(None),
             };
         };
+
         let worst = Worst::new(label, self.count).metrics(&self.metrics);
         let worst =
             worst.alerts_first(self.alerts_first).hold(self.hold.0).handover(self.handover.0);
@@ -67,6 +68,7 @@ impl WorstConfig {
             (None, false) => worst,
             (None, true) => return invalid("lowest", "needs a metric in `by`".to_owned()),
         };
+
         for (pattern, mode) in &self.combine {
             let mode = match mode.as_str() {
                 "sum" => Combine::Sum,

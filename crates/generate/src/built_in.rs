@@ -53,6 +53,7 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
             .iter()
             .any(|entry| entry.name() == bundle.name() && entry.title() == bundle.title())
     });
+
     let mut dashboards = Vec::new();
     for (title, parts) in DASHBOARDS {
         let mut bundle_sections = Vec::new();
@@ -64,10 +65,12 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
             dashboards.push(Dashboard::from_sections(title, &bundle_sections));
         }
     }
+
     dashboards.extend(custom.into_iter().map(Dashboard::of_bundle));
     if !bundles.is_empty() {
         dashboards.push(fleet_dashboard(&built_in));
     }
+
     let mut taken_stems = HashSet::new();
     for dashboard in &mut dashboards {
         dashboard.name.make_unique(&taken_stems);
@@ -109,6 +112,7 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
                 .shown_in(PanelUnit::Seconds),
         ]);
     }
+
     if find("ConsensusMetrics").is_some() {
         overview.push(
             Panel::new("HotStuff: committed height by instance", PanelKind::Lines)
@@ -116,6 +120,7 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
                 .plots("hotstuff_committed_height", "{{instance}}"),
         );
     }
+
     if find("ProcessMetrics").is_some() {
         overview.extend([
             Panel::new("Memory by instance", PanelKind::Lines)
@@ -127,6 +132,7 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
                 .plots("rate(process_cpu_seconds_total[$window])", "{{instance}}"),
         ]);
     }
+
     overview.push(
         Panel::new("Scrape duration", PanelKind::Lines)
             .asks("Is any target slow to respond?")

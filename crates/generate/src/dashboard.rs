@@ -67,6 +67,7 @@ impl Dashboard {
                 if !section_names.is_empty() && !section_names.contains(&section) {
                     continue;
                 }
+
                 let mut details = Vec::new();
                 for metric in series {
                     let mut panels = metric.panels().into_iter();
@@ -75,6 +76,7 @@ impl Dashboard {
                     }
                     details.extend(panels);
                 }
+
                 if !details.is_empty() {
                     let title = match section {
                         "" => bundle.title().to_owned(),
@@ -84,6 +86,7 @@ impl Dashboard {
                 }
             }
         }
+
         // The variables take their values from the labels of one metric. Use the first bundle's
         // first metric that is recorded directly, and not derived from an expression.
         if let Some((bundle, _)) = parts.first()
@@ -100,6 +103,7 @@ impl Dashboard {
                 _ => name.to_owned(),
             };
         }
+
         if !headlines.is_empty() {
             let overview = Row { title: "Overview".to_owned(), panels: headlines, is_open: false };
             dashboard.rows.insert(0, overview);
@@ -174,6 +178,7 @@ impl Dashboard {
                 let position = json!({"x": left, "y": top, "w": PANEL_WIDTH, "h": PANEL_HEIGHT});
                 row_panels.push(panel.to_json(last_id + 2 + index, position));
             }
+
             // Grafana nests the panels of a collapsed row, and lists those of an open row after it.
             let (nested, following) =
                 if row.is_open { (Vec::new(), row_panels) } else { (row_panels, Vec::new()) };
@@ -185,6 +190,7 @@ impl Dashboard {
             last_id += 1 + grafana_panels.len();
             y += 1 + grafana_panels.len().div_ceil(columns) * PANEL_HEIGHT;
         }
+
         json!({
             "uid": self.name.uid(),
             "title": format!("Tachometer / {}", self.title),

@@ -57,6 +57,7 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
         *out += &rest[..end];
         return &rest[end..];
     }
+
     let next_word = next.split(|c| !is_of_name(c)).next().unwrap_or_default();
     // A function or an aggregation is not a metric name. It is followed by `(`, or by a label list,
     // as in `sum by (x) (…)`.
@@ -64,6 +65,7 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
     if OTHER_KEYWORDS.contains(&lowercase.as_str()) || next.starts_with('(') || is_aggregator {
         return rest;
     }
+
     if next.starts_with('{') {
         let end = braces_len(next);
         *out += &prepend_matchers(&next[..end], matchers);
@@ -79,6 +81,7 @@ fn prepend_matchers(braces: &str, matchers: &str) -> String {
     if rest.is_empty() {
         return format!("{{{matchers}}}");
     }
+
     let mut out = format!("{{{matchers},");
     // Each matcher ends with a string. An `or` that does not follow a string is a label name.
     while let Some(start) = rest.find(['"', '\'', '`']) {

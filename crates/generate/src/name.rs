@@ -29,8 +29,8 @@ impl Name {
         Name { title: title.to_owned(), attempt: 0 }
     }
 
-    /// Changes the name until its [file stem](Self::file_stem) is not in `taken_stems`. This also makes
-    /// the uid unique, because names with different file stems have different uids.
+    /// Changes the name until its [file stem](Self::file_stem) is not in `taken_stems`. This also
+    /// makes the uid unique, because names with different file stems have different uids.
     pub(crate) fn make_unique(&mut self, taken_stems: &HashSet<String>) {
         while taken_stems.contains(&self.file_stem()) {
             self.attempt += 1;

@@ -49,6 +49,7 @@ impl GrafanaPanel<'_> {
                 lines_field_config(!self.panel.thresholds.is_empty()),
             ),
         };
+
         let suffix = if self.heatmap_histogram.is_some() { ", distribution" } else { "" };
         json!({
             "id": id,
@@ -76,6 +77,7 @@ impl GrafanaPanel<'_> {
                 "instant": false,
             })
         };
+
         if let Some(histogram) = self.heatmap_histogram {
             // A heat map cannot mix classic and native histograms. With `or on ()`, the query
             // returns the classic buckets only if there is no native histogram.
@@ -85,6 +87,7 @@ impl GrafanaPanel<'_> {
             );
             return vec![target(0, &query, "{{le}}", "heatmap")];
         }
+
         let mut targets = Vec::new();
         for (index, declared) in self.panel.targets.iter().enumerate() {
             let query = declared.expression(RATE_WINDOW);

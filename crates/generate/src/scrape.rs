@@ -93,6 +93,7 @@ impl Scrape {
                 yaml += &format!("- {}\n", quoted("rule file", path)?);
             }
         }
+
         let honor = if self.honor_labels { "  honor_labels: true\n" } else { "" };
         yaml += &format!(
             "scrape_configs:\n- job_name: {}\n{honor}  static_configs:\n  - targets: [{targets}]\n",

@@ -111,6 +111,7 @@ pub(super) fn summarize(
                     *component.has_no_data.get_or_insert(true) &= lacks_data;
                 }
             }
+
             if let Some(error) = &status.last_error {
                 counts.failing_rules += 1;
                 let key = (group_state.file.clone(), group.name().to_owned(), index);
@@ -123,6 +124,7 @@ pub(super) fn summarize(
                 let position = component.issues.len();
                 component.issues.push(Candidate { state, since_ms, position, group, rule, kind });
             }
+
             for alert in rule_state.alerts.values() {
                 let (component, fits) = components.get_or_insert(alert.labels.get("component"));
                 counts.components_left_out += usize::from(!fits);
@@ -145,6 +147,7 @@ pub(super) fn summarize(
                         (&mut component.issues, &mut counts.firing)
                     }
                 };
+
                 *count += 1;
                 counts.unknown_severities += usize::from(severity_state.is_none());
                 let since_ms = alert.active_at_ms;
@@ -153,6 +156,7 @@ pub(super) fn summarize(
             }
         }
     }
+
     *failing_since = still_failing;
     for (name, candidates) in components.by_name {
         summary.components.push(candidates.into_report(name));
@@ -209,6 +213,7 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
             return Issue { rule: Some(issue_rule), ..issue };
         }
     };
+
     issue_rule.severity = alert.labels.get("severity").map(truncate_text);
     let annotation = |name: &str| alert.annotations.get(name);
     let description =

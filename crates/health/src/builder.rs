@@ -110,6 +110,7 @@ impl HealthBuilder {
             let reason = "health needs the snapshots of a running engine; start an engine first";
             return Err(Error::NotRunning(reason));
         }
+
         let metrics = HealthMetrics::register(engine.registry(), &mut self.checks)?;
         let intervals: Vec<_> = self.checks.iter().map(|check| check.interval).collect();
         let is_manual = engine.handle().is_manual();
@@ -125,6 +126,7 @@ impl HealthBuilder {
             #[cfg(feature = "rules")]
             failing_since: Mutex::default(),
         });
+
         let mut check_threads = Vec::new();
         // Each check has its own thread, so that a hung check cannot delay the others. A `Caller`
         // is a thread that calls `run` repeatedly, and waits for the returned delay in between.
@@ -139,6 +141,7 @@ impl HealthBuilder {
             let operation = "start a health check thread";
             check_threads.push(Caller::start("tachometer-check", operation, run)?);
         }
+
         if shared.metrics.is_some() {
             add_weak_collector(engine.registry(), &shared, Shared::publish_metrics);
         }
@@ -158,6 +161,7 @@ impl HealthBuilder {
                 return invalid(setting, reason);
             }
         }
+
         let mut used_names = BTreeSet::new();
         for check in &self.checks {
             let (component, name) = (&check.component, &check.report.name);
@@ -176,12 +180,14 @@ impl HealthBuilder {
                 }
             }
         }
+
         if let Some(interval) = self.rules_every
             && interval < MIN_HEALTH_INTERVAL
         {
             let reason = format!("{interval:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}");
             return invalid("rules_every", reason);
         }
+
         // One place within the component limit is reserved for the component `other`.
         let declared_count = self.components.iter().filter(|name| *name != OTHER).count();
         let (what, limit, advice) = if self.checks.len() > MAX_HEALTH_CHECKS {

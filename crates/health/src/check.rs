@@ -146,6 +146,7 @@ impl Check {
             metrics.duration.record_duration(duration);
             metrics.panics.add(panicked.into());
         }
+
         let timeout = self.timeout;
         if duration > timeout {
             let what =
@@ -175,8 +176,8 @@ impl Check {
         true
     }
 
-    /// Stores an outcome. If the state changes, `changed_at` becomes the time at which the new state
-    /// began.
+    /// Stores an outcome. If the state changes, `changed_at` becomes the time at which the new
+    /// state began.
     fn record(&mut self, outcome: CheckOutcome, changed_at: Moment) {
         if self.report.state != Some(outcome.state) {
             self.report.state = Some(outcome.state);

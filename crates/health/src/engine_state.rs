@@ -36,6 +36,7 @@ impl EngineState {
         let age = generation.map(|_| now.elapsed.saturating_sub(latest.elapsed()));
         let mut status = engine.current_status();
         let has_manual_clock = status == EngineStatus::Manual;
+
         // An engine with a manual clock is late if the clock has advanced too far without a
         // refresh.
         if has_manual_clock
@@ -44,6 +45,7 @@ impl EngineState {
         {
             status = EngineStatus::Late(age - interval);
         }
+
         let min_rules_interval =
             if has_manual_clock { Duration::ZERO } else { Processor::now().rules_step };
         EngineState {
@@ -91,7 +93,8 @@ impl EngineState {
     }
 
     /// Describes why the data is stale, or returns `None` if it is fresh. Unlike the text of
-    /// [`Self::describe_problem`], this text does not vary with time, so a cached report can contain it.
+    /// [`Self::describe_problem`], this text does not vary with time, so a cached report can
+    /// contain it.
     pub(super) fn stale_reason(&self) -> Option<String> {
         match self.status {
             EngineStatus::Late(_) => Some(format!(

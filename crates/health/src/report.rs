@@ -201,6 +201,7 @@ impl Serialize for ComponentReport {
         } else {
             out.serialize_field("state", &self.state)?;
         }
+
         out.serialize_field("since", &(self.since_ms as f64 / 1_000.0))?;
         out.serialize_field("issues", &self.issues)?;
         out.serialize_field("issues_left_out", &self.issues_left_out)?;

@@ -126,7 +126,8 @@ impl RollUp {
         self.rule_summary.replace(summary)
     }
 
-    /// Returns the current report. `changed_at_ms` becomes the start time of any state that has changed.
+    /// Returns the current report. `changed_at_ms` becomes the start time of any state that has
+    /// changed.
     pub(super) fn prepare(
         &mut self,
         engine: &EngineState,
@@ -137,6 +138,7 @@ impl RollUp {
                 self.cached_report = None;
             }
         }
+
         let interval =
             self.rules_interval.unwrap_or(engine.interval).max(engine.min_rules_interval);
         let is_overdue = |summary: &RuleSummary| is_late(summary.age(engine), interval);
@@ -149,6 +151,7 @@ impl RollUp {
                 && self.rule_summary.as_ref().is_some_and(is_overdue),
             degradations: engine.degradations.clone(),
         };
+
         let report = match self.cached_report.take() {
             Some(report) if report.inputs == inputs => report,
             _ => Arc::new(self.build(inputs, interval, engine, changed_at_ms)),
@@ -188,6 +191,7 @@ impl RollUp {
         for name in self.declared_components.iter() {
             get_or_insert(&mut by_name, name);
         }
+
         let mut readiness =
             self.rule_summary.as_ref().map(|summary| summary.worst_alert).unwrap_or_default();
         for check in &self.checks {
@@ -196,6 +200,7 @@ impl RollUp {
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
+
         let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
         if let Some(what) = engine.stale_reason() {
             readiness = HealthState::Failing;
@@ -205,9 +210,11 @@ impl RollUp {
                 engine.stale_since_ms(changed_at_ms),
             ));
         }
+
         for Degradation { what, since, .. } in &inputs.degradations {
             issues.push(Issue::new(what, HealthState::Warning, unix_ms(*since)));
         }
+
         let counts = self.rule_summary.as_ref().map(|summary| summary.counts);
         if inputs.are_rules_late
             && let Some(counts) = counts
@@ -217,6 +224,7 @@ impl RollUp {
             );
             issues.push(Issue::new(&what, HealthState::Failing, counts.evaluated_at_ms));
         }
+
         let mut components: Vec<_> = by_name.into_values().collect();
         let mut status = HealthState::Healthy;
         for component in &mut components {
@@ -225,9 +233,11 @@ impl RollUp {
             component.no_data &= component.checks.is_empty() && component.name != METRICS;
             status = status.max(component.state);
         }
+
         if inputs.startup_reason.is_some() {
             status = HealthState::Failing;
         }
+
         let since_ms = self.update_since(&mut components, status, changed_at_ms);
         let degradations = inputs.degradations.iter().take(MAX_HEALTH_ISSUES);
         PreparedReport {

@@ -41,7 +41,8 @@ impl Shared {
         }
     }
 
-    /// Returns the current report. `changed_at_ms` becomes the start time of any state that has changed.
+    /// Returns the current report. `changed_at_ms` becomes the start time of any state that has
+    /// changed.
     fn prepare(&self, engine: &EngineState, changed_at_ms: i64) -> Arc<PreparedReport> {
         if self.engine.is_inherited() {
             // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
@@ -64,6 +65,7 @@ impl Shared {
             let evaluated_at_ms = latest.counts.evaluated_at_ms;
             Some(RulesReport { age: latest.age(&engine), evaluated_at_ms, ..counts })
         });
+
         let is_starting = prepared.inputs.startup_reason.is_some();
         let reason = engine.describe_problem().or_else(|| prepared.inputs.startup_reason.clone());
         let report = HealthReport {

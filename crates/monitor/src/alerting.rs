@@ -51,6 +51,7 @@ impl Alerting {
         if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
+
         let notifier =
             start_notifier(config, shared, handlers, engine).map_err(in_section("notify"))?;
         observers.push(Arc::new(health.clone()));
@@ -60,6 +61,7 @@ impl Alerting {
         // Hash the rule files before loading them, so that a change in between causes a reload.
         let fingerprint = Fingerprint::read(&config.rules);
         let configured_builder = config.rule_manager().map_err(&in_rules)?;
+
         // Configured rules replace the application's default rules, which replace the rules of the
         // bundles. If configured rules apply, the bundles are watched only to log that their alerts
         // are not evaluated.
@@ -76,6 +78,7 @@ impl Alerting {
         for observer in observers {
             builder = builder.observer(observer);
         }
+
         let rules = Arc::new(builder.start(engine, &history).map_err(&in_rules)?);
         let file_watcher =
             FileWatcher::start(config, fingerprint, app_files, &rules, engine).map_err(in_rules)?;

@@ -212,12 +212,14 @@ impl MonitorBuilder {
                 (config, shared)
             }
         };
+
         check_features(&config)?;
         if !config.history.enabled && !self.alerting.app_files.is_empty() {
             let reason = "the application has rules, which need the history; set `enabled = true` \
                           under [history]";
             return Err(invalid_setting("history", "enabled", reason));
         }
+
         apply_to_process(&config, &shared, &self.registry)?;
         if self.process_metrics
             && let Err(error) = process::register(&self.registry)
@@ -234,6 +236,7 @@ impl MonitorBuilder {
                 engine = engine.label(name, value);
             }
         }
+
         engine = engine.peaks(self.peaks);
         if let Some(worst) = self.worst {
             engine = engine.export_worst(worst);
@@ -241,6 +244,7 @@ impl MonitorBuilder {
         if let Some(clock) = &self.clock {
             engine = engine.manual(clock);
         }
+
         let engine = engine.start().map_err(in_section("engine"))?;
         let health =
             (self.health)(config.health.builder()).start(&engine).map_err(in_section("health"))?;

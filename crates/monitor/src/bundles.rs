@@ -52,6 +52,7 @@ impl BundleRules {
                 // for absent data.
                 bundle = bundle.where_present();
             }
+
             let id = bundle.id();
             match RuleFile::of_bundles(&format!("{id}.yml"), [&bundle]) {
                 Ok(file) => {
@@ -143,6 +144,7 @@ impl BundleWatcher {
         if *flags == current_flags {
             return;
         }
+
         *flags = current_flags;
         let reloader = self.reloader.clone();
         let registry = self.registry.clone();
@@ -151,6 +153,7 @@ impl BundleWatcher {
             reloader.lock().reload_or_log(&registry);
             let _ = finished.send(());
         };
+
         // If no thread can be started, reload on this thread.
         if in_background && spawn_thread("tachometer-reload", run).is_ok() {
             *self.reload_finished.lock() = Some(reload_finished);

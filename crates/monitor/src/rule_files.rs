@@ -63,9 +63,9 @@ struct Fingerprints {
 }
 
 impl FileWatcher {
-    /// Starts watching, unless there are no files. `last_loaded` is the fingerprint of the files that
-    /// `rules` holds. It must have been computed before those files were loaded, so that no change
-    /// is missed. `app_files` are the application's rules.
+    /// Starts watching, unless there are no files. `last_loaded` is the fingerprint of the files
+    /// that `rules` holds. It must have been computed before those files were loaded, so that no
+    /// change is missed. `app_files` are the application's rules.
     pub(crate) fn start(
         config: &Config,
         last_loaded: Fingerprint,
@@ -76,6 +76,7 @@ impl FileWatcher {
         if config.rules.files.is_empty() {
             return Ok(None);
         }
+
         let engine = engine.handle();
         let reloader = Arc::new(Reloader {
             config: config.rules.clone(),
@@ -84,11 +85,13 @@ impl FileWatcher {
             reload_failure: engine.condition(Part::Rules, "the rule files are valid again"),
             fingerprints: Mutex::new(Fingerprints { last_polled: last_loaded, last_loaded }),
         });
+
         let weak_reloader = Arc::downgrade(&reloader);
         if engine.is_manual() {
             engine.subscribe(weak_reloader, |_, _| {});
             return Ok(Some(FileWatcher { _thread: None, _reloader: reloader }));
         }
+
         let poll = move || {
             if engine.current_status() == EngineStatus::Stopped {
                 return None;
@@ -113,11 +116,13 @@ impl Reloader {
         if !is_stable || current == fingerprints.last_loaded {
             return;
         }
+
         let result = self.config.load();
         // If the files changed while they were being loaded, wait until they are stable again.
         if Fingerprint::read(&self.config) != current {
             return;
         }
+
         fingerprints.last_loaded = current;
         match result {
             Ok(files) => {

@@ -118,6 +118,7 @@ impl Asset {
         let Some(Compressed { bytes, etag }) = compressed else {
             return Reply::error(Code::Unavailable, "not enough memory to compress the dashboard");
         };
+
         // Ignore the `W/` prefix, because `If-None-Match` uses weak comparison (RFC 9110, 13.1.2).
         let mut tags = if_none_match.split(',').map(|tag| tag.trim().trim_start_matches("W/"));
         let reply = if tags.any(|tag| tag == "*" || tag == etag) {
@@ -126,6 +127,7 @@ impl Asset {
             let reply = Reply::new(Code::Ok, Body::Bytes(bytes));
             coding.add_header(reply.with_header("Content-Type", content_type))
         };
+
         reply
             .with_header("ETag", etag)
             .with_header("Cache-Control", "no-cache")

@@ -67,6 +67,7 @@ impl ListenerBuilder {
         if has_api {
             paths.extend(["/api/v1/{*rest}", "/metrics/aggregated"]);
         }
+
         let matches_api_wildcard = |path: &str| has_api && path.starts_with("/api/v1/");
         paths.extend(config.custom_endpoints.paths().filter(|path| !matches_api_wildcard(path)));
         if config.has_dashboard() {
@@ -75,18 +76,22 @@ impl ListenerBuilder {
                 paths.push("/graph");
             }
         }
+
         if config.prefix.is_empty() || config.has_dashboard() {
             paths.push("/");
         }
+
         // The empty path matches the prefix without a trailing slash.
         if !config.prefix.is_empty() {
             paths.push("");
         }
+
         let mut router = Router::new();
         if config.serves_rules() {
             let path = format!("{}/api/v1/events", config.prefix);
             router = router.route(&path, any(events::handle_request));
         }
+
         for path in paths {
             router = router.route(&format!("{}{path}", config.prefix), any(handle_request));
         }
@@ -104,6 +109,7 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
             Err(_) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         }
     }
+
     // When the client disconnects, the server drops this future and therefore `guard`, which
     // cancels the query.
     let guard = Arc::new(());
@@ -113,6 +119,7 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
         route.set_body(form);
         responder.handle(request_info.path_label, route, Some(cancel_token))
     };
+
     match tokio::task::spawn_blocking(respond).await {
         Ok(answer) => to_response(answer),
         // The runtime is shutting down, or the task panicked and the panic hook reported it.

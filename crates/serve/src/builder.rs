@@ -142,6 +142,7 @@ impl ListenerBuilder {
             self.config.sum_over.add(label, pattern);
             is_empty = false;
         }
+
         if is_empty {
             problem.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
         }

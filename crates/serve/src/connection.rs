@@ -10,8 +10,8 @@
 //! | `Evaluating` | `deliver` | `Sending`, or `DashboardStream` for a dashboard's first update |
 //! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
-//! `EventStream` and `DashboardStream` last until the connection ends. A `DashboardStream` connection repeats its API
-//! call for each update.
+//! `EventStream` and `DashboardStream` last until the connection ends. A `DashboardStream`
+//! connection repeats its API call for each update.
 //!
 //! Every state that waits for the client or the pool has a deadline, so a stalled connection always
 //! ends:
@@ -27,9 +27,9 @@
 //!   does not overtake the response.
 //!
 //! The stream is non-blocking and readiness is edge-triggered. `Progress::Waiting` means that the
-//! stream returned `WouldBlock`. After `Progress::Again` the stream has not blocked, so the event loop
-//! must call `step` again without waiting for an event. Each step
-//! handles at most one request, so a client that pipelines requests cannot starve other clients.
+//! stream returned `WouldBlock`. After `Progress::Again` the stream has not blocked, so the event
+//! loop must call `step` again without waiting for an event. Each step handles at most one request,
+//! so a client that pipelines requests cannot starve other clients.
 //!
 //! Time is an argument and the stream is a trait, so tests need neither sockets nor sleeps.
 
@@ -99,7 +99,8 @@ enum State {
     Reading,
     /// A request has been read, and the event loop has yet to act on it.
     Pending,
-    /// The pool is handling a call. `opens_dashboard` is set if the call starts a dashboard's stream.
+    /// The pool is handling a call. `opens_dashboard` is set if the call starts a dashboard's
+    /// stream.
     Evaluating {
         opens_dashboard: bool,
     },
@@ -202,6 +203,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         if now < self.deadline {
             return Progress::Waiting;
         }
+
         let is_idle = self.outbox.buffer.is_empty() && self.cancel_guard.is_none();
         match self.state {
             State::Reading if self.is_excess => self.reject_over_limit(now),
@@ -258,9 +260,11 @@ impl<S: Stream + ?Sized> Connection<S> {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
             Err(_) => return Progress::Ended,
         }
+
         if self.outbox.scrape_id.is_some() {
             self.service.metrics.record_scrape(self.last_active.elapsed());
         }
+
         // This releases the response's memory reservation.
         self.outbox = Outbox::default();
         self.has_query = false;
@@ -301,6 +305,7 @@ impl<S: Stream + ?Sized> Connection<S> {
                     }
                 }
             }
+
             let max_len = self.request_len.unwrap_or(limits.header_bytes);
             if self.input.len() >= max_len {
                 let reason = "the request line and headers are too long";
@@ -313,6 +318,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             if self.is_read_closed {
                 return Progress::Ended;
             }
+
             let was_idle = self.input.is_empty() && self.responses_started > 0;
             let progress = self.read_input(max_len);
             // The first byte of a later request replaces the idle timeout with the request timeout.

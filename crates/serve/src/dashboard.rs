@@ -1,9 +1,9 @@
 //! The stream of updates to one open dashboard. An update holds everything that the
 //! dashboard shows for one snapshot.
 //!
-//! The thread pool evaluates one update of a stream at a time, and each update is sent as a server-sent
-//! event. A slow client gets the next update only after reading the previous one, so it may skip
-//! snapshots. That loses nothing, because no update depends on an earlier one.
+//! The thread pool evaluates one update of a stream at a time, and each update is sent as a
+//! server-sent event. A slow client gets the next update only after reading the previous one, so it
+//! may skip snapshots. That loses nothing, because no update depends on an earlier one.
 
 use crate::dispatch::ApiCall;
 use std::sync::Arc;

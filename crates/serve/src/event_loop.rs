@@ -2,10 +2,10 @@
 //! requests, responds, and expires overdue connections. API calls may be slow, so they are
 //! passed to a thread pool.
 //!
-//! The order matters. Reading precedes responding, so that the iteration's snapshot is taken after all
-//! the requests that it serves have arrived. Reading also precedes expiry, so that a client does
-//! not time out because this thread was slow. Each iteration calls [`Connection::step`] at most once for
-//! each connection.
+//! The order matters. Reading precedes responding, so that the iteration's snapshot is taken after
+//! all the requests that it serves have arrived. Reading also precedes expiry, so that a client
+//! does not time out because this thread was slow. Each iteration calls [`Connection::step`] at
+//! most once for each connection.
 //!
 //! A few connections are accepted beyond the connection limit, so that a listener at its
 //! limit still answers health probes.
@@ -34,8 +34,8 @@ use tachometer_support::limits::{
 };
 use tachometer_support::worker::Mailbox;
 
-/// Other threads wake the event loop with this token when it must stop, or when the results of calls or
-/// new alert events are ready.
+/// Other threads wake the event loop with this token when it must stop, or when the results of
+/// calls or new alert events are ready.
 const WAKE: Token = Token(0);
 /// The token of the listening socket.
 const ACCEPT: Token = Token(1);
@@ -89,9 +89,11 @@ impl EventLoop {
         } else {
             Some(Pool::start(&service.dispatcher, service.config.has_dashboard(), &waker)?)
         };
+
         if let Some(events) = &service.config.events {
             events.subscribe(&waker);
         }
+
         Ok(EventLoop {
             poll,
             waker,
@@ -118,6 +120,7 @@ impl EventLoop {
                 // Other code in the process closed the poll descriptor, so serving is impossible.
                 Err(error) => return Err(error),
             }
+
             // Attribute this thread's CPU time to serving HTTP requests.
             let _working = Working::begin(Work::Pages);
             let now = Instant::now();
@@ -149,11 +152,13 @@ impl EventLoop {
         if self.next_accept_at.is_some_and(|retry_at| retry_at <= now) {
             self.accept(&mut ready_ids, now);
         }
+
         ready_ids.sort_unstable();
         ready_ids.dedup();
         for &id in &ready_ids {
             self.with_connection(id, |connection| connection.step(now));
         }
+
         let mut calls = Vec::new();
         for id in ready_ids {
             match self.take_admitted_request(id, now) {
@@ -171,6 +176,7 @@ impl EventLoop {
                 }
             }
         }
+
         self.deliver_results(now);
         self.submit_calls(calls, now);
         self.respond_to_scrapes();
@@ -182,8 +188,8 @@ impl EventLoop {
         self.service.metrics.totals.open.store(self.connections.len() as u64, Ordering::Relaxed);
     }
 
-    /// Accepts pending connections and adds their IDs to `ready_ids`. One iteration accepts at most as many
-    /// connections as the connection limit.
+    /// Accepts pending connections and adds their IDs to `ready_ids`. One iteration accepts at most
+    /// as many connections as the connection limit.
     fn accept(&mut self, ready_ids: &mut Vec<usize>, now: Instant) {
         let limit = self.service.config.limits.connections;
         let mut excess_ids = self.ids_where(|connection| connection.is_excess);
@@ -194,10 +200,12 @@ impl EventLoop {
             let is_excess = self.connections.len() - excess_ids.len() == limit;
             let must_evict = is_excess && excess_ids.len() == MAX_HTTP_REFUSALS;
             if must_evict && excess_ids.first().is_some_and(|oldest| *oldest >= first_new_token) {
-                // The oldest excess connection was accepted in this iteration, so its request has not
-                // been read yet. Keep it, and accept the remaining connections in the next iteration.
+                // The oldest excess connection was accepted in this iteration, so its request has
+                // not been read yet. Keep it, and accept the remaining connections in the next
+                // iteration.
                 return;
             }
+
             let id = self.next_token;
             let stream = match self.accept_stream(Token(id)) {
                 Ok(Some(stream)) => stream,
@@ -215,17 +223,20 @@ impl EventLoop {
                     return;
                 }
             };
+
             if must_evict {
                 let oldest = excess_ids.pop_first().and_then(|id| self.connections.remove(&id));
                 if oldest.is_some_and(|oldest| oldest.is_awaiting_request()) {
                     self.service.metrics.record_refused();
                 }
             }
+
             let mut connection = Connection::new(stream, now, self.service.clone());
             if is_excess {
                 connection.is_excess = true;
                 excess_ids.insert(id);
             }
+
             self.next_token += 1;
             self.connections.insert(id, connection);
             ready_ids.push(id);
@@ -243,8 +254,8 @@ impl EventLoop {
     /// Returns the route of the request that connection `id` has just read, unless the request is
     /// rejected because of the connection limit.
     ///
-    /// An excess connection becomes a regular one if the listener is no longer at its limit, or if it
-    /// can replace an idle connection. Otherwise, only a health probe is answered.
+    /// An excess connection becomes a regular one if the listener is no longer at its limit, or if
+    /// it can replace an idle connection. Otherwise, only a health probe is answered.
     fn take_admitted_request(&mut self, id: usize, now: Instant) -> Option<Route> {
         let connection = self.connections.get_mut(&id)?;
         let route = connection.route.take()?;
@@ -292,6 +303,7 @@ impl EventLoop {
         if calls.is_empty() {
             return;
         }
+
         let timeout = self.service.dispatcher.query_timeout.saturating_add(HTTP_QUERY_GRACE);
         // The addition overflows only if the configured timeout is practically unlimited.
         let deadline = now.checked_add(timeout).unwrap_or(now + HTTP_IDLE_TIMEOUT);
@@ -358,6 +370,7 @@ impl EventLoop {
         if count == 0 {
             return;
         }
+
         let batches: Vec<_> = self.scrapes.drain(..count).collect();
         self.evict_oldest_scrapes(count);
         let allow_cached = batches.iter().all(|batch| batch.key.options.allow_cached);

@@ -95,14 +95,17 @@ impl EventLog {
             let sequence_number = inner.next_sequence;
             inner.push(format!("id: {}-{sequence_number}\n{text}", self.run_id));
         }
+
         if generation.is_some() {
             inner.generation_count += 1;
             inner.latest_generation = generation;
         }
+
         inner.subscribers.retain(|subscriber| subscriber.strong_count() > 0);
         if inner.open_streams == 0 && Arc::strong_count(&self.dashboard_guard) == 1 {
             return;
         }
+
         let subscribers: Vec<_> = inner.subscribers.iter().filter_map(Weak::upgrade).collect();
         drop(inner);
         for subscriber in &subscribers {
@@ -193,15 +196,18 @@ impl EventStream {
             self.missed = Some((oldest_sequence - self.next_sequence).to_string());
             self.next_sequence = oldest_sequence;
         }
+
         if let Some(missed) = self.missed.take() {
             let event = format!("event: missed\ndata: {{\"missed\":{missed}}}\n\n");
             out.extend_from_slice(event.as_bytes());
         }
+
         while self.next_sequence < inner.next_sequence && out.len() < HTTP_EVENT_BATCH_BYTES {
             let text = &inner.ring[(self.next_sequence - oldest_sequence) as usize];
             out.extend_from_slice(text.as_bytes());
             self.next_sequence += 1;
         }
+
         // Send a `generation` event only after all changes up to that snapshot.
         if self.next_sequence == inner.next_sequence
             && self.generation_count < inner.generation_count

@@ -57,6 +57,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     let latest = latest.as_ref();
     let interval = engine.if_alive().map(EngineHandle::interval);
     let reason = engine_status.why(interval.unwrap_or_default());
+
     // A deliberately stopped engine is not ready, but the process is still live.
     let (is_healthy, state, reason) = match engine_status {
         EngineStatus::Running if latest.is_none() => {
@@ -67,6 +68,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
         EngineStatus::Late(_) | EngineStatus::Died => (false, engine_status.state(), reason),
         EngineStatus::Stopped => (probe == Probe::Live, engine_status.state(), reason),
     };
+
     let problems = if probe == Probe::Live { Vec::new() } else { engine.degradations() };
     let status = if !is_healthy {
         "failing"
@@ -75,6 +77,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     } else {
         "degraded"
     };
+
     // The descriptions of the problems contain paths and addresses, so they are included only in
     // the full report, which requires credentials.
     let problems =

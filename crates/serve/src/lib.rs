@@ -6,12 +6,12 @@
 //!
 //! # Implementation
 //!
-//! `event_loop` accepts connections and handles their events. `transport` wraps a plain or encrypted
-//! (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one client.
-//! `request` parses and routes requests with the help of `negotiation`, `query_string` and `auth`. `service`
-//! produces a `reply` for each route, and `dispatch` runs the slow requests on a thread pool. `scrape`
-//! encodes snapshots in one of the `formats`, `outbox` buffers responses, and `metrics` records the
-//! listener's metrics.
+//! `event_loop` accepts connections and handles their events. `transport` wraps a plain or
+//! encrypted (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one
+//! client. `request` parses and routes requests with the help of `negotiation`, `query_string` and
+//! `auth`. `service` produces a `reply` for each route, and `dispatch` runs the slow requests on a
+//! thread pool. `scrape` encodes snapshots in one of the `formats`, `outbox` buffers responses, and
+//! `metrics` records the listener's metrics.
 //!
 //! In each iteration, the event loop first reads from all clients and then takes one
 //! snapshot for all pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one

@@ -82,7 +82,7 @@ pub(super) struct Totals {
     pub(super) scrapes: AtomicU64,
     /// Connections refused because of the connection limit.
     pub(super) refused: AtomicU64,
-    /// Connections closed because they reached a [`CloseReason`].
+    /// Connections that the listener closed, for any [`CloseReason`].
     pub(super) closed: AtomicU64,
     /// The number of open connections.
     pub(super) open: AtomicU64,

@@ -69,6 +69,7 @@ impl FromStr for Network {
             message: format!("{excerpt:?} {reason}"),
             source: address.clone().err(),
         };
+
         let network = match (&address, prefix) {
             (Ok(address), None) => return Ok(Network::from(*address)),
             (Ok(_), Some(_)) => text.parse::<IpNet>().ok(),
@@ -83,6 +84,7 @@ impl FromStr for Network {
         if network != network.trunc() {
             return Err(invalid(&format!("has host bits set; write {}", network.trunc())));
         }
+
         // An IPv4-mapped network is treated as an IPv4 network. Its prefix length then excludes the
         // 96 bits of `::ffff:` that precede the IPv4 address.
         match network.addr().to_canonical() {

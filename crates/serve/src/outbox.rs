@@ -43,6 +43,7 @@ impl Outbox {
             _reservation: reply.reservation,
             ..Outbox::default()
         };
+
         match reply.body {
             _ if request_info.omits_body => {}
             Body::Bytes(bytes) if bytes.len() <= MAX_INLINE_BYTES && outbox.scrape_id.is_none() => {
@@ -95,6 +96,7 @@ impl Outbox {
                 Err(error) => return Err(error),
             }
         }
+
         // A TLS stream may still hold buffered data.
         stream.flush()?;
         self.buffer.clear();

@@ -98,6 +98,7 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
         }
         Err(_) => return Parsed::Invalid(Code::BadRequest, "this is not an HTTP/1 request"),
     };
+
     let request = Request {
         method: parsed.method.unwrap_or_default(),
         target: parsed.path.unwrap_or_default(),
@@ -109,6 +110,7 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
         let reason = "an HTTP/1.1 request must have exactly one Host header";
         return Parsed::Invalid(Code::BadRequest, reason);
     }
+
     let (mut request_info, mut route) = request.route(config);
     request_info.keep_alive = request.keeps_alive(is_http_10);
     let reads_body = request.method == "POST" && matches!(route, Route::Call(_));
@@ -153,7 +155,8 @@ impl Request<'_> {
     }
 
     /// Returns the route for `path`, or the response that refuses the request. `label` is the
-    /// path's label in the listener's metrics, and is [`PathLabel::Other`] if nothing is served there.
+    /// path's label in the listener's metrics, and is [`PathLabel::Other`] if nothing is served
+    /// there.
     fn try_route(
         &self,
         label: PathLabel,
@@ -175,6 +178,7 @@ impl Request<'_> {
             );
             return Err(Reply::error(Code::NotFound, &reason));
         }
+
         if let Some(endpoint) = config.endpoint(path) {
             self.check_method(endpoint.accepts_post())?;
             return Ok(Route::Call(ApiCall {
@@ -186,6 +190,7 @@ impl Request<'_> {
                 is_slow: false,
             }));
         }
+
         // None of the remaining paths accepts `POST`.
         self.check_method(false)?;
         if config.has_dashboard()
@@ -194,6 +199,7 @@ impl Request<'_> {
             let if_none_match = self.joined_header("if-none-match");
             return Ok(Route::Asset { asset, coding: self.coding()?, if_none_match });
         }
+
         Ok(match path {
             "/health/live" => Route::Health(Probe::Live),
             "/health/ready" => Route::Health(Probe::Ready),

@@ -153,6 +153,7 @@ impl ScrapeRenderer {
         {
             return Ok(Scrape { taken_at: input.taken_at, ..cached.clone() });
         }
+
         let scrape = if coding == Coding::Identity {
             // Custom encoders are application code and may panic. The panic hook reports the panic.
             let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(input, key)));
@@ -165,6 +166,7 @@ impl ScrapeRenderer {
             let (bytes, reservation) = reserve_memory(compressed)?;
             Scrape { id: self.render_count + 1, bytes, coding, reservation, ..uncompressed }
         };
+
         self.render_count += 1;
         if is_cacheable {
             self.cache.entries.lock().insert((key.format, coding), scrape.clone());
@@ -192,6 +194,7 @@ impl ScrapeRenderer {
             let mut encoder = self.formats.encoder(key.format);
             (encoder.to_vec(&filtered), encoder.content_type().into())
         };
+
         let (bytes, reservation) = reserve_memory(bytes)?;
         Ok(Scrape {
             id: self.render_count + 1,

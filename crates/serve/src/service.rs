@@ -156,6 +156,7 @@ impl Service {
         for (path, description) in rows {
             html += &format!("<li><a href=\"{prefix}{path}\">{prefix}{path}</a>: {description}\n");
         }
+
         html += "</ul>\n<p>Formats, by <code>Accept</code>:\n<ul>\n";
         for name in self.config.formats.media_types() {
             let name = name.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");

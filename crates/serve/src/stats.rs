@@ -20,6 +20,7 @@ pub(super) fn report(service: &Service) -> impl Value {
     let totals = &service.metrics.totals;
     let limits = &service.config.limits;
     let with_text = true;
+
     // The files that currently cannot be written. Their data is held in memory in the meantime.
     let write_errors = tachometer_records::write_errors().into_iter();
     let write_errors =

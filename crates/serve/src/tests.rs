@@ -124,6 +124,7 @@ fn slow_request_does_not_extend_the_deadline() {
             break;
         }
     }
+
     assert_eq!(connection.expire(now), Progress::Again);
     assert!(received(&connection).starts_with("HTTP/1.1 408 "));
     // The remaining input is discarded, until the linger timeout.
@@ -202,6 +203,7 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
         }
         assert_eq!(renderer.render_count, generation * Coding::ALL.len() as u64);
     }
+
     // A filtered response is rendered separately, and leaves the cache intact.
     let snapshot = TimedSnapshot { snapshot: engine.snapshot(), taken_at: now };
     let render_count = renderer.render_count;
@@ -235,12 +237,14 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
         now += HTTP_EVENT_HEARTBEAT;
         assert_eq!(connection.expire(now), Progress::Waiting);
     }
+
     assert!(received(&connection).ends_with("retry: 1000\n\n:\n\n:\n\n:\n\n"));
     engine.refresh();
     assert_eq!(connection.step(now), Progress::Waiting);
     assert!(
         received(&connection).contains("data: {\"generation\":1,\"at\":\"1970-01-01T00:00:01Z\"}")
     );
+
     // The client stops reading, and new events do not extend its deadline.
     connection.stream.capacity = 0;
     engine.refresh();

@@ -42,11 +42,13 @@ pub(super) fn render(
     if window_ms <= 0 {
         return Err(ApiError::parameter("window", "the value must be at least a millisecond"));
     }
+
     let by = form.first("by");
     if let Some(name) = by.filter(|name| !is_label_name(name)) {
         let reason = format!("{} is not a valid label name", excerpt(name));
         return Err(ApiError::parameter("by", reason));
     }
+
     let to_ms = time(form, "time")?.unwrap_or(now_ms);
     // `from_ms` is inclusive, so a window that excludes its start begins one millisecond later.
     let from_ms =
@@ -56,6 +58,7 @@ pub(super) fn render(
     let counters = metadata.iter().filter(|entry| entry.kind == "counter");
     let counters: HashSet<&str> = counters.map(|entry| &*entry.metric).collect();
     let with_metadata: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
+
     // Metadata may list a counter with or without its `_total` suffix. A metric with that suffix
     // and no metadata under its full name is assumed to be a counter.
     let is_counter = |name: &str| {
@@ -64,6 +67,7 @@ pub(super) fn render(
             || family.is_some_and(|family| counters.contains(family))
             || (family.is_some() && !with_metadata.contains(name))
     };
+
     let mut groups: BTreeMap<(String, Labels), Group> = BTreeMap::new();
     let mut floats = Vec::new();
     for series in source.select(&[], from_ms, to_ms)? {
@@ -100,6 +104,7 @@ pub(super) fn render(
         // If the group is new, count it towards the request's memory limit.
         request.charge((groups.len() - previous_len) * group_bytes)?;
     }
+
     let mut out = String::new();
     let rows = groups.iter_mut().filter_map(|((name, labels), group)| {
         Some(Row { name, labels, statistics: group.statistics()? })
@@ -152,9 +157,11 @@ impl Group {
             let average = histogram.sum() / histogram.count();
             return Some([Some(average), low, high, Some(histogram.sum()), p50, p95, p99]);
         }
+
         if self.values.is_empty() {
             return None;
         }
+
         let total: f64 = self.values.iter().sum();
         sort(&mut self.values);
         let [p50, p95, p99] = QUANTILES.map(|q| quantile_of_sorted(q, &self.values));

@@ -76,6 +76,7 @@ fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
             "alert": threshold.alert,
         })
     });
+
     json!({
         "metric": series.full_name(),
         "type": type_name(series.kind()),

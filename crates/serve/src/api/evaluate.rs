@@ -93,8 +93,8 @@ struct Position {
 const START: Position = Position { series: 0, point: 0 };
 
 /// Writes the `data` object of a response, starting at the position `from`. The closing brace is
-/// left to the caller. Stops once `out` has at least `target_len` bytes, and returns the position to
-/// resume from. Returns `None` once the whole result is written.
+/// left to the caller. Stops once `out` has at least `target_len` bytes, and returns the position
+/// to resume from. Returns `None` once the whole result is written.
 fn write_data(
     result: &Answer,
     from: Position,
@@ -154,8 +154,8 @@ fn write_sample(InstantSample { labels, time_ms, value }: &InstantSample, out: &
 }
 
 /// Writes a series, starting at the point with index `start`. Points are numbered with the floats
-/// first, and then the histograms. Stops once `out` has at least `target_len` bytes, and returns the
-/// index to resume from. Returns `None` once the whole series is written.
+/// first, and then the histograms. Stops once `out` has at least `target_len` bytes, and returns
+/// the index to resume from. Returns `None` once the whole series is written.
 fn write_series(
     range: &SampleRange,
     start: usize,
@@ -169,6 +169,7 @@ fn write_series(
         out.text.push('{');
         out.field("metric", &range.labels);
     }
+
     let mut point = start;
     while point < total {
         if point > start && out.text.len() >= target_len {
@@ -244,6 +245,7 @@ pub(super) fn body(
             return Err(response_too_large(MAX_HTTP_QUERY_ANSWER_BYTES).into());
         }
     }
+
     // A small response was buffered completely, so it does not need to be streamed.
     if length == text.len() {
         return Ok((Body::Bytes(Arc::new(text)), length));
@@ -263,6 +265,7 @@ fn memory_size(result: &Answer) -> usize {
         };
         size_of_val(sample) + sample.labels.bytes() + value
     };
+
     let range_bytes = |range: &SampleRange| {
         let histograms = range.histograms.iter().map(|(_, value)| histogram_bytes(value));
         let floats = range.floats.capacity() * size_of::<(i64, f64)>();
@@ -293,6 +296,7 @@ mod tests {
                 .map(|time| (time * 1_000, histogram(time as f64)))
                 .collect(),
         };
+
         let ranges = [range("x", 3, 0), range("y", 0, 3), range("z", 2, 2), range("none", 0, 0)];
         let instant = |index: usize| InstantSample {
             labels: Labels::new([("a", &*index.to_string())]),
@@ -303,6 +307,7 @@ mod tests {
                 Sample::Float(index as f64)
             },
         };
+
         let results = [
             Answer::Matrix(ranges.to_vec()),
             Answer::Matrix(Vec::new()),

@@ -16,6 +16,7 @@ impl Api {
         if end < start {
             return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
         }
+
         let query = query(form)?;
         let selectors: Vec<&[Matcher]> =
             query.selectors().into_iter().map(|(matchers, _)| matchers).collect();

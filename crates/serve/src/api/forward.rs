@@ -91,10 +91,12 @@ pub(super) fn send(
             parameters.push((name, value));
         }
     }
+
     if parameters.iter().any(|(name, value)| *name == "query" && value.len() > MAX_QUERY_BYTES) {
         let reason = format!("the query exceeds {MAX_QUERY_BYTES} bytes; split it");
         return Err(ApiError::parameter("query", reason));
     }
+
     let mut timeout = settings.time_limit;
     let timeout_text;
     if shape == Shape::QueryResult {
@@ -103,6 +105,7 @@ pub(super) fn send(
         timeout_text = format!("{}ms", timeout.as_millis().max(1));
         parameters.push(("timeout", &timeout_text));
     }
+
     let check = |body: String| match shape.check(&body) {
         Ok(()) => Ok(body),
         Err(reason) => Err(format!("{reason}: {}", describe_body(&body))),

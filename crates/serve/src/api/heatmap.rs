@@ -5,8 +5,9 @@
 //!
 //! HDR (high dynamic range) histograms have more buckets than a screen can show, so the buckets are
 //! merged into [`ROWS_PER_DOUBLING`] rows for each power of two: a value `v` is in row
-//! `floor(log2(v) * ROWS_PER_DOUBLING)`. All responses use the same rows, so their columns can be aligned
-//! and added. If a bucket is wider than a row, its count is spread evenly over the rows it covers.
+//! `floor(log2(v) * ROWS_PER_DOUBLING)`. All responses use the same rows, so their columns can be
+//! aligned and added. If a bucket is wider than a row, its count is spread evenly over the rows it
+//! covers.
 //!
 //! ```json
 //! {"resolution":4,"columns":[{"time":1700000000,"count":12,"zero":0,"quantiles":[0.0001],"first":-53,"counts":[3,0,9]}]}
@@ -83,6 +84,7 @@ pub(super) fn columns(result: &Answer) -> Result<Columns, QueryError> {
         }
         _ => return Err(no_buckets_error()),
     }
+
     // Do not count a histogram twice if it is present in both native and classic form.
     classic.retain(|(time, _), _| !columns.contains_key(time));
     for ((time, _), bounds) in classic {
@@ -156,6 +158,7 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
             zero += bucket.count;
             continue;
         }
+
         // The first bucket of a classic histogram begins at zero, which has no logarithm. Show it
         // from half of its upper bound instead.
         let lower = if bucket.lower > 0.0 { bucket.lower } else { upper / 2.0 };
@@ -167,11 +170,13 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
             *rows.entry(((from + to) / 2.0).floor() as i32).or_default() += bucket.count;
             continue;
         }
+
         for row in first..=last {
             let fraction = (to.min(f64::from(row) + 1.0) - from.max(f64::from(row))) / (to - from);
             *rows.entry(row).or_default() += bucket.count * fraction;
         }
     }
+
     let (Some(&first), Some(&last)) = (rows.keys().next(), rows.keys().next_back()) else {
         return (zero, 0, Vec::new());
     };

@@ -123,6 +123,7 @@ impl Api {
                 "a dashboard can have at most {MAX_HTTP_LIVE_QUERIES} queries and heat maps"
             )));
         }
+
         let quantiles = &quantiles(form)?;
         let latest = latest_snapshot(&self.engine);
         let latest = latest.as_ref();
@@ -138,11 +139,13 @@ impl Api {
         } else {
             latest.and_then(|latest| latest.unix_time().as_millis().try_into().ok()).unwrap_or(now)
         };
+
         let alert_filter = AlertFilter { max_per_rule: limit(form)?, group: form.first("group") };
         let (active, rule_warnings) = match &self.rules {
             Some(rules) => (rules.alerts_by_cause(alert_filter)?, rules.warnings()?),
             None => (self.remote_alerts(time_ms, alert_filter)?, "[]".to_owned()),
         };
+
         // Returns the JSON result of an expression, or an object with its error.
         let evaluate = |text: &str, quantiles: Option<&[f64]>| {
             let bytes_before = request.bytes();
@@ -157,6 +160,7 @@ impl Api {
             request.recover(bytes_before, json.len());
             raw(json)
         };
+
         to_json(object! {
             "time": timestamp(time_ms),
             "now": self.now_ms() as f64 / 1_000.0,

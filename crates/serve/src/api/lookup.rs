@@ -58,6 +58,7 @@ fn find_all<T: Ord>(
     if selectors.is_empty() {
         selectors.push(Vec::new());
     }
+
     let limit = limit(form)?;
     let mut items = BTreeSet::new();
     for matchers in &selectors {
@@ -75,6 +76,7 @@ fn find_all<T: Ord>(
         // Reset the count to `bytes_before + retained_bytes`. This fails if that exceeds the limit.
         request.set_bytes_since(bytes_before, retained_bytes)?;
     }
+
     warn_if_truncated(items.len(), limit);
     while items.len() > limit {
         items.pop_last();

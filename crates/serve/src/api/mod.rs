@@ -205,6 +205,7 @@ impl QueryConfig {
             }
             _ => (source, remote),
         };
+
         let Some((source, settings)) = source else { return Ok(None) };
         Ok(Some(Box::new(Api {
             engine: engine.handle(),
@@ -263,6 +264,7 @@ impl QueryHandler for Api {
         if call.endpoint != Endpoint::Live {
             context = context.collect_notes();
         }
+
         // Until this function returns, code on this thread can reach the request and its warnings
         // through the `current` module.
         let _entered = current::enter(&context);
@@ -278,6 +280,7 @@ impl QueryHandler for Api {
             let text = aggregated::render(&*self.source, &request, self.now_ms(), form)?;
             return Ok(Reply::uncached(Code::Ok, TextEncoder::CONTENT_TYPE, text));
         }
+
         // Local rules take precedence over the backend's.
         let is_rules_call = matches!(call.endpoint, Endpoint::Rules | Endpoint::Alerts);
         if !(is_rules_call && self.rules.is_some())
@@ -286,6 +289,7 @@ impl QueryHandler for Api {
         {
             return Ok(reply);
         }
+
         let started = Instant::now();
         let counter = form.first("stats").map(|_| stats::CountingSource::new(self.source.clone()));
         let source = counter.as_ref().map_or(&*self.source, |counter| counter);
@@ -305,6 +309,7 @@ impl QueryHandler for Api {
             let bytes = text.len();
             (Body::from(text), bytes)
         };
+
         // The body outlives `request`, so reserve its memory separately until it has been sent.
         let reservation = Some(Arc::new(request.reserve_response(bytes)?));
         Ok(Reply { reservation, ..Reply::json(Code::Ok, body) })

@@ -50,6 +50,7 @@ pub(super) fn parse_range(form: &Form) -> Result<StepRange, ApiError> {
     if end < start {
         return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
     }
+
     let step = form.first("step").unwrap_or_default();
     let step_ns =
         times::parse_duration_ns(step).map_err(|reason| ApiError::parameter("step", reason))?;
@@ -58,6 +59,7 @@ pub(super) fn parse_range(form: &Form) -> Result<StepRange, ApiError> {
         let reason = "the step must be at least one millisecond";
         return Err(ApiError::parameter("step", reason));
     }
+
     if (end - start) / step_ms >= MAX_QUERY_STEPS as i64 {
         return Err(ApiError::bad_data(format!(
             "exceeded maximum resolution of {MAX_QUERY_STEPS} points per timeseries. Try \

@@ -51,6 +51,7 @@ impl Remote for RemoteBackend {
         if probe.started_at.is_some_and(|started_at| started_at.elapsed() < interval) {
             return probe.spacing;
         }
+
         // Record the start before unlocking, so that other threads return the cached spacing
         // instead of probing too.
         probe.started_at = Some(Instant::now());

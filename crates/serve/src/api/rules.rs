@@ -127,6 +127,7 @@ impl<'a> RuleFilter<'a> {
                 return Err(ApiError::parameter("type", reason));
             }
         };
+
         let exclude_alerts = form.first("exclude_alerts").unwrap_or("false").to_ascii_lowercase();
         let exclude_alerts = match &*exclude_alerts {
             "false" | "f" | "0" => false,
@@ -136,6 +137,7 @@ impl<'a> RuleFilter<'a> {
                 return Err(ApiError::parameter("exclude_alerts", reason));
             }
         };
+
         let page_token = form.first("group_next_token");
         let limit = match form.first("group_limit").map(str::parse) {
             Some(Ok(limit @ 1..)) => Ok(limit),
@@ -144,6 +146,7 @@ impl<'a> RuleFilter<'a> {
             None => Ok(usize::MAX),
         };
         let limit = limit.map_err(|reason| ApiError::parameter("group_limit", reason))?;
+
         // `start` and `end` are validated, but do not affect the response.
         time_range(form)?;
         let labels = selectors(form)?;
@@ -228,6 +231,7 @@ fn rule_json(rule: &Rule, state: &RuleState, filter: &RuleFilter<'_>) -> impl Va
         (Some(_), None) if state.note().is_none() => "ok",
         _ => "unknown",
     };
+
     object! {
         "state": omit_if_none(is_alert.then_some(worst_state.unwrap_or(AlertState::Inactive).as_str())),
         "name": rule.name(),

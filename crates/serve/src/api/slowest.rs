@@ -27,6 +27,7 @@ impl Api {
         if end < start {
             return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
         }
+
         let limit = if form.first("limit").is_some() { limit(form)? } else { DEFAULT_LIMIT };
         let metric = form.first("metric");
         let selectors = selectors(form)?;

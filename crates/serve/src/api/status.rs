@@ -69,11 +69,13 @@ impl Api {
         let from_ms = to_ms.saturating_sub(self.settings.lookback.as_millis() as i64);
         let bytes_before = request.bytes();
         let series = self.source.select(&[], from_ms, to_ms)?;
+
         // The number of series that have each pair of a label name and a value.
         let mut pairs: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for pair in series.iter().flat_map(|series| series.labels().iter()) {
             *pairs.entry(pair).or_default() += 1;
         }
+
         // Count `pairs` towards the memory limit, in place of the memory that `select` counted.
         request.set_bytes_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
         let mut series_by_metric = Vec::new();
@@ -88,6 +90,7 @@ impl Api {
             *values_by_label.entry(name).or_default() += 1;
             *bytes_by_label.entry(name).or_default() += value.len();
         }
+
         let (series_count, pair_count) = (series.len(), pairs.len());
         to_json(object! {
             "headStats": object! {

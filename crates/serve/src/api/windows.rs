@@ -21,6 +21,7 @@ impl Api {
         if !form.any_value_contains(WINDOW) {
             return Ok(None);
         }
+
         let duration_ms =
             |name| duration_ns(form, name).map(|ns| ns.unwrap_or(0).max(0) / 1_000_000);
         let StepRange { start_ms, end_ms, step_ms } = match endpoint {
@@ -33,6 +34,7 @@ impl Api {
                 StepRange { start_ms, end_ms, step_ms: duration_ms("step")? }
             }
         };
+
         let step = Duration::from_millis(step_ms.unsigned_abs());
         // The sample spacing of the engine's own series from the time `from_ms` on. It is cached,
         // because every query in the form needs it.

@@ -35,6 +35,7 @@ fn referenced_files_exist_and_none_are_external() {
             .map(|path| path.trim_start_matches("page/").to_owned());
         names.collect::<Vec<String>>()
     };
+
     let mut referenced = referenced_files(INDEX);
     assert!(referenced.len() >= 4, "{referenced:?}");
     for File { content_type, content, .. } in FILES {
@@ -53,6 +54,7 @@ fn referenced_files_exist_and_none_are_external() {
             assert_eq!(text.lines().find(is_external), None, "found an external URL");
         }
     }
+
     for name in referenced {
         assert!(FILES.iter().any(|file| file.name == name), "{name}");
     }
@@ -78,6 +80,7 @@ fn text_and_lines_have_contrast_in_both_themes() {
     let block = |head: &str| css.split_once(head).unwrap().1.split_once('}').unwrap().0;
     let series: Vec<String> = (0..8).map(|index| format!("series-{index}")).collect();
     let series: Vec<&str> = series.iter().map(|name| &**name).collect();
+
     // Foreground colours, and the background colours on which they appear.
     let pairs: [(&[&str], &[&str]); 10] = [
         (&["ink", "quiet", "good", "warn", "bad", "p50", "p99", "p999", "watched"], &["card"]),
@@ -96,6 +99,7 @@ fn text_and_lines_have_contrast_in_both_themes() {
             backgrounds.iter().map(move |background| (*foreground, *background))
         })
     });
+
     for theme in [block(":root {"), block(":root[data-theme=\"dark\"] {")] {
         for (foreground, background) in pairs.clone() {
             let (a, b) = (luminance(theme, foreground), luminance(theme, background));

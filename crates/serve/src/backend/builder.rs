@@ -102,6 +102,7 @@ impl BackendBuilder {
                 path => Ok((Client::at_socket(Path::new(path), "", &self.http)?, text.to_owned())),
             };
         }
+
         let mut url = match Url::parse(text) {
             Ok(url) => url,
             Err(reason) => {
@@ -111,10 +112,12 @@ impl BackendBuilder {
         if url.query.is_some() {
             return invalid("it must not have a query; set parameters with `parameter`");
         }
+
         url.path.truncate(url.path.trim_end_matches('/').len());
         if url.path.ends_with("/api/v1") {
             return invalid("remove /api/v1, which is appended automatically");
         }
+
         let mut http = self.http.clone();
         // The CA file applies only to `https://` URLs.
         if !url.encrypted {

@@ -54,6 +54,7 @@ impl Server {
                 _ => BackendError::Unreachable { address, reason },
             }
         };
+
         let fixed_pairs = self.parameters.iter().map(|(name, value)| (&**name, &**value));
         let form = form(fixed_pairs.chain(pairs.iter().copied()));
         let accept = ("accept", "application/json");
@@ -65,6 +66,7 @@ impl Server {
             let target = format!("{path}{separator}{form}");
             self.client.send(Method::GET, &target, &[accept], &[], timeout)
         };
+
         let mut response = response.map_err(to_backend_error)?;
         let status = response.status();
         let mut body = response.body(self.max_bytes).map_err(to_backend_error)?;
@@ -87,6 +89,7 @@ impl Server {
         if status == 200 {
             return text.map_err(|_| self.malformed("the response is not UTF-8").into());
         }
+
         let text = text.unwrap_or_default();
         let address = &self.address;
         let denied = |advice| BackendError::Denied { address: address.clone(), status, advice };

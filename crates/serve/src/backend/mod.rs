@@ -184,6 +184,7 @@ impl Backend {
                 ("/api/v1/query_range", range.map(|(name, ms)| (name, seconds(ms))).into())
             }
         };
+
         let timeout = timeout.min(self.time_limit());
         // Make the backend time out when this request does.
         form.push(("timeout", format!("{}ms", timeout.as_millis().max(1))));

@@ -68,14 +68,17 @@ fn parse_success<T>(
             partial_reason = Some(warning.to_owned());
         }
     }
+
     for info in optional_list(root, "infos")? {
         let info = string(info, "an info")?;
         inform(|| info.to_owned());
     }
+
     // VictoriaMetrics sets this field if one of its nodes did not respond.
     if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
         partial_reason.get_or_insert_with(|| "the response sets isPartial".to_owned());
     }
+
     match optional_field(root, "data") {
         Some(data) if status == "success" => Ok((read(data, &allowance)?, partial_reason)),
         _ => Err(format!("the response has status {status:.30?} or no data")),

@@ -31,6 +31,7 @@ impl Source for Backend {
         if ranges.is_empty() {
             return Ok(Vec::new());
         }
+
         let Answer::Vector(present) = self.query_instant_complete(&selector, to_ms)? else {
             return Err(self.unexpected_result_type("an instant vector"));
         };

@@ -63,6 +63,7 @@ impl ListenerBuilder {
             let socket = Socket::Unix(mio::net::UnixListener::from_std(socket), file);
             self.start(engine, socket, Address::Unix(path.to_owned()))
         }
+
         #[cfg(not(unix))]
         {
             let reason = format!(
@@ -123,11 +124,13 @@ impl ListenerBuilder {
             let authority = advertised_address(*local);
             rules.set_url(&format!("{scheme}://{authority}{}", self.config.prefix));
         }
+
         let event_loop = EventLoop::new(socket, encryption, Service::new(engine, self)?)
             .map_err(|error| start_error(&address.to_string(), error))?;
         let waker = event_loop.waker.clone();
         let attempt = format!("start the listener on {address}");
         let name = format!("the listener on {address}");
+
         // Reports in the log and in health reports that the thread has stopped unexpectedly. The
         // message given here is the one to log if the problem ends.
         let failure =
@@ -192,6 +195,7 @@ fn bind_error(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> 
         }
         _ => "use an address of this machine and a port, such as 127.0.0.1:9464".to_owned(),
     };
+
     Error::Io {
         attempt: format!("listen on {address:?}"),
         kind: error.kind(),

@@ -71,6 +71,7 @@ impl<S: Stream + ?Sized> Connection<S> {
                 generation: self.service.generation(),
             });
         }
+
         self.has_query = false;
         // One `data:` line holds all of the JSON, because newlines in strings are escaped.
         self.outbox.buffer.extend_from_slice(b"event: tick\ndata: ");
@@ -98,11 +99,11 @@ impl<S: Stream + ?Sized> Connection<S> {
         )
     }
 
-    /// Returns the call for the next update if it is due. Otherwise, if the stream is idle, sets the
-    /// deadline to the time at which the update will be due.
+    /// Returns the call for the next update if it is due. Otherwise, if the stream is idle, sets
+    /// the deadline to the time at which the update will be due.
     ///
-    /// `generation` is the sequence number of the engine's latest snapshot. An update is due sooner if
-    /// there has been a new snapshot since the last update.
+    /// `generation` is the sequence number of the engine's latest snapshot. An update is due sooner
+    /// if there has been a new snapshot since the last update.
     pub(crate) fn take_due_update(
         &mut self,
         now: Instant,

@@ -120,6 +120,7 @@ impl CustomEndpoints {
                  /api/v1/nodes"
             ));
         }
+
         let is_reserved = RESERVED_PATHS.contains(&&*path) || path.starts_with("/page/");
         if is_reserved || Endpoint::from_path(&path).is_some() {
             return invalid(format!("{path} is a built-in route of the listener"));
@@ -127,6 +128,7 @@ impl CustomEndpoints {
         if self.contains(&path) {
             return invalid(format!("{path} is already registered"));
         }
+
         if self.0.len() == MAX_HTTP_ENDPOINTS {
             return Err(Error::TooMany {
                 what: "endpoints".to_owned(),

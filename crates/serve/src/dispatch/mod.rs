@@ -1,5 +1,6 @@
-//! Dispatches calls to the query API and to custom endpoints. Such calls may be slow, so a listener runs them
-//! on a thread [`Pool`]. The query API is a [`QueryHandler`], which requires the `promql` feature.
+//! Dispatches calls to the query API and to custom endpoints. Such calls may be slow, so a listener
+//! runs them on a thread [`Pool`]. The query API is a [`QueryHandler`], which requires the `promql`
+//! feature.
 
 mod call;
 mod custom;

@@ -65,6 +65,7 @@ impl Pool {
             }
             io::Result::Ok(sender)
         };
+
         // Forwarding queries to a remote server (a backend) needs more threads, because each thread
         // spends most of its time waiting. The status queue gets a second thread, because a request
         // for the backend's alerts can block too.
@@ -73,6 +74,7 @@ impl Pool {
         } else {
             (HTTP_QUERY_THREADS, 1)
         };
+
         Ok(Pool {
             queries: start_queue("tachometer-query", query_threads)?,
             status: start_queue("tachometer-known", status_threads)?,
@@ -111,11 +113,13 @@ impl Job {
             Queue::Queries => Work::Queries,
             Queue::Status | Queue::Dashboard => Work::Pages,
         });
-        // All dashboards share the dashboard queue's thread, so an update that is evaluated locally times
-        // out after `HTTP_LIVE_GAP`, the minimum interval between updates.
+
+        // All dashboards share the dashboard queue's thread, so an update that is evaluated locally
+        // times out after `HTTP_LIVE_GAP`, the minimum interval between updates.
         let has_short_timeout = queue == Queue::Dashboard && !dispatcher.has_backend;
         let update_timeout = if has_short_timeout { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
         let started = Instant::now();
+
         // Data sources are application code and may panic. The panic hook reports the panic.
         let handle =
             || dispatcher.handle(&self.call, Some(self.cancel_token.clone()), update_timeout);
@@ -124,6 +128,7 @@ impl Job {
                 "the evaluation panicked; see the panic message on the server's standard error";
             ApiError::new("internal", reason).into_reply()
         });
+
         self.call.is_slow = self.call.is_dashboard_update()
             && !dispatcher.has_backend
             && started.elapsed() >= HTTP_LIVE_GAP;

@@ -60,6 +60,7 @@ fn responses_of_the_wrong_shape_are_rejected() {
     ] {
         assert!(Shape::List.check(text).is_err(), "{text}");
     }
+
     assert!(query_result(&success(r#"["scalar",[1,"2"]]"#)).is_err());
     let parsed = error(r#"{"status":"error","errorType":"bad_data","error":"x"}"#);
     assert_eq!(parsed, Some(("bad_data".to_owned(), "x".to_owned())));
