@@ -28,7 +28,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
         None => Vec::new(),
     };
     if expr.op == AggregateOp::Quantile {
-        evaluation.notes_at(Some(expr.byte_offset)).warn_if_invalid_quantile(&param);
+        evaluation.notes_at(Some(expr.position)).warn_if_invalid_quantile(&param);
     }
     let (vector, skipped_histograms) =
         evaluation.vector_with_needs(&expr.inner, expr.op.histogram_needs())?;
@@ -53,7 +53,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             _ => top_k(evaluation, expr, &vector, groups, k_at),
         };
     }
-    let notes = evaluation.notes_at(expr.inner.byte_offset());
+    let notes = evaluation.notes_at(expr.inner.position());
     let mut out = Vec::with_capacity(groups.len());
     let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
@@ -95,7 +95,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
 }
 
 fn report_ignored_histogram(evaluation: &Evaluation<'_>, expr: &Aggregate) {
-    let notes = evaluation.notes_at(expr.inner.byte_offset());
+    let notes = evaluation.notes_at(expr.inner.position());
     notes.inform(format_args!("ignored histogram in {} aggregation", expr.op.name()));
 }
 
@@ -322,7 +322,7 @@ fn limit_ratio(
             return Err(QueryError::execution("the ratio of limit_ratio is NaN"));
         }
         let (got, capped) = (number_text(ratio), ratio.signum());
-        evaluation.notes_at(Some(expr.byte_offset)).warn(format_args!(
+        evaluation.notes_at(Some(expr.position)).warn(format_args!(
             "ratio value should be between -1 and 1, got {got}, capping to {capped}"
         ));
     }

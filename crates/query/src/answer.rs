@@ -173,7 +173,7 @@ impl Query {
         // In an instant query, `step()` and `range()` are both zero.
         let root = self.resolve(0, 0)?;
         let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
-        let mut evaluation = Evaluation::new(source, context, &self.text, steps, None);
+        let mut evaluation = Evaluation::new(source, context, steps, None);
         if root.returns() == Type::Matrix {
             return Ok(Answer::Matrix(raw_samples(&mut evaluation, &root)?));
         }
@@ -247,7 +247,7 @@ impl Query {
         }
         let root = self.resolve(step_ms, range_ms)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
-        let mut evaluation = Evaluation::new(source, context, &self.text, steps, Some(end_ms));
+        let mut evaluation = Evaluation::new(source, context, steps, Some(end_ms));
         let response_limit = context.request.response_limit();
         let mut ranges = match evaluation.eval_estimated(&root, response_limit.as_ref())? {
             Value::Scalar(values) => {

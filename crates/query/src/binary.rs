@@ -73,7 +73,7 @@ type OpResult = std::result::Result<Option<Sample>, ()>;
 /// Applies the operator to two samples. Returns `Ok(None)` if a comparison without `bool` is false.
 fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
     use Sample::{Float, Histogram};
-    let (op, notes) = (expr.op, evaluation.notes_at(Some(expr.byte_offset)));
+    let (op, notes) = (expr.op, evaluation.notes_at(Some(expr.position)));
     // A result that can have negative counts is a gauge histogram.
     let (mut result, is_gauge) = match (lhs, op, rhs) {
         (Float(a), _, Float(b)) if !op.is_trim() => {

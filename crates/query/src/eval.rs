@@ -8,7 +8,7 @@ use super::error::{QueryError, Result};
 use super::estimate::Sizing;
 use super::functions;
 use super::notes::{NoteCollector, NoteWriter};
-use super::plan::{At, HistogramNeeds, Node, Shift, Subquery};
+use super::plan::{At, HistogramNeeds, Node, Position, Shift, Subquery};
 use super::request::Request;
 use super::settings::Settings;
 use super::source::Source;
@@ -26,8 +26,6 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a Settings,
     pub(crate) notes: &'a NoteCollector,
-    /// The query text, for the positions in notes (warnings and infos).
-    pub(crate) text: &'a str,
     /// The current evaluation times. A subquery temporarily replaces them with its own.
     pub(crate) steps: Steps,
     /// The times of `@ start()` and `@ end()`.
@@ -62,7 +60,6 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn new(
         source: &'a dyn Source,
         context: &'a Context,
-        text: &'a str,
         steps: Steps,
         end_ms: Option<i64>,
     ) -> Self {
@@ -71,7 +68,6 @@ impl<'a> Evaluation<'a> {
             source,
             settings,
             notes,
-            text,
             steps,
             start_ms: steps.start_ms,
             end_ms: end_ms.unwrap_or(steps.start_ms),
@@ -88,9 +84,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Returns a writer of warnings and infos about the expression at `byte_offset` in the query.
-    pub(crate) fn notes_at(&self, byte_offset: Option<u32>) -> NoteWriter<'a> {
-        NoteWriter { collector: self.notes, query: self.text, byte_offset }
+    /// Returns a writer of warnings and infos about the expression at `position` in the query.
+    pub(crate) fn notes_at(&self, position: Option<Position>) -> NoteWriter<'a> {
+        NoteWriter { collector: self.notes, position }
     }
 
     /// Counts samples that were read towards the request's sample limit, and as work.

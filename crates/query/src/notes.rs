@@ -5,7 +5,7 @@ use super::current::Scope;
 use super::distribution::LayoutFit;
 use super::labels::Labels;
 use super::number::number_text;
-use super::parse::line_and_column;
+use super::plan::Position;
 use std::cell::RefCell;
 use std::fmt::Display;
 use std::rc::Rc;
@@ -94,25 +94,24 @@ pub(crate) const MIXED_SAMPLES: &str = "encountered a mix of histograms and floa
 pub(crate) struct NoteWriter<'a> {
     /// Collects the notes of the whole request.
     pub(crate) collector: &'a NoteCollector,
-    pub(crate) query: &'a str,
-    /// The byte offset in `query`, if it is known.
-    pub(crate) byte_offset: Option<u32>,
+    pub(crate) position: Option<Position>,
 }
 
 impl NoteWriter<'_> {
-    /// Formats the position as ` (line:column)`, or returns an empty string if it is unknown.
-    pub(crate) fn position(&self) -> String {
-        let Some(byte_offset) = self.byte_offset else { return String::new() };
-        let (line, column) = line_and_column(self.query, byte_offset as usize);
-        format!(" ({line}:{column})")
+    /// Formats `message`, followed by ` (line:column)` if the position is known.
+    pub(crate) fn with_position(&self, message: impl Display) -> String {
+        match self.position {
+            Some(position) => format!("{message} ({position})"),
+            None => message.to_string(),
+        }
     }
 
     pub(crate) fn warn(&self, message: impl Display) {
-        self.collector.warn(|| format!("PromQL warning: {message}{}", self.position()));
+        self.collector.warn(|| self.with_position(format_args!("PromQL warning: {message}")));
     }
 
     pub(crate) fn inform(&self, message: impl Display) {
-        self.collector.inform(|| format!("PromQL info: {message}{}", self.position()));
+        self.collector.inform(|| self.with_position(format_args!("PromQL info: {message}")));
     }
 
     /// Adds a warning that names the metric of `labels`.

@@ -7,7 +7,37 @@ pub use op::Op;
 use super::functions::Function;
 use super::labels::{Labels, is_metadata};
 use super::matcher::Matcher;
+use std::fmt;
 use std::sync::Arc;
+
+/// A position in the text of a query. Lines and columns start at 1, and columns count characters.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Position {
+    line: u32,
+    column: u32,
+}
+
+impl Position {
+    /// Returns the position that follows `text`, which starts at `self`.
+    pub(crate) fn after(self, text: &str) -> Position {
+        text.chars().fold(self, |Position { line, column }, character| match character {
+            '\n' => Position { line: line + 1, column: 1 },
+            _ => Position { line, column: column + 1 },
+        })
+    }
+}
+
+impl Default for Position {
+    fn default() -> Position {
+        Position { line: 1, column: 1 }
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.line, self.column)
+    }
+}
 
 /// An expression.
 #[derive(Clone, Debug)]
@@ -119,16 +149,16 @@ impl Node {
         }
     }
 
-    /// Returns the byte offset of the expression in the query. Literals do not record one.
-    pub(crate) fn byte_offset(&self) -> Option<u32> {
+    /// Returns the position of the expression in the query. Literals do not record one.
+    pub(crate) fn position(&self) -> Option<Position> {
         match self {
             Node::Number(_) | Node::Text(_) => None,
-            Node::Selector(selector) | Node::Matrix(selector, _) => Some(selector.byte_offset),
-            Node::Subquery(subquery) => subquery.inner.byte_offset(),
-            Node::Paren(inner) | Node::Negate(inner) => inner.byte_offset(),
-            Node::Binary(binary) => binary.lhs.byte_offset().or(binary.rhs.byte_offset()),
-            Node::Aggregate(aggregate) => Some(aggregate.byte_offset),
-            Node::Call(_, function, _) => Some(function.byte_offset),
+            Node::Selector(selector) | Node::Matrix(selector, _) => Some(selector.position),
+            Node::Subquery(subquery) => subquery.inner.position(),
+            Node::Paren(inner) | Node::Negate(inner) => inner.position(),
+            Node::Binary(binary) => binary.lhs.position().or(binary.rhs.position()),
+            Node::Aggregate(aggregate) => Some(aggregate.position),
+            Node::Call(_, function, _) => Some(function.position),
         }
     }
 
@@ -202,8 +232,8 @@ pub struct Selector {
     pub shift: Shift,
     /// The `anchored` or `smoothed` modifier.
     pub boundary: Boundary,
-    /// The selector's byte offset in the query.
-    pub byte_offset: u32,
+    /// The selector's position in the query.
+    pub(crate) position: Position,
 }
 
 impl Selector {
@@ -288,8 +318,8 @@ pub struct Binary {
     pub return_bool: bool,
     /// How the series of two vectors are paired.
     pub matching: Matching,
-    /// The operator's byte offset in the query.
-    pub byte_offset: u32,
+    /// The operator's position in the query.
+    pub(crate) position: Position,
 }
 
 impl Binary {
@@ -382,8 +412,8 @@ pub struct Aggregate {
     /// The argument before the vector, such as the `k` of `topk`.
     pub param: Option<Node>,
     pub grouping: Grouping,
-    /// The aggregation's byte offset in the query.
-    pub byte_offset: u32,
+    /// The aggregation's position in the query.
+    pub(crate) position: Position,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -84,7 +84,7 @@ impl Bindings {
         {
             let _entered = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
-            let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
+            let general = Evaluation::new(inputs.source, &context, steps, None);
             if let Some(vector) =
                 (BoundEvaluation { general, inputs }).try_bound(&mut self.0, &query.root)?
             {

@@ -189,7 +189,7 @@ impl Evaluation<'_> {
         histograms: &Histograms,
         mut points: Points,
     ) -> Points {
-        let notes = self.notes_at(Some(selector.byte_offset));
+        let notes = self.notes_at(Some(selector.position));
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
             notes.warn_about(labels, MIXED_SAMPLES);
             return Points::new();

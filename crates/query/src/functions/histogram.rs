@@ -43,7 +43,7 @@ impl<'a> Histograms<'a> {
     /// classic histogram have the same labels at a step, both are ignored at that step.
     fn collect_from(evaluation: &mut Evaluation<'a>, arg: &Node) -> Result<Self> {
         let mut vector = evaluation.vector(arg)?;
-        let notes = evaluation.notes_at(arg.byte_offset());
+        let notes = evaluation.notes_at(arg.position());
         for series in &vector {
             let is_float = |point: &Point| point.value.as_float().is_some();
             if evaluation.notes.is_collecting()
@@ -136,9 +136,7 @@ impl<'a> Histograms<'a> {
         q: &[f64],
         q_node: &Node,
     ) -> Result<Vec<StepSeries>> {
-        evaluation
-            .notes_at(q_node.byte_offset().or(self.notes.byte_offset))
-            .warn_if_invalid_quantile(q);
+        evaluation.notes_at(q_node.position().or(self.notes.position)).warn_if_invalid_quantile(q);
         for (labels, step, histogram) in self.native_with_nan() {
             let result = if histogram.quantile(q[step]).is_nan() { "NaN" } else { "skewed higher" };
             let message = "input to histogram_quantile has NaN observations, result is";

@@ -30,7 +30,7 @@ pub(super) fn warn_if_range_query(evaluation: &Evaluation<'_>, args: &[Node]) {
     if evaluation.step_ms > 0 {
         let message =
             "sort is ineffective for range queries since results are always ordered by labels";
-        evaluation.notes_at(args[0].byte_offset()).warn(message);
+        evaluation.notes_at(args[0].position()).warn(message);
     }
 }
 

@@ -15,14 +15,14 @@ pub(crate) mod window;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
-use super::plan::{HistogramNeeds, Node, Type};
+use super::plan::{HistogramNeeds, Node, Position, Type};
 use super::value::{Sample, StepSeries, Value, merge_duplicates};
 
 /// The signature and implementation of a PromQL function.
 #[derive(Clone, Copy, Debug)]
 pub struct Function {
-    /// The byte offset of the function's name in the query.
-    pub(crate) byte_offset: u32,
+    /// The position of the function's name in the query.
+    pub(crate) position: Position,
     parameters: &'static [Type],
     /// The number of required arguments.
     required: usize,
@@ -89,7 +89,7 @@ impl Function {
     pub(crate) fn named(name: &str) -> Option<Function> {
         use Type::{Matrix, Scalar, Text, Vector};
         let new = |parameters: &'static [Type], body| Function {
-            byte_offset: 0,
+            position: Position::default(),
             parameters,
             required: parameters.len(),
             is_variadic: false,
@@ -228,7 +228,7 @@ pub(crate) fn call(
         }
         Body::Vector(vector_function) => vector_function(evaluation, args)?,
         Body::Range(range_function) => {
-            range::call(evaluation, range_function, args, function.byte_offset)?
+            range::call(evaluation, range_function, args, function.position)?
         }
         Body::Math(function) => {
             let (vector, _) = evaluation.vector_with_needs(&args[0], HistogramNeeds::FloatsOnly)?;

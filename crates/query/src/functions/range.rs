@@ -11,7 +11,7 @@ use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
 use crate::labels::Labels;
 use crate::notes::{MIXED_SAMPLES, NoteWriter};
-use crate::plan::{Boundary, Node};
+use crate::plan::{Boundary, Node, Position};
 use crate::select::{Windows, sort_by_labels};
 use crate::source::{Content, Series, is_stale};
 use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates};
@@ -228,12 +228,12 @@ impl RangeFunction {
     }
 }
 
-/// Evaluates the call of a range function that is at `byte_offset` in the query.
+/// Evaluates the call of a range function that is at `position` in the query.
 pub(crate) fn call(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
     args: &[Node],
-    byte_offset: u32,
+    position: Position,
 ) -> Result<Vec<StepSeries>> {
     // If this call is the argument of `histogram_quantile`, only these quantiles of its histograms
     // are needed. Each histogram is then reduced to one bucket below, to save memory.
@@ -244,7 +244,7 @@ pub(crate) fn call(
     };
     let scalar_args = args.iter().filter(|arg| !is_range(arg));
     let parameters = scalar_args.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
-    let notes = evaluation.notes_at(matrix.byte_offset().or(Some(byte_offset)));
+    let notes = evaluation.notes_at(matrix.position().or(Some(position)));
     // While the series are selected, the scope tells the source whether it may add a counter's
     // initial zero. That applies only to a range selector, not to the selectors inside a subquery.
     let counts_from_zero = function.counts_from_zero && matches!(matrix.bare(), Node::Matrix(..));
@@ -425,11 +425,10 @@ impl<'a> SlidingWindow<'a> {
             let [range, interval, suggested] = [self.windows.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
             self.notes.collector.warn(|| {
-                format!(
+                self.notes.with_position(format_args!(
                     "the range [{range}] is too short: the function needs two samples, and they \
-                     are {interval} apart; use [{suggested}]{}",
-                    self.notes.position()
-                )
+                     are {interval} apart; use [{suggested}]"
+                ))
             });
         }
     }

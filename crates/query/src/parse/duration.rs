@@ -7,26 +7,24 @@
 
 use super::token::{Token, TokenKind};
 use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
-use crate::error::QueryError;
+use crate::error::Result;
 use crate::plan::Op;
-
-type SecondsResult = Result<f64, QueryError>;
 
 impl Parser<'_> {
     /// Parses a duration in brackets, which must be at least a millisecond. `what` names the
     /// duration in the error message.
-    pub(super) fn range_ms(&mut self, what: &str) -> Result<i64, QueryError> {
+    pub(super) fn range_ms(&mut self, what: &str) -> Result<i64> {
         let start = self.peek();
         let seconds = self.duration_expression(0, 0)?;
         match self.checked_ms(start, seconds)? {
             ms @ 1.. => Ok(ms),
             _ if self.has_placeholders() => Ok(1),
-            _ => Err(self.error_at(start, format!("{what} must be at least a millisecond"))),
+            _ => Err(start.error(format!("{what} must be at least a millisecond"))),
         }
     }
 
     /// Parses the duration after `offset`. Operators are only allowed inside parentheses.
-    pub(super) fn offset_ms(&mut self) -> Result<i64, QueryError> {
+    pub(super) fn offset_ms(&mut self) -> Result<i64> {
         let start = self.peek();
         let mut sign = 1.0;
         while self.peek().is("-") || self.peek().is("+") {
@@ -43,17 +41,17 @@ impl Parser<'_> {
     }
 
     /// Converts seconds to milliseconds, or reports an error at `start`.
-    fn checked_ms(&self, start: Token<'_>, seconds: f64) -> Result<i64, QueryError> {
+    fn checked_ms(&self, start: Token<'_>, seconds: f64) -> Result<i64> {
         let ms = (seconds * 1000.0).round();
         if self.has_placeholders() || ms.abs() <= MAX_DURATION_MS as f64 {
             return Ok(ms as i64);
         }
-        Err(self.error_at(start, "a duration must be a finite number of at most 1,000 years"))
+        Err(start.error("a duration must be a finite number of at most 1,000 years"))
     }
 
     /// Parses a duration expression whose operators have at least `min_precedence`. `depth` is its
     /// nesting depth.
-    fn duration_expression(&mut self, min_precedence: u8, depth: usize) -> SecondsResult {
+    fn duration_expression(&mut self, min_precedence: u8, depth: usize) -> Result<f64> {
         check_depth(depth)?;
         let mut value = if self.eat("-") {
             -self.duration_expression(POW_PRECEDENCE, depth + 1)?
@@ -66,10 +64,10 @@ impl Parser<'_> {
             let rhs = self.duration_expression(rhs_precedence, depth + 1)?;
             if !matches!(op, Op::Add | Op::Sub | Op::Mul | Op::Div | Op::Mod | Op::Pow) {
                 let reason = "duration expressions support only the operators + - * / % and ^";
-                return Err(self.error_at(start, reason));
+                return Err(start.error(reason));
             }
             if matches!(op, Op::Div | Op::Mod) && rhs == 0.0 && !self.has_placeholders() {
-                return Err(self.error_at(start, "a duration cannot be divided by zero"));
+                return Err(start.error("a duration cannot be divided by zero"));
             }
             value = op.apply(value, rhs);
         }
@@ -78,14 +76,14 @@ impl Parser<'_> {
 
     /// Parses a literal, an expression in parentheses, or a call of `step`, `range`, `min_of` or
     /// `max_of`.
-    fn duration_operand(&mut self, depth: usize) -> SecondsResult {
+    fn duration_operand(&mut self, depth: usize) -> Result<f64> {
         check_depth(depth)?;
         let token = self.peek();
         if token.kind == TokenKind::Number {
             self.advance();
             let reason =
                 "is not a duration of at most 1,000 years: use a value such as 5m or 1h30m";
-            let invalid = || self.error_at(token, format!("{:?} {reason}", token.text));
+            let invalid = || token.error(format!("{:?} {reason}", token.text));
             return token.seconds().ok_or_else(invalid);
         }
         if self.eat("(") {

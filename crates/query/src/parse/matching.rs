@@ -3,13 +3,13 @@
 
 use super::Parser;
 use super::token::TokenKind;
-use crate::error::QueryError;
+use crate::error::Result;
 use crate::plan::{Grouping, ManySide, Matching};
 
 impl Parser<'_> {
     /// Parses an optional `on` or `ignoring` clause, which `group_left` or `group_right` may
     /// follow, and then any `fill` modifiers.
-    pub(super) fn matching(&mut self) -> Result<Matching, QueryError> {
+    pub(super) fn matching(&mut self) -> Result<Matching> {
         let labels = Grouping::Without(Vec::new());
         let mut matching =
             Matching { labels, side: ManySide::None, include: Vec::new(), fill: [None; 2] };
@@ -48,7 +48,7 @@ impl Parser<'_> {
 
     /// Parses a label name, which may be quoted. `closer` is the symbol that ends the enclosing
     /// list, and is only used in the error message.
-    pub(super) fn label_name(&mut self, closer: &str) -> Result<String, QueryError> {
+    pub(super) fn label_name(&mut self, closer: &str) -> Result<String> {
         let token = self.peek();
         match token.kind {
             TokenKind::Word if !token.text.contains(':') => Ok(self.advance().text.to_owned()),
@@ -58,7 +58,7 @@ impl Parser<'_> {
     }
 
     /// Parses a list of label names in parentheses.
-    pub(super) fn labels(&mut self) -> Result<Vec<String>, QueryError> {
+    pub(super) fn labels(&mut self) -> Result<Vec<String>> {
         self.expect("(")?;
         let mut labels = Vec::new();
         while !self.eat(")") {

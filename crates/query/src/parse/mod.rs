@@ -8,16 +8,14 @@ mod matching;
 mod selector;
 mod token;
 
-use super::error::QueryError;
+use super::error::{QueryError, Result};
 use super::functions::{EXPERIMENTAL, Function};
 use super::language::Language;
 use super::literal;
 use super::plan::{Aggregate, AggregateOp, Binary, Boundary, Grouping, ManySide, Node, Op, Type};
 use super::spelling::suggestion;
-use std::fmt::Display;
 use tachometer_support::limits::MAX_QUERY_DEPTH;
-pub(crate) use token::line_and_column;
-use token::{Token, TokenKind, error_at, tokens};
+use token::{Token, TokenKind, tokens};
 
 /// The longest duration, in milliseconds. It is about 1,000 years, so adding several durations
 /// cannot overflow.
@@ -28,7 +26,7 @@ const MAX_DURATION_MS: u64 = 32_000_000_000_000;
 const POW_PRECEDENCE: u8 = 6;
 
 /// An expression and the height of its tree.
-type Parsed = Result<(Node, usize), QueryError>;
+type Parsed = Result<(Node, usize)>;
 
 /// The keywords that error messages suggest as corrections.
 const KEYWORDS: [&str; 18] = [
@@ -60,10 +58,9 @@ pub(crate) fn parse(
     text: &str,
     language: Language,
     step_and_range: Option<(f64, f64)>,
-) -> Result<(Node, bool), QueryError> {
+) -> Result<(Node, bool)> {
     let tokens = tokens(text)?;
     let mut parser = Parser {
-        text,
         tokens,
         next: 0,
         regex_count: 0,
@@ -80,7 +77,6 @@ pub(crate) fn parse(
 }
 
 struct Parser<'a> {
-    text: &'a str,
     tokens: Vec<Token<'a>>,
     /// The index of the next token.
     next: usize,
@@ -117,12 +113,12 @@ impl<'a> Parser<'a> {
         is_match
     }
 
-    fn expect(&mut self, symbol: &str) -> Result<(), QueryError> {
+    fn expect(&mut self, symbol: &str) -> Result<()> {
         if self.eat(symbol) { Ok(()) } else { Err(self.expected(&format!("{symbol:?}"))) }
     }
 
     /// Consumes the call `name()` if it is next.
-    fn eat_call(&mut self, name: &str) -> Result<bool, QueryError> {
+    fn eat_call(&mut self, name: &str) -> Result<bool> {
         if !self.eat(name) {
             return Ok(false);
         }
@@ -156,40 +152,18 @@ impl<'a> Parser<'a> {
             }
             Token { text, .. } => format!("{text:?}"),
         };
-        self.error_at(self.peek(), format!("expected {what}, found {found}"))
+        self.peek().error(format!("expected {what}, found {found}"))
     }
 
     /// Fails unless experimental features are enabled.
-    fn require_experimental(&self, start: Token<'_>, what: &str) -> Result<(), QueryError> {
+    fn require_experimental(&self, start: Token<'_>, what: &str) -> Result<()> {
         if self.language.experimental {
             return Ok(());
         }
         let reason = format!(
             "{what} is experimental and disabled: set `experimental = true` in [queries] to enable it"
         );
-        Err(self.error_at(start, reason))
-    }
-
-    fn error_at(&self, start: Token<'_>, reason: impl Display) -> QueryError {
-        error_at(self.text, start.byte_offset, reason)
-    }
-
-    /// Fails unless `node` has one of `types`. `context` names the enclosing construct in the error
-    /// message.
-    fn expect_type(
-        &self,
-        start: Token<'_>,
-        node: &Node,
-        types: &[Type],
-        context: &str,
-    ) -> Result<(), QueryError> {
-        let found = node.returns();
-        if types.contains(&found) {
-            return Ok(());
-        }
-        let names: Vec<_> = types.iter().map(|expected_type| expected_type.name()).collect();
-        let reason = format!("expected {} in {context}, got {}", names.join(" or "), found.name());
-        Err(self.error_at(start, reason))
+        Err(start.error(reason))
     }
 
     /// Parses an expression whose operators have at least `min_precedence`. `depth` is its nesting
@@ -201,14 +175,7 @@ impl<'a> Parser<'a> {
             let matching = self.matching()?;
             let (rhs, rhs_height) = self.expression(rhs_precedence, depth + 1)?;
             height = check_depth(height.max(rhs_height) + 1)?;
-            let binary = Binary {
-                op,
-                lhs,
-                rhs,
-                return_bool,
-                matching,
-                byte_offset: start.byte_offset as u32,
-            };
+            let binary = Binary { op, lhs, rhs, return_bool, matching, position: start.position };
             self.check_binary(start, &binary)?;
             lhs = Node::Binary(Box::new(binary));
         }
@@ -216,10 +183,10 @@ impl<'a> Parser<'a> {
     }
 
     /// Checks the operand types of a binary operation, and that its modifiers are allowed.
-    fn check_binary(&self, start: Token<'_>, binary: &Binary) -> Result<(), QueryError> {
+    fn check_binary(&self, start: Token<'_>, binary: &Binary) -> Result<()> {
         let Binary { op, lhs, rhs, return_bool, matching, .. } = binary;
         for side in [lhs, rhs] {
-            self.expect_type(start, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
+            expect_type(start, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
         }
         let scalar_count = [lhs, rhs].iter().filter(|side| side.returns() == Type::Scalar).count();
         let (Grouping::Only(labels) | Grouping::Without(labels)) = &matching.labels;
@@ -244,7 +211,7 @@ impl<'a> Parser<'a> {
         } else {
             return Ok(());
         };
-        Err(self.error_at(start, reason))
+        Err(start.error(reason))
     }
 
     /// Parses an operand with an optional sign.
@@ -257,7 +224,7 @@ impl<'a> Parser<'a> {
         self.advance();
         let (inner, height) = self.expression(POW_PRECEDENCE, depth + 1)?;
         let context = format!("unary {}", start.text);
-        self.expect_type(start, &inner, &[Type::Scalar, Type::Vector], &context)?;
+        expect_type(start, &inner, &[Type::Scalar, Type::Vector], &context)?;
         Ok(match inner {
             inner if start.is("+") => (inner, height),
             Node::Number(number) => (Node::Number(-number), height),
@@ -299,13 +266,13 @@ impl<'a> Parser<'a> {
         Some(number)
     }
 
-    fn string(&mut self) -> Result<String, QueryError> {
+    fn string(&mut self) -> Result<String> {
         let token = self.peek();
         if token.kind != TokenKind::Text {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let parsed = literal::quoted(token.text).map_err(|reason| self.error_at(token, reason));
+        let parsed = literal::quoted(token.text).map_err(|reason| token.error(reason));
         Ok(parsed?.0)
     }
 
@@ -351,7 +318,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a list of expressions in parentheses. Also returns the height of the call's tree.
-    fn arguments(&mut self, depth: usize) -> Result<(Vec<Node>, usize), QueryError> {
+    fn arguments(&mut self, depth: usize) -> Result<(Vec<Node>, usize)> {
         self.expect("(")?;
         let (mut arguments, mut height) = (Vec::new(), 0);
         if self.eat(")") {
@@ -375,7 +342,7 @@ impl<'a> Parser<'a> {
             let names = Function::names().chain(AggregateOp::names());
             let reason =
                 format!("unknown function {}(){}", name.text, suggestion(name.text, names));
-            return Err(self.error_at(name, reason));
+            return Err(name.error(reason));
         };
         if EXPERIMENTAL.contains(&name.text) {
             self.require_experimental(name, &format!("{}()", name.text))?;
@@ -383,17 +350,9 @@ impl<'a> Parser<'a> {
         let was_in_info = std::mem::replace(&mut self.is_in_info, name.text == "info");
         let (arguments, height) = self.arguments(depth)?;
         self.is_in_info = was_in_info;
-        function.check(name.text, &arguments).map_err(|error| self.add_position(name, error))?;
-        function.byte_offset = name.byte_offset as u32;
+        function.check(name.text, &arguments).map_err(|error| add_position(name, error))?;
+        function.position = name.position;
         Ok((Node::Call(name.text.to_owned(), function, arguments), height))
-    }
-
-    /// Adds a position to a syntax or type error.
-    fn add_position(&self, start: Token<'_>, error: QueryError) -> QueryError {
-        match error {
-            QueryError::Invalid { reason } => self.error_at(start, reason),
-            other => other,
-        }
     }
 
     /// Parses an aggregation after its name. The `by` or `without` clause can come before or after
@@ -407,22 +366,19 @@ impl<'a> Parser<'a> {
         let arity = if op.parameter().is_some() { 2 } else { 1 };
         let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == arity) else {
             let reason = format!("{}() takes {arity} argument(s)", op.name());
-            return Err(self.error_at(start, reason));
+            return Err(start.error(reason));
         };
-        self.expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
+        expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
         let param = arguments.pop();
         if let (Some(param), Some(expected_type)) = (&param, op.parameter()) {
-            self.expect_type(start, param, &[expected_type], "an aggregation's parameter")?;
+            expect_type(start, param, &[expected_type], "an aggregation's parameter")?;
         }
         let grouping = grouping.unwrap_or(Grouping::Only(Vec::new()));
-        let byte_offset = start.byte_offset as u32;
-        Ok((
-            Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, byte_offset })),
-            height,
-        ))
+        let position = start.position;
+        Ok((Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, position })), height))
     }
 
-    fn grouping(&mut self) -> Result<Option<Grouping>, QueryError> {
+    fn grouping(&mut self) -> Result<Option<Grouping>> {
         Ok(if self.eat("by") {
             Some(Grouping::Only(self.labels()?))
         } else if self.eat("without") {
@@ -433,9 +389,28 @@ impl<'a> Parser<'a> {
     }
 }
 
+/// Fails unless `node` has one of `types`. The error message names the enclosing `construct`.
+fn expect_type(start: Token<'_>, node: &Node, types: &[Type], construct: &str) -> Result<()> {
+    let found = node.returns();
+    if types.contains(&found) {
+        return Ok(());
+    }
+    let names: Vec<_> = types.iter().map(|expected_type| expected_type.name()).collect();
+    let reason = format!("expected {} in {construct}, got {}", names.join(" or "), found.name());
+    Err(start.error(reason))
+}
+
+/// Adds a position to a syntax or type error.
+fn add_position(start: Token<'_>, error: QueryError) -> QueryError {
+    match error {
+        QueryError::Invalid { reason } => start.error(reason),
+        other => other,
+    }
+}
+
 /// Returns `depth`, or fails if it exceeds the nesting limit. The limit prevents a stack overflow,
 /// because expressions are evaluated and dropped recursively.
-fn check_depth(depth: usize) -> Result<usize, QueryError> {
+fn check_depth(depth: usize) -> Result<usize> {
     if depth > MAX_QUERY_DEPTH {
         return Err(QueryError::TooMany {
             what: "nested expressions",

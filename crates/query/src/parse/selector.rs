@@ -1,8 +1,8 @@
 //! Parses selectors: their matchers, ranges and modifiers.
 
 use super::token::{Token, TokenKind};
-use super::{MAX_DURATION_MS, Parser};
-use crate::error::QueryError;
+use super::{MAX_DURATION_MS, Parser, add_position, expect_type};
+use crate::error::{QueryError, Result};
 use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
 use crate::plan::{At, Boundary, Node, Selector, Shift, Subquery, Type};
@@ -11,7 +11,7 @@ use tachometer_support::limits::MAX_QUERY_REGEXES;
 
 impl<'a> Parser<'a> {
     /// Parses the optional matchers in braces. `name` is the metric name before them, if any.
-    pub(super) fn selector(&mut self, name: Option<Token<'a>>) -> Result<Selector, QueryError> {
+    pub(super) fn selector(&mut self, name: Option<Token<'a>>) -> Result<Selector> {
         let start = name.unwrap_or(self.peek());
         let is_named = name.is_some();
         let name_matcher = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
@@ -32,12 +32,12 @@ impl<'a> Parser<'a> {
         }
         alternatives.push(self.validate_matchers(start, matchers, is_named)?);
         let matchers = alternatives.remove(0);
-        let byte_offset = start.byte_offset as u32;
+        let position = start.position;
         Ok(Selector {
             matchers,
             or_matchers: alternatives,
             is_named,
-            byte_offset,
+            position,
             ..Selector::default()
         })
     }
@@ -49,19 +49,19 @@ impl<'a> Parser<'a> {
         start: Token<'_>,
         matchers: Vec<Matcher>,
         is_named: bool,
-    ) -> Result<Arc<[Matcher]>, QueryError> {
+    ) -> Result<Arc<[Matcher]>> {
         let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME;
         if is_named && matchers[1..].iter().any(is_name) {
-            return Err(self.error_at(start, "the metric name is set twice"));
+            return Err(start.error("the metric name is set twice"));
         }
         if !self.is_in_info && matchers.iter().all(|matcher| matcher.matches_value("")) {
             let reason = "a selector must have a metric name or at least one matcher that does not match the empty string";
-            return Err(self.error_at(start, reason));
+            return Err(start.error(reason));
         }
         Ok(matchers.into())
     }
 
-    fn matcher(&mut self) -> Result<Matcher, QueryError> {
+    fn matcher(&mut self) -> Result<Matcher> {
         let start = self.peek();
         let name = self.label_name("}")?;
         let operator = self.peek();
@@ -84,15 +84,15 @@ impl<'a> Parser<'a> {
         }
         let start = self.peek();
         let value = self.string()?;
-        Matcher::new(&name, op, &value).map_err(|error| self.add_position(start, error))
+        Matcher::new(&name, op, &value).map_err(|error| add_position(start, error))
     }
 
     /// Parses what follows the opening bracket `start`: a range as in `[5m]`, or the range and step
     /// of a subquery as in `[5m:1m]`. `node` is the expression before the bracket.
-    pub(super) fn range(&mut self, start: Token<'_>, node: Node) -> Result<Node, QueryError> {
+    pub(super) fn range(&mut self, start: Token<'_>, node: Node) -> Result<Node> {
         let range_ms = self.range_ms("a range")?;
         if self.eat(":") {
-            self.expect_type(start, &node, &[Type::Vector], "a subquery")?;
+            expect_type(start, &node, &[Type::Vector], "a subquery")?;
             let step_ms =
                 if self.peek().is("]") { None } else { Some(self.range_ms("a subquery's step")?) };
             let subquery = Subquery { inner: node, range_ms, step_ms, shift: Shift::default() };
@@ -102,18 +102,14 @@ impl<'a> Parser<'a> {
                       subquery, add a colon: [5m:]";
         match node {
             Node::Selector(inner) if inner.shift.is_none() => Ok(Node::Matrix(inner, range_ms)),
-            _ => Err(self.error_at(start, reason)),
+            _ => Err(start.error(reason)),
         }
     }
 
     /// Parses the argument of an `offset` or `@` modifier, and stores it in `node`. `start` is the
     /// modifier's token.
-    pub(super) fn shift_modifier(
-        &mut self,
-        start: Token<'_>,
-        node: &mut Node,
-    ) -> Result<(), QueryError> {
-        let problem = |what| Err(self.error_at(start, format!("`{}` {what}", start.text)));
+    pub(super) fn shift_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<()> {
+        let problem = |what| Err(start.error(format!("`{}` {what}", start.text)));
         let shift = match node {
             Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.shift,
             Node::Subquery(subquery) => &mut subquery.shift,
@@ -140,7 +136,7 @@ impl<'a> Parser<'a> {
         start: Token<'_>,
         node: &mut Node,
         boundary: Boundary,
-    ) -> Result<(), QueryError> {
+    ) -> Result<()> {
         self.require_experimental(start, boundary.name())?;
         if let (Node::Matrix(selector, _), _) | (Node::Selector(selector), Boundary::Smoothed) =
             (node, boundary)
@@ -149,11 +145,11 @@ impl<'a> Parser<'a> {
             selector.boundary = boundary;
             return Ok(());
         }
-        Err(self.error_at(start, format!("`{}` must follow a range selector", boundary.name())))
+        Err(start.error(format!("`{}` must follow a range selector", boundary.name())))
     }
 
     /// Parses the argument of `@`.
-    fn at_argument(&mut self) -> Result<At, QueryError> {
+    fn at_argument(&mut self) -> Result<At> {
         for (name, at) in [("start", At::Start), ("end", At::End)] {
             if self.eat_call(name)? {
                 return Ok(at);
@@ -167,7 +163,7 @@ impl<'a> Parser<'a> {
         let ms = (seconds * 1000.0).round();
         if !(0.0..=MAX_DURATION_MS as f64).contains(&ms) {
             let reason = "the timestamp after `@` must be within 1,000 years of 1970";
-            return Err(self.error_at(start, reason));
+            return Err(start.error(reason));
         }
         Ok(At::Time(sign * ms as i64))
     }

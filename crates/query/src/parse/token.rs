@@ -1,7 +1,8 @@
-//! Splits a query into tokens, and reports positions in it.
+//! Splits a query into tokens.
 
 use crate::duration;
-use crate::error::QueryError;
+use crate::error::{QueryError, Result};
+use crate::plan::Position;
 use std::fmt::Display;
 use tachometer_engine::declare::scan::{is_of_name, quoted};
 use tachometer_support::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
@@ -22,8 +23,7 @@ pub(super) enum TokenKind {
 pub(super) struct Token<'a> {
     pub(super) kind: TokenKind,
     pub(super) text: &'a str,
-    /// The token's byte offset in the query.
-    pub(super) byte_offset: usize,
+    pub(super) position: Position,
 }
 
 /// The two-character symbols come first, so that `<=` is not read as `<` followed by `=`.
@@ -34,7 +34,7 @@ const SYMBOLS: [&str; 26] = [
 
 /// Splits a query into tokens. The query's length and its number of operations are limited, because
 /// they determine the time and stack space of later stages.
-pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
+pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>> {
     if text.len() > MAX_QUERY_BYTES {
         return Err(QueryError::TooMany {
             what: "bytes in a query",
@@ -42,19 +42,23 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             advice: "split it into several queries",
         });
     }
-    let (mut out, mut byte_offset, mut operations) = (Vec::new(), 0, 0);
+
+    let mut out = Vec::new();
+    let mut rest = text;
+    let mut position = Position::default();
+    let mut operations = 0;
     // Symbols inside braces belong to matchers, so they do not count as operations. Inside
     // brackets, as in `[5m:1m]`, a colon is a separator. Elsewhere it can start a metric name.
     let (mut in_braces, mut in_brackets) = (false, false);
-    while let Some(first) = text[byte_offset..].chars().next() {
-        let rest = &text[byte_offset..];
+    while let Some(first) = rest.chars().next() {
         let (kind, length) = match first {
             '#' => {
-                byte_offset += rest.find(['\n', '\r']).unwrap_or(rest.len());
+                let length = rest.find(['\n', '\r']).unwrap_or(rest.len());
+                consume(&mut rest, &mut position, length);
                 continue;
             }
             _ if first.is_whitespace() => {
-                byte_offset += first.len_utf8();
+                consume(&mut rest, &mut position, first.len_utf8());
                 continue;
             }
             '"' | '\'' | '`' => (TokenKind::Text, quoted(rest)),
@@ -65,16 +69,11 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             }
             _ => match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
                 Some(symbol) => (TokenKind::Symbol, symbol.len()),
-                None => {
-                    return Err(error_at(
-                        text,
-                        byte_offset,
-                        format!("unexpected character {first:?}"),
-                    ));
-                }
+                None => return Err(error_at(position, format!("unexpected character {first:?}"))),
             },
         };
-        let token = Token { kind, text: &rest[..length], byte_offset };
+        let token = Token { kind, text: &rest[..length], position };
+
         match token.text {
             "{" | "}" => in_braces = token.text == "{",
             "[" | "]" => in_brackets = token.text == "[",
@@ -96,11 +95,18 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             });
         }
         out.push(token);
-        byte_offset += length;
+        consume(&mut rest, &mut position, length);
     }
-    let end = out.last().map_or(0, |last: &Token<'_>| last.byte_offset + last.text.len());
-    out.push(Token { kind: TokenKind::End, text: "the end", byte_offset: end });
+
+    let end = out.last().map_or(Position::default(), |last| last.position.after(last.text));
+    out.push(Token { kind: TokenKind::End, text: "the end", position: end });
     Ok(out)
+}
+
+/// Removes `length` bytes from the start of `rest`, and moves `position` past them.
+fn consume(rest: &mut &str, position: &mut Position, length: usize) {
+    *position = position.after(&rest[..length]);
+    *rest = &rest[length..];
 }
 
 /// Returns the length of the numeric token at the start of `rest`. The token can contain units,
@@ -136,17 +142,24 @@ impl Token<'_> {
         let octal = digits.strip_prefix('0').and_then(|rest| u64::from_str_radix(rest, 8).ok());
         octal.map(|number| number as f64).or_else(|| digits.parse().ok())
     }
-}
 
-/// Returns the one-based line and column of a byte offset.
-pub(crate) fn line_and_column(query: &str, byte_offset: usize) -> (usize, usize) {
-    let before = query.get(..byte_offset).unwrap_or(query);
-    let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-    (before.matches('\n').count() + 1, column)
+    /// Returns a parse error at this token.
+    pub(super) fn error(&self, reason: impl Display) -> QueryError {
+        error_at(self.position, reason)
+    }
 }
 
 /// Returns a parse error in the format of Prometheus, which editors use to mark the position.
-pub(super) fn error_at(query: &str, byte_offset: usize, reason: impl Display) -> QueryError {
-    let (line, column) = line_and_column(query, byte_offset);
-    QueryError::invalid(format!("{line}:{column}: parse error: {reason}"))
+fn error_at(position: Position, reason: impl Display) -> QueryError {
+    QueryError::invalid(format!("{position}: parse error: {reason}"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn positions_count_lines_and_characters() {
+        let tokens = super::tokens("a # é\n 'é' `x\ny` b # end\n").unwrap();
+        let positions: Vec<_> = tokens.iter().map(|token| token.position.to_string()).collect();
+        assert_eq!(positions, ["1:1", "2:2", "2:6", "3:4", "3:5"]);
+    }
 }
