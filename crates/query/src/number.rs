@@ -69,14 +69,16 @@ pub fn write_number(out: &mut String, value: f64) {
 
 /// Appends a finite number in Go's `%e` format, with the fewest digits that represent it.
 pub fn scientific(out: &mut String, value: f64) {
-    out.push_str(&with_exponent(value, None));
+    let exponent = write_mantissa(out, value, None);
+    write_exponent(out, exponent);
 }
 
-/// Formats a finite number like Go's `%e`, with `decimals` digits after the point. If `decimals` is
-/// `None`, uses the fewest digits that identify the value.
-pub fn with_exponent(value: f64, decimals: Option<usize>) -> String {
-    let (mantissa, exponent) = split_exponent(value, decimals);
-    format!("{mantissa}e{exponent:+03}")
+/// Formats a finite number like Go's `%e`, with `decimals` digits after the point.
+pub fn with_exponent(value: f64, decimals: usize) -> String {
+    let mut text = String::new();
+    let exponent = write_mantissa(&mut text, value, Some(decimals));
+    write_exponent(&mut text, exponent);
+    text
 }
 
 /// Formats a number like Go's `%g`, with at most `precision` significant digits. Scientific
@@ -86,31 +88,48 @@ pub fn with_exponent(value: f64, decimals: Option<usize>) -> String {
 /// then used if the exponent is below -4, or is at least 6.
 pub fn general(value: f64, precision: Option<usize>) -> String {
     let digits = precision.map(|precision| precision.max(1));
-    let (mantissa, exponent) = split_exponent(value, digits.map(|digits| digits - 1));
+    let mut text = String::new();
+    let exponent = write_mantissa(&mut text, value, digits.map(|digits| digits - 1));
     if exponent < -4 || exponent >= digits.unwrap_or(6) as i32 {
-        return format!("{}e{exponent:+03}", trim_zeros(&mantissa));
+        trim_zeros(&mut text);
+        write_exponent(&mut text, exponent);
+        return text;
     }
+
+    text.clear();
     match digits {
         Some(digits) if value.is_finite() => {
             let decimals = (digits as i32 - 1 - exponent) as usize;
-            trim_zeros(&format!("{value:.decimals$}")).to_owned()
+            let _ = write!(text, "{value:.decimals$}");
+            trim_zeros(&mut text);
         }
-        _ => number_text(value),
+        _ => write_number(&mut text, value),
     }
+    text
 }
 
-/// Returns the mantissa and the exponent of `value` in scientific notation. The exponent is 0 if
-/// the value is not finite.
-fn split_exponent(value: f64, decimals: Option<usize>) -> (String, i32) {
-    let text = match decimals {
-        Some(decimals) => format!("{value:.decimals$e}"),
-        None => format!("{value:e}"),
+/// Appends the mantissa of `value` in scientific notation, and returns the exponent. The exponent
+/// is 0 if the value is not finite.
+fn write_mantissa(out: &mut String, value: f64, decimals: Option<usize>) -> i32 {
+    let start = out.len();
+    let _ = match decimals {
+        Some(decimals) => write!(out, "{value:.decimals$e}"),
+        None => write!(out, "{value:e}"),
     };
-    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    (mantissa.to_owned(), exponent.parse().unwrap_or(0))
+    let Some((mantissa, exponent)) = out[start..].split_once('e') else { return 0 };
+    let exponent = exponent.parse().unwrap_or(0);
+    out.truncate(start + mantissa.len());
+    exponent
+}
+
+/// Appends an exponent as Go does, with a sign and at least two digits.
+fn write_exponent(out: &mut String, exponent: i32) {
+    let _ = write!(out, "e{exponent:+03}");
 }
 
 /// Removes trailing zeros from the fractional part.
-fn trim_zeros(text: &str) -> &str {
-    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
+fn trim_zeros(text: &mut String) {
+    if text.contains('.') {
+        text.truncate(text.trim_end_matches('0').trim_end_matches('.').len());
+    }
 }

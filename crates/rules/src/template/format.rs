@@ -67,7 +67,7 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
             apply_sign_flag(verb, format!("{value:.*}", verb.precision.unwrap_or(6)))
         }
         ('e', Value::Float(value)) => {
-            apply_sign_flag(verb, with_exponent(*value, verb.precision.or(Some(6))))
+            apply_sign_flag(verb, with_exponent(*value, verb.precision.unwrap_or(6)))
         }
         ('v' | 'd', Value::Int(value)) | ('d', Value::MonthOrWeekday(value, _)) => {
             apply_sign_flag(verb, value.to_string())
