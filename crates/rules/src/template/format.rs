@@ -58,35 +58,31 @@ fn take_number(rest: &mut &str) -> Option<usize> {
 }
 
 fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
+    let is_alternate = verb.flags.contains('#');
     let text = match (letter, arg) {
-        ('v' | 'g', Value::Float(value)) => apply_sign_flag(verb, general(*value, verb.precision)),
-        ('f' | 'F' | 'e', Value::Float(value)) if !value.is_finite() => {
-            apply_sign_flag(verb, general(*value, None))
-        }
-        ('f' | 'F', Value::Float(value)) => {
-            apply_sign_flag(verb, format!("{value:.*}", verb.precision.unwrap_or(6)))
-        }
-        ('e', Value::Float(value)) => {
-            apply_sign_flag(verb, with_exponent(*value, verb.precision.unwrap_or(6)))
-        }
+        ('v' | 'g' | 'f' | 'F' | 'e', Value::Float(value)) => format_float(letter, verb, *value),
         ('v' | 'd', Value::Int(value)) | ('d', Value::MonthOrWeekday(value, _)) => {
             apply_sign_flag(verb, value.to_string())
         }
+        ('v', Value::Text(text)) if is_alternate => format!("{:?}", truncate(text, verb.precision)),
         ('v' | 's', Value::Text(text)) => truncate(text, verb.precision),
         ('v', other) => other.to_text(),
         ('s', Value::Map(_) | Value::List(_) | Value::Histogram(_)) => arg.to_text(),
         ('s', Value::Time(_) | Value::Duration(..) | Value::MonthOrWeekday(..)) => arg.to_text(),
-        ('q', Value::Text(text)) => format!("{:?}", truncate(text, verb.precision)),
+        ('q', Value::Text(text)) => match truncate(text, verb.precision) {
+            text if is_alternate && text.chars().all(is_valid_in_backticks) => format!("`{text}`"),
+            text => format!("{text:?}"),
+        },
         ('t', Value::Bool(value)) => value.to_string(),
         ('T', other) => other.type_name().to_owned(),
-        ('x', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:x}")),
-        ('X', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:X}")),
-        ('o', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:o}")),
-        ('b', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:b}")),
+        ('x' | 'X' | 'o' | 'b', Value::Int(value)) => format_in_radix(letter, verb, *value),
         ('c', Value::Int(value)) => {
             u32::try_from(*value).ok().and_then(char::from_u32).unwrap_or('\u{fffd}').to_string()
         }
-        ('x', Value::Text(text)) => text.bytes().map(|byte| format!("{byte:02x}")).collect(),
+        ('x', Value::Text(text)) => {
+            let digits: String = text.bytes().map(|byte| format!("{byte:02x}")).collect();
+            if is_alternate && !digits.is_empty() { format!("0x{digits}") } else { digits }
+        }
         (_, Value::Nil) => format!("%!{letter}(<nil>)"),
         _ => format!("%!{letter}({}={})", arg.type_name(), arg.to_text()),
     };
@@ -107,11 +103,44 @@ fn apply_sign_flag(verb: &Verb<'_>, text: String) -> String {
     }
 }
 
-/// Formats an integer as a sign and the `digits` of its magnitude. Rust would print a negative
-/// number in two's complement.
-fn format_in_radix(verb: &Verb<'_>, value: i64, digits: fn(u64) -> String) -> String {
-    let sign = if value < 0 { "-" } else { "" };
-    apply_sign_flag(verb, format!("{sign}{}", digits(value.unsigned_abs())))
+fn is_valid_in_backticks(c: char) -> bool {
+    c == '\t' || !(c.is_ascii_control() || c == '`' || c == '\u{feff}')
+}
+
+fn format_float(letter: char, verb: &Verb<'_>, value: f64) -> String {
+    let precision = verb.precision.unwrap_or(6);
+    let mut text = match letter {
+        'f' | 'F' if value.is_finite() => format!("{value:.precision$}"),
+        'e' if value.is_finite() => with_exponent(value, precision),
+        _ => general(value, verb.precision),
+    };
+    // The `#` flag forces a decimal point, and makes `%g` keep its trailing zeros.
+    if verb.flags.contains('#') && letter != 'v' && value.is_finite() {
+        let (mantissa, exponent) = text.split_at(text.find('e').unwrap_or(text.len()));
+        let point = if mantissa.contains('.') { "" } else { "." };
+        let digits = mantissa.trim_start_matches(['-', '0', '.']).replace('.', "");
+        let zeros = if letter == 'g' { precision.saturating_sub(digits.len().max(1)) } else { 0 };
+        text = format!("{mantissa}{point}{}{exponent}", "0".repeat(zeros));
+    }
+    apply_sign_flag(verb, text)
+}
+
+/// Formats an integer as a sign and a magnitude. Rust would print a negative number in two's
+/// complement.
+fn format_in_radix(letter: char, verb: &Verb<'_>, value: i64) -> String {
+    let sign = apply_sign_flag(verb, if value < 0 { "-" } else { "" }.to_owned());
+    let magnitude = value.unsigned_abs();
+    // When Go pads with zeros, a prefix such as `0x` does not count towards the width.
+    let pads_with_zeros = verb.flags.contains('0') && !verb.flags.contains('-');
+    let width = if pads_with_zeros { verb.width.saturating_sub(sign.len()) } else { 0 };
+    let (prefix, digits) = match letter {
+        'x' => ("0x", format!("{magnitude:0width$x}")),
+        'X' => ("0X", format!("{magnitude:0width$X}")),
+        'o' => ("0", format!("{magnitude:0width$o}")),
+        _ => ("0b", format!("{magnitude:0width$b}")),
+    };
+    let prefix = if verb.flags.contains('#') && !digits.starts_with(prefix) { prefix } else { "" };
+    sign + prefix + &digits
 }
 
 fn padded(text: String, verb: &Verb<'_>, is_number: bool) -> String {

@@ -10,6 +10,8 @@ mod functions;
 mod humanize;
 mod parse;
 mod run;
+#[cfg(test)]
+mod tests;
 mod time;
 mod tree;
 mod value;

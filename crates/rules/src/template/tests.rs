@@ -1,0 +1,26 @@
+use super::*;
+
+fn expand(text: &str) -> String {
+    Template::parse(text).unwrap().expand(&TemplateInputs {
+        name: "test",
+        labels: &Labels::empty(),
+        value: &Sample::Float(0.0),
+        now_ms: 0,
+        external_labels: &Labels::empty(),
+        external_url: "",
+        query: &|_| Ok(Vec::new()),
+    })
+}
+
+#[test]
+fn printf_supports_the_alternate_format_flag() {
+    for (args, expected) in [
+        (r#""%#x %#X %#o %#o %#b" 255 -255 8 0 5"#, "0xff -0XFF 010 0 0b101"),
+        (r#""%#6x|%#-6x|%#06x|%+#06x|%#04o" 1 1 1 1 8"#, "   0x1|0x1   |0x000001|+0x00001|0010"),
+        (r#""%#.0f %#.0e %#v" 1.0 1.0 1.0"#, "1. 1.e+00 1"),
+        (r#""%#g %#g %#.4g %#g" 1.5 0.0 0.012 1e7"#, "1.50000 0.00000 0.01200 1.00000e+07"),
+        (r#""%#q %#q %#v %#x%#x" "a" "`" "a" "ab" """#, r#"`a` "`" "a" 0x6162"#),
+    ] {
+        assert_eq!(expand(&format!("{{{{ printf {args} }}}}")), expected);
+    }
+}
