@@ -180,6 +180,10 @@ impl Expansion<'_> {
         if self.depth >= MAX_TEMPLATE_LEVELS {
             return fail(format!("exceeded maximum template depth ({MAX_TEMPLATE_LEVELS})"));
         }
+        // Any other call is counted through the commands of its pipeline.
+        if pipe.commands.is_empty() {
+            self.count_step(pipe.start, end)?;
+        }
         let dot = self.pipe(pipe, dot)?;
         let outer = mem::replace(&mut self.variables, vec![(String::new(), dot.clone())]);
         let result = self.run_nested(items, &dot);

@@ -24,3 +24,14 @@ fn printf_supports_the_alternate_format_flag() {
         assert_eq!(expand(&format!("{{{{ printf {args} }}}}")), expected);
     }
 }
+
+#[test]
+fn calls_without_an_argument_count_towards_the_step_limit() {
+    // Each of 20 templates calls the previous one twice, which makes two million calls.
+    let mut text = r#"{{template "20"}}{{define "0"}}{{end}}"#.to_owned();
+    for level in 1..=20 {
+        let call = format!(r#"{{{{template "{}"}}}}"#, level - 1);
+        text += &format!(r#"{{{{define "{level}"}}}}{call}{call}{{{{end}}}}"#);
+    }
+    assert!(expand(&text).contains("the template takes more than 100000 steps"));
+}
