@@ -1,112 +1,114 @@
 //! Aggregations over the series of an instant vector.
 //!
-//! Each aggregation is evaluated for all steps (the evaluation times of the query) at once. The
-//! working memory of a group is charged to the request's memory limit, and released again when the
-//! group is finished.
+//! Groups are aggregated one at a time, so that only one group's working memory counts towards the
+//! request's memory limit.
 
-use super::distribution::{HistogramSum, LayoutFit};
+use super::annotations::MIXED_SAMPLES;
+use super::ast::{Aggregate, AggregateOp, Grouping, Node};
+use super::distribution::{HistogramSum, MergeOutcome};
 use super::error::{QueryError, Result};
-use super::eval::Evaluation;
+use super::eval::Evaluator;
 use super::functions::number::{Mean, Sum, cmp_nan_last, quantile};
 use super::label_map::LabelMap;
 use super::labels::Labels;
-use super::notes::MIXED_SAMPLES;
 use super::number::number_text;
-use super::plan::{Aggregate, AggregateOp, Grouping, Node};
 use super::value::{Members, Point, Sample, StepSeries, group_series};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// Evaluates an aggregation, such as `sum by (job) (up)`.
-pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<Vec<StepSeries>> {
+pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Aggregate) -> Result<Vec<StepSeries>> {
     let param = expr.param.as_ref().map(Node::bare);
     if let (AggregateOp::CountValues, Some(Node::Text(label))) = (expr.op, param) {
-        return count_values(evaluation, expr, label);
+        return count_values(evaluator, expr, label);
     }
     let param = match param {
-        Some(param) => evaluation.scalar(param)?,
+        Some(param) => evaluator.scalar(param)?,
         None => Vec::new(),
     };
     if expr.op == AggregateOp::Quantile {
-        evaluation.notes_at(Some(expr.position)).warn_if_invalid_quantile(&param);
+        evaluator.annotator(Some(expr.position)).warn_if_invalid_quantile(&param);
     }
     let (vector, skipped_histograms) =
-        evaluation.vector_with_needs(&expr.inner, expr.op.histogram_needs())?;
+        evaluator.vector_with_needs(&expr.inner, expr.op.histogram_needs())?;
     if skipped_histograms {
-        report_ignored_histogram(evaluation, expr);
+        report_ignored_histogram(evaluator, expr);
     }
-    let groups = group_series(
-        &evaluation.request,
-        &vector,
-        |_| true,
-        |name| expr.grouping.is_key_label(name),
-    )?;
+
+    let is_key_label = |name: &str| expr.grouping.is_key_label(name);
+    let groups = group_series(&evaluator.request, &vector, |_| true, is_key_label)?;
     if expr.op == AggregateOp::LimitRatio {
-        return limit_ratio(evaluation, expr, vector, &param);
+        return limit_ratio(evaluator, expr, vector, &param);
     }
     if matches!(expr.op, AggregateOp::Topk | AggregateOp::Bottomk | AggregateOp::Limitk) {
         let limits = param.iter().map(|param| series_limit(*param)).collect::<Result<Vec<_>>>()?;
         let k_at = |step: usize| limits.get(step).copied().unwrap_or(0);
         let groups = groups.into_iter().map(|(_, members)| members);
         return match expr.op {
-            AggregateOp::Limitk => limit_k(evaluation, vector, groups, k_at),
-            _ => top_k(evaluation, expr, &vector, groups, k_at),
+            AggregateOp::Limitk => limit_k(evaluator, vector, groups, k_at),
+            _ => top_k(evaluator, expr, &vector, groups, k_at),
         };
     }
-    let notes = evaluation.notes_at(expr.inner.position());
+
+    let annotator = evaluator.annotator(expr.inner.position());
     let mut out = Vec::with_capacity(groups.len());
     let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
-        let (bytes_before, steps) = (evaluation.request.bytes(), evaluation.steps.count);
-        evaluation.request.charge(steps * size_of::<Option<Accumulator>>())?;
+        let bytes_before = evaluator.request.bytes();
+        let steps = evaluator.steps.count;
+        evaluator.request.charge(steps * size_of::<Option<Accumulator>>())?;
         accumulators.resize_with(steps, || None);
         for member in members {
             let points = &vector[member].points;
-            evaluation.count_work(points.len())?;
+            evaluator.count_work(points.len())?;
             for point in points {
                 let accumulator = &mut accumulators[point.step as usize];
                 if accumulator.is_none() {
-                    evaluation.request.charge(point.value.bytes())?;
+                    evaluator.request.charge(point.value.bytes())?;
                 }
                 let accumulator = accumulator.get_or_insert_with(|| Accumulator::new(expr.op));
                 match accumulator.add(&point.value) {
-                    Added::Allocated(bytes) => evaluation.request.charge(bytes)?,
-                    Added::Merged(fit) => {
-                        notes.report_layout_fit(fit, "aggregation", &vector[member].labels);
+                    AddOutcome::Allocated(bytes) => evaluator.request.charge(bytes)?,
+                    AddOutcome::Merged(MergeOutcome::Reconciled) => {
+                        annotator.inform_reconciled("aggregation")
                     }
-                    Added::IgnoredHistogram => report_ignored_histogram(evaluation, expr),
-                    Added::Plain => {}
+                    AddOutcome::Merged(MergeOutcome::Incompatible) => {
+                        annotator.warn_incompatible(&vector[member].labels);
+                    }
+                    AddOutcome::IgnoredHistogram => report_ignored_histogram(evaluator, expr),
+                    AddOutcome::Added | AddOutcome::Merged(MergeOutcome::Compatible) => {}
                 }
             }
         }
+
         let points = accumulators.drain(..).enumerate().filter_map(|(step, accumulator)| {
             let accumulator = accumulator?;
             if accumulator.is_mixed() {
-                notes.warn(format_args!("{MIXED_SAMPLES} for aggregation"));
+                annotator.warn(format_args!("{MIXED_SAMPLES} for aggregation"));
             }
             let value = accumulator.finish(expr.op, param.get(step).copied())?;
             Some(Point { step: step as u32, value })
         });
         let series = StepSeries { labels, points: points.collect() };
-        evaluation.request.set_bytes_since(bytes_before, 0)?;
-        evaluation.push_series(&mut out, series)?;
+        evaluator.request.set_bytes_since(bytes_before, 0)?;
+        evaluator.push_series(&mut out, series)?;
     }
     Ok(out)
 }
 
-fn report_ignored_histogram(evaluation: &Evaluation<'_>, expr: &Aggregate) {
-    let notes = evaluation.notes_at(expr.inner.position());
-    notes.inform(format_args!("ignored histogram in {} aggregation", expr.op.name()));
+fn report_ignored_histogram(evaluator: &Evaluator<'_>, expr: &Aggregate) {
+    let annotator = evaluator.annotator(expr.inner.position());
+    annotator.inform(format_args!("ignored histogram in {} aggregation", expr.op.name()));
 }
 
 /// The effect of adding a sample to an accumulator.
-pub(crate) enum Added {
-    /// There is nothing to report.
-    Plain,
+pub(crate) enum AddOutcome {
+    /// The sample was added, and there is nothing to report.
+    Added,
     /// The accumulator allocated this many bytes.
     Allocated(usize),
     /// A histogram was added to a sum or mean, with this outcome.
-    Merged(LayoutFit),
+    Merged(MergeOutcome),
     /// A histogram was ignored because the aggregation only takes floats.
     IgnoredHistogram,
 }
@@ -164,13 +166,15 @@ impl Accumulator {
         }
     }
 
-    pub(crate) fn add(&mut self, sample: &Sample) -> Added {
+    pub(crate) fn add(&mut self, sample: &Sample) -> AddOutcome {
         let is_mean = matches!(self, Accumulator::Avg { .. });
         match (&mut *self, sample) {
             (Accumulator::Quantile(values), Sample::Float(value)) => {
                 let old_capacity = values.capacity();
                 values.push(*value);
-                return Added::Allocated((values.capacity() - old_capacity) * size_of::<f64>());
+                return AddOutcome::Allocated(
+                    (values.capacity() - old_capacity) * size_of::<f64>(),
+                );
             }
             (Accumulator::Incompatible, _) => {}
             (Accumulator::Count(count), _) => *count += 1.0,
@@ -184,13 +188,13 @@ impl Accumulator {
             ) => {
                 let Some(sum) = histograms else {
                     *histograms = Some(HistogramSum::new(histogram, is_mean));
-                    return Added::Allocated(HistogramSum::extra_bytes(histogram));
+                    return AddOutcome::Allocated(HistogramSum::extra_bytes(histogram));
                 };
-                let fit = sum.add(histogram);
-                if fit == LayoutFit::Incompatible {
+                let outcome = sum.add(histogram);
+                if outcome == MergeOutcome::Incompatible {
                     *self = Accumulator::Incompatible;
                 }
-                return Added::Merged(fit);
+                return AddOutcome::Merged(outcome);
             }
             (Accumulator::Extreme { value, is_min }, Sample::Float(next)) => {
                 let replaces = |value: f64| {
@@ -207,9 +211,9 @@ impl Accumulator {
                 *squares += delta * (value - *mean);
             }
             // The remaining aggregations only take floats.
-            (_, Sample::Histogram(_)) => return Added::IgnoredHistogram,
+            (_, Sample::Histogram(_)) => return AddOutcome::IgnoredHistogram,
         }
-        Added::Plain
+        AddOutcome::Added
     }
 
     /// Returns the result, if the group has one. `param` is the parameter of `quantile`.
@@ -243,7 +247,7 @@ impl Accumulator {
 /// Evaluates `topk` and `bottomk`. The series are ranked independently at each step, and `k_at`
 /// returns the number of series to keep at a step.
 fn top_k(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     expr: &Aggregate,
     vector: &[StepSeries],
     groups: impl Iterator<Item = Members>,
@@ -254,21 +258,23 @@ fn top_k(
     // Maps the index of an input series to its index in `out`.
     let mut output_index: HashMap<usize, usize> = HashMap::new();
     for members in groups {
-        let (bytes_before, first_output) = (evaluation.request.bytes(), out.len());
+        let bytes_before = evaluator.request.bytes();
+        let first_output = out.len();
         // For each step, the value and input index of each series. These lists grow by doubling, so
         // each entry is charged twice its size against the memory limit.
-        let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.list_per_step()?;
+        let mut by_step: Vec<Vec<(f64, usize)>> = evaluator.list_per_step()?;
         for member in members {
             let points = &vector[member].points;
-            evaluation.count_work(points.len())?;
-            evaluation.request.charge(2 * points.len() * size_of::<(f64, usize)>())?;
+            evaluator.count_work(points.len())?;
+            evaluator.request.charge(2 * points.len() * size_of::<(f64, usize)>())?;
             for point in points {
                 match point.value {
                     Sample::Float(value) => by_step[point.step as usize].push((value, member)),
-                    Sample::Histogram(_) => report_ignored_histogram(evaluation, expr),
+                    Sample::Histogram(_) => report_ignored_histogram(evaluator, expr),
                 }
             }
         }
+
         for (step, mut values) in by_step.into_iter().enumerate() {
             // The sort is stable, so the earlier series wins a tie.
             values.sort_by(|(a, _), (b, _)| cmp_nan_last(*a, *b, largest_first));
@@ -280,24 +286,24 @@ fn top_k(
                 out[position].points.push(Point::float(step, value));
             }
         }
-        let kept_bytes: usize = out[first_output..].iter().map(StepSeries::bytes).sum();
-        evaluation.request.set_bytes_since(bytes_before, kept_bytes)?;
+        let output_bytes: usize = out[first_output..].iter().map(StepSeries::bytes).sum();
+        evaluator.request.set_bytes_since(bytes_before, output_bytes)?;
     }
     Ok(out)
 }
 
 /// Evaluates `limitk`: at each step, keeps the first `k` series of each group that have a sample.
 fn limit_k(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     mut vector: Vec<StepSeries>,
     groups: impl Iterator<Item = Members>,
     k_at: impl Fn(usize) -> usize,
 ) -> Result<Vec<StepSeries>> {
     for members in groups {
         // For each step, the number of the group's series so far that have a sample at that step.
-        let mut series_counts = vec![0; evaluation.steps.count];
+        let mut series_counts = vec![0; evaluator.steps.count];
         for member in members {
-            evaluation.count_work(vector[member].points.len())?;
+            evaluator.count_work(vector[member].points.len())?;
             vector[member].points.retain(|point| {
                 let step = point.step as usize;
                 series_counts[step] += 1;
@@ -312,7 +318,7 @@ fn limit_k(
 /// Evaluates `limit_ratio`: keeps the series whose label hash lies in the lowest `ratio` of the
 /// hash range. A negative ratio selects from the top of the range instead.
 fn limit_ratio(
-    evaluation: &Evaluation<'_>,
+    evaluator: &Evaluator<'_>,
     expr: &Aggregate,
     mut vector: Vec<StepSeries>,
     ratios: &[f64],
@@ -322,7 +328,7 @@ fn limit_ratio(
             return Err(QueryError::execution("the ratio of limit_ratio is NaN"));
         }
         let (got, capped) = (number_text(ratio), ratio.signum());
-        evaluation.notes_at(Some(expr.position)).warn(format_args!(
+        evaluator.annotator(Some(expr.position)).warn(format_args!(
             "ratio value should be between -1 and 1, got {got}, capping to {capped}"
         ));
     }
@@ -365,14 +371,14 @@ fn series_limit(param: f64) -> Result<usize> {
 /// Evaluates `count_values`: counts the series that have each value, and puts that value in the
 /// label named `label`.
 fn count_values(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     expr: &Aggregate,
     label: &str,
 ) -> Result<Vec<StepSeries>> {
     if label.is_empty() {
         return Err(QueryError::execution(format!("invalid label name {label:?}")));
     }
-    let vector = evaluation.vector(&expr.inner)?;
+    let vector = evaluator.vector(&expr.inner)?;
     // `label` is added before grouping, so `without (label)` removes it again.
     let drops_label =
         matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.selects_label(label);
@@ -380,7 +386,7 @@ fn count_values(
     let mut counts: LabelMap<BTreeMap<u32, f64>> = LabelMap::default();
     for series in &vector {
         let group = expr.grouping.key(&series.labels);
-        evaluation.count_work(series.points.len())?;
+        evaluator.count_work(series.points.len())?;
         // The previous point's value and output labels, to reuse while the value stays the same.
         let mut last: Option<(&Sample, Labels)> = None;
         for point in &series.points {
@@ -397,14 +403,14 @@ fn count_values(
                 Some(index) => index,
                 None => {
                     // The 384 bytes cover the entry in `counts` and the first node of its B-tree.
-                    evaluation.request.charge(labels.bytes() + 384)?;
+                    evaluator.request.charge(labels.bytes() + 384)?;
                     counts.push(labels, BTreeMap::new())
                 }
             };
             let by_step = &mut counts[index];
             let old_len = by_step.len();
             *by_step.entry(point.step).or_default() += 1.0;
-            evaluation.request.charge((by_step.len() - old_len) * size_of::<Point>())?;
+            evaluator.request.charge((by_step.len() - old_len) * size_of::<Point>())?;
         }
     }
     let vector = counts.iter_mut().map(|(labels, by_step)| {

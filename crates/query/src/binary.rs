@@ -1,54 +1,54 @@
 //! Binary operators on scalars and vectors.
 //!
-//! As in Prometheus, vectors are matched separately at each step (evaluation time). Work that
-//! depends only on labels is done once for all steps.
+//! As in Prometheus, vectors are matched separately at each step, and two series match if they have
+//! the same signature: a number that identifies the values of their matching labels. Signatures are
+//! computed once for all steps.
 
-use super::distribution::{Distribution, LayoutFit};
+use super::ast::{Binary, Grouping, ManySide, Matching, Op};
+use super::distribution::{Distribution, MergeOutcome};
 use super::error::{QueryError, Result};
-use super::eval::Evaluation;
+use super::eval::Evaluator;
 use super::labels::Labels;
-use super::plan::{Binary, Grouping, ManySide, Matching, Op};
 use super::request::Request;
 use super::value::{LabelSetIds, Point, Sample, StepSeries, Value, merge_duplicates};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Value> {
-    let lhs = evaluation.eval(&expr.lhs)?;
+/// The step of an event that has not occurred.
+const NEVER: usize = usize::MAX;
+
+pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Binary) -> Result<Value> {
+    let lhs = evaluator.eval(&expr.lhs)?;
     // Skip the right side if it cannot change the result. It must still be evaluated while
-    // notes (warnings and infos) are being collected, because it may add some.
+    // annotations are being collected, because it may add some.
     if matches!(&lhs, Value::Vector(vector) if vector.is_empty())
-        && !evaluation.notes.is_collecting()
+        && !evaluator.annotations.is_collecting()
         && expr.skips_rhs_if_empty()
     {
         return Ok(lhs);
     }
-    let rhs = evaluation.eval(&expr.rhs)?;
-    let grouping = &expr.matching.labels;
-    // The last argument of `with_scalar` is `is_scalar_left`, and the last argument of
-    // `filter_by_presence` is `keeps_matched`.
+    let rhs = evaluator.eval(&expr.rhs)?;
+    let is_scalar_left = matches!(lhs, Value::Scalar(_));
+
     let vector = match (lhs, rhs) {
         (Value::Scalar(lhs), Value::Scalar(rhs)) => {
             let values = lhs.into_iter().zip(rhs).map(|(lhs, rhs)| expr.op.apply(lhs, rhs));
             return Ok(Value::Scalar(values.collect()));
         }
-        (Value::Vector(vector), Value::Scalar(scalar)) => {
-            with_scalar(evaluation, expr, vector, &scalar, false)?
-        }
-        (Value::Scalar(scalar), Value::Vector(vector)) => {
-            with_scalar(evaluation, expr, vector, &scalar, true)?
+        (Value::Vector(vector), Value::Scalar(scalar))
+        | (Value::Scalar(scalar), Value::Vector(vector)) => {
+            with_scalar(evaluator, expr, vector, &scalar, is_scalar_left)?
         }
         (Value::Vector(mut lhs), Value::Vector(rhs)) => match expr.op {
             Op::Or if lhs.is_empty() => rhs,
             Op::Or | Op::Unless if rhs.is_empty() => lhs,
             // `a or b` is all of `a`, followed by `b unless a`.
             Op::Or => {
-                lhs.extend(filter_by_presence(evaluation, grouping, [&rhs, &lhs], false)?);
+                lhs.extend(filter_by_presence(evaluator, expr, &rhs, &lhs)?);
                 lhs
             }
-            Op::And => filter_by_presence(evaluation, grouping, [&lhs, &rhs], true)?,
-            Op::Unless => filter_by_presence(evaluation, grouping, [&lhs, &rhs], false)?,
-            _ => match_vectors(evaluation, expr, lhs, rhs)?,
+            Op::And | Op::Unless => filter_by_presence(evaluator, expr, &lhs, &rhs)?,
+            _ => match_vectors(evaluator, expr, lhs, rhs)?,
         },
     };
     Ok(Value::Vector(merge_duplicates(vector)?))
@@ -66,14 +66,16 @@ pub(crate) fn apply_to_floats(expr: &Binary, lhs: f64, rhs: f64) -> Option<f64> 
     if expr.is_filter() { (result == 1.0).then_some(lhs) } else { Some(result) }
 }
 
-/// The result of an operation on two samples. `Err` means that the operation is undefined for the
-/// samples' types or bucket layouts.
-type OpResult = std::result::Result<Option<Sample>, ()>;
+/// An operation is undefined for the types or bucket layouts of its operands.
+struct Undefined;
+
+type OpResult = Result<Option<Sample>, Undefined>;
 
 /// Applies the operator to two samples. Returns `Ok(None)` if a comparison without `bool` is false.
-fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
+fn apply(evaluator: &Evaluator<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
     use Sample::{Float, Histogram};
-    let (op, notes) = (expr.op, evaluation.notes_at(Some(expr.position)));
+    let op = expr.op;
+    let annotator = evaluator.annotator(Some(expr.position));
     // A result that can have negative counts is a gauge histogram.
     let (mut result, is_gauge) = match (lhs, op, rhs) {
         (Float(a), _, Float(b)) if !op.is_trim() => {
@@ -91,12 +93,12 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
                 if op == Op::Add { (1.0, "addition") } else { (-1.0, "subtraction") };
             let mut result = Distribution::clone(a);
             match result.merge(b, sign) {
-                LayoutFit::Compatible => {}
-                LayoutFit::Reconciled => notes.inform_reconciled(operation),
-                LayoutFit::Incompatible => {
+                MergeOutcome::Compatible => {}
+                MergeOutcome::Reconciled => annotator.inform_reconciled(operation),
+                MergeOutcome::Incompatible => {
                     let message = "incompatible bucket layout encountered for binary operator";
-                    notes.warn(format_args!("{message} {}", op.name()));
-                    return Err(());
+                    annotator.warn(format_args!("{message} {}", op.name()));
+                    return Err(Undefined);
                 }
             }
             (result, op == Op::Sub)
@@ -118,8 +120,8 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
         _ => {
             let (op, lhs, rhs) = (op.name(), type_name(lhs), type_name(rhs));
             let message = "incompatible sample types encountered for binary operator";
-            notes.inform(format_args!("{message} {op:?}: {lhs} {op} {rhs}"));
-            return Err(());
+            annotator.inform(format_args!("{message} {op:?}: {lhs} {op} {rhs}"));
+            return Err(Undefined);
         }
     };
     result.compact();
@@ -128,7 +130,7 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
 
 /// Applies the operator to each sample of `vector` and the scalar of the same step.
 fn with_scalar(
-    evaluation: &Evaluation<'_>,
+    evaluator: &Evaluator<'_>,
     expr: &Binary,
     mut vector: Vec<StepSeries>,
     scalar: &[f64],
@@ -140,7 +142,7 @@ fn with_scalar(
         let scalar = Sample::Float(scalar[point.step as usize]);
         let (lhs, rhs) =
             if is_scalar_left { (&scalar, &point.value) } else { (&point.value, &scalar) };
-        apply(evaluation, expr, lhs, rhs).unwrap_or(None)
+        apply(evaluator, expr, lhs, rhs).unwrap_or(None)
     };
     for StepSeries { labels, points } in &mut vector {
         // Update the points in place, and move the points that are kept to the front.
@@ -148,7 +150,7 @@ fn with_scalar(
         for index in 0..points.len() {
             let Some(value) = apply_to_point(&points[index]) else { continue };
             if !is_filter {
-                evaluation.request.charge(value.bytes())?;
+                evaluator.request.charge(value.bytes())?;
                 points[index].value = value;
             }
             points.swap(kept_count, index);
@@ -162,17 +164,18 @@ fn with_scalar(
     Ok(vector)
 }
 
-/// Assigns a number, called a signature, to each distinct set of matching labels. Returns the
-/// signature of each series on both sides, and the number of signatures.
+/// Returns the signature of each series in `lhs` and in `rhs`, and the number of signatures.
 fn signatures(
     request: &Request,
-    sides: [&[StepSeries]; 2],
+    lhs: &[StepSeries],
+    rhs: &[StepSeries],
     grouping: &Grouping,
-) -> Result<([Vec<usize>; 2], usize)> {
-    let series_count = sides[0].len() + sides[1].len();
-    let mut ids = LabelSetIds::new(request, series_count, |name| grouping.is_key_label(name))?;
-    let sides = sides.map(|vector| vector.iter().map(|series| ids.id(&series.labels)).collect());
-    Ok((sides, ids.len()))
+) -> Result<(Vec<usize>, Vec<usize>, usize)> {
+    let is_key_label = |name: &str| grouping.is_key_label(name);
+    let mut ids = LabelSetIds::new(request, lhs.len() + rhs.len(), is_key_label)?;
+    let lhs = lhs.iter().map(|series| ids.id(&series.labels)).collect();
+    let rhs = rhs.iter().map(|series| ids.id(&series.labels)).collect();
+    Ok((lhs, rhs, ids.len()))
 }
 
 /// Iterates over the points of several series, one step at a time.
@@ -205,31 +208,31 @@ impl<'a> StepCursor<'a> {
     }
 }
 
-/// Filters `lhs` by whether `rhs` has a matching point at the same step. If `keeps_matched` is set,
-/// keeps the points that have a match, as `and` does. Otherwise keeps the points that have none, as
-/// `unless` does.
+/// Filters `lhs` by whether `rhs` has a matching point at the same step. `and` keeps the points
+/// that have a match, whereas `or` and `unless` keep the points that have none.
 fn filter_by_presence(
-    evaluation: &mut Evaluation<'_>,
-    grouping: &Grouping,
-    [lhs, rhs]: [&[StepSeries]; 2],
-    keeps_matched: bool,
+    evaluator: &mut Evaluator<'_>,
+    expr: &Binary,
+    lhs: &[StepSeries],
+    rhs: &[StepSeries],
 ) -> Result<Vec<StepSeries>> {
-    let ([left_signatures, right_signatures], count) =
-        signatures(&evaluation.request, [lhs, rhs], grouping)?;
+    let keeps_matched = expr.op == Op::And;
+    let (left_signatures, right_signatures, count) =
+        signatures(&evaluator.request, lhs, rhs, &expr.matching.labels)?;
     let mut out: Vec<_> =
         lhs.iter().map(|series| StepSeries::empty(series.labels.clone())).collect();
     let (mut left, mut right) = (StepCursor::new(lhs), StepCursor::new(rhs));
-    // For each signature, one plus the last step at which `rhs` had a point with that signature.
-    // Zero means that there has been no such point.
-    let mut last_in_rhs = vec![0usize; count];
-    for step in 0..evaluation.steps.count {
-        evaluation.count_work(lhs.len() + rhs.len())?;
+
+    // For each signature, the last step at which `rhs` had a point with that signature.
+    let mut last_in_rhs = vec![NEVER; count];
+    for step in 0..evaluator.steps.count {
+        evaluator.count_work(lhs.len() + rhs.len())?;
         for &(index, _) in right.points_at(step) {
-            last_in_rhs[right_signatures[index]] = step + 1;
+            last_in_rhs[right_signatures[index]] = step;
         }
         for &(index, value) in left.points_at(step) {
-            if (last_in_rhs[left_signatures[index]] == step + 1) == keeps_matched {
-                evaluation.push_point(&mut out[index].points, step, value.clone())?;
+            if (last_in_rhs[left_signatures[index]] == step) == keeps_matched {
+                evaluator.push_point(&mut out[index].points, step, value.clone())?;
             }
         }
     }
@@ -252,6 +255,7 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
     for name in include {
         result = result.with(name, one.get(name).unwrap_or_default());
     }
+
     // `group_left(__name__)` can restore the name, but `bool` always drops it.
     if expr.return_bool {
         result.drop_name();
@@ -262,15 +266,15 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
 /// Applies an arithmetic operator or a comparison to the matching series of two vectors. In a
 /// one-to-one match, the left vector is treated as the "many" side.
 fn match_vectors(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     expr: &Binary,
     lhs: Vec<StepSeries>,
     rhs: Vec<StepSeries>,
 ) -> Result<Vec<StepSeries>> {
     let is_swapped = expr.matching.side == ManySide::Right;
     let (many, one) = if is_swapped { (rhs, lhs) } else { (lhs, rhs) };
-    let ([many_signatures, one_signatures], count) =
-        signatures(&evaluation.request, [&many, &one], &expr.matching.labels)?;
+    let (many_signatures, one_signatures, count) =
+        signatures(&evaluator.request, &many, &one, &expr.matching.labels)?;
     // A fill value, from the `fill` modifiers, stands in for a series that has no match. As in
     // Prometheus, the left fill value applies to the "many" side, even if that is on the right.
     let [many_fill, one_fill] = expr.matching.fill.map(|value| value.map(Sample::Float));
@@ -280,46 +284,48 @@ fn match_vectors(
         one: &one,
         by_pair: HashMap::default(),
         vector: Vec::new(),
-        last_matched: vec![0; count],
+        last_matched: vec![NEVER; count],
         step_results: HashSet::new(),
     };
     let (mut many_cursor, mut one_cursor) = (StepCursor::new(&many), StepCursor::new(&one));
-    // For each signature, the latest point of the "one" side: one plus its step, the index of its
-    // series, and its value. The first part is zero if there has been no such point.
-    let mut latest_one: Vec<(usize, usize, &Sample)> = vec![(0, 0, &Sample::Float(0.0)); count];
-    for step in 0..evaluation.steps.count {
+
+    // For each signature, the step, series index and value of the latest point on the "one" side.
+    let mut latest_one = vec![(NEVER, 0, &Sample::Float(0.0)); count];
+    for step in 0..evaluator.steps.count {
         let (many_points, one_points) = (many_cursor.points_at(step), one_cursor.points_at(step));
-        evaluation.count_work(many.len() + one.len())?;
+        evaluator.count_work(many.len() + one.len())?;
         if (many_points.is_empty() || one_points.is_empty()) && !expr.matching.has_fill() {
             continue;
         }
         for &(index, value) in one_points {
             let signature = one_signatures[index];
-            if latest_one[signature].0 == step + 1 {
-                let pair = [&one[latest_one[signature].1].labels, &one[index].labels];
-                return Err(duplicate_series_error(expr, pair, is_swapped));
+            let (last_step, other, _) = latest_one[signature];
+            if last_step == step {
+                return Err(duplicate_series_error(expr, &one[other].labels, &one[index].labels));
             }
-            latest_one[signature] = (step + 1, index, value);
+            latest_one[signature] = (step, index, value);
         }
+
         results.step_results.clear();
         for &(index, value) in many_points {
             let signature = many_signatures[index];
             let other = match (latest_one[signature], &one_fill) {
-                ((last_seen, index, value), _) if last_seen == step + 1 => {
+                ((last_step, index, value), _) if last_step == step => {
                     Operand { index: Some(index), value }
                 }
                 (_, Some(fill)) => Operand { index: None, value: fill },
                 _ => continue,
             };
             let operand = Operand { index: Some(index), value };
-            results.add_match(evaluation, step, signature, operand, other)?;
+            results.add_match(evaluator, step, signature, operand, other)?;
         }
+
         let Some(fill) = &many_fill else { continue };
         for &(index, value) in one_points {
-            if results.last_matched[one_signatures[index]] != step + 1 {
+            if results.last_matched[one_signatures[index]] != step {
                 let filled = Operand { index: None, value: fill };
                 let unmatched = Operand { index: Some(index), value };
-                results.add_match(evaluation, step, one_signatures[index], filled, unmatched)?;
+                results.add_match(evaluator, step, one_signatures[index], filled, unmatched)?;
             }
         }
     }
@@ -327,10 +333,9 @@ fn match_vectors(
 }
 
 /// Returns the error for two series on the "one" side that have the same matching labels.
-/// `is_swapped` is set if the "one" side is the left operand.
-fn duplicate_series_error(expr: &Binary, [a, b]: [&Labels; 2], is_swapped: bool) -> QueryError {
+fn duplicate_series_error(expr: &Binary, a: &Labels, b: &Labels) -> QueryError {
     let group = expr.matching.labels.key(a);
-    let side = if is_swapped { "left" } else { "right" };
+    let side = if expr.matching.side == ManySide::Right { "left" } else { "right" };
     QueryError::execution(format!(
         "found duplicate series for the match group {group} on the {side} hand-side of the operation: [{b}, {a}];\
          many-to-many matching not allowed: matching labels must be unique on one side"
@@ -346,7 +351,7 @@ struct Matches<'a> {
     /// index of `None` stands for a fill value.
     by_pair: HashMap<(Option<usize>, Option<usize>), usize, foldhash::fast::RandomState>,
     vector: Vec<StepSeries>,
-    /// For each signature, one plus the last step at which it matched, or zero if it never has.
+    /// For each signature, the last step at which it matched.
     last_matched: Vec<usize>,
     /// The signatures and labels of this step's results, to detect duplicates in a many-to-one
     /// match.
@@ -365,7 +370,7 @@ impl Matches<'_> {
     /// Fails if the match is not unique at this step.
     fn add_match(
         &mut self,
-        evaluation: &Evaluation<'_>,
+        evaluator: &Evaluator<'_>,
         step: usize,
         signature: usize,
         many: Operand<'_>,
@@ -375,14 +380,15 @@ impl Matches<'_> {
         let (lhs, rhs) =
             if side == ManySide::Right { (one.value, many.value) } else { (many.value, one.value) };
         // A pair whose operation is undefined does not count as a match. A pair that a comparison
-        // filters out does count, except in the Prometheus 2 dialect (`left_open` is off).
-        let Ok(result) = apply(evaluation, self.expr, lhs, rhs) else { return Ok(()) };
-        if result.is_none() && !evaluation.settings.left_open {
+        // filters out does count, except in Prometheus 2.
+        let Ok(result) = apply(evaluator, self.expr, lhs, rhs) else { return Ok(()) };
+        if result.is_none() && evaluator.settings.is_prometheus_2() {
             return Ok(());
         }
-        let output = self.output_index(evaluation, many.index, one.index)?;
+
+        let output = self.output_index(evaluator, many.index, one.index)?;
         if side == ManySide::None {
-            if self.last_matched[signature] == step + 1 {
+            if self.last_matched[signature] == step {
                 return Err(QueryError::execution(
                     "multiple matches for labels: many-to-one matching must be explicit (group_left/group_right)",
                 ));
@@ -392,21 +398,21 @@ impl Matches<'_> {
                 "multiple matches for labels: grouping labels must ensure unique matches",
             ));
         }
-        self.last_matched[signature] = step + 1;
+        self.last_matched[signature] = step;
         let Some(value) = result else { return Ok(()) };
-        evaluation.request.charge(value.bytes())?;
-        evaluation.push_point(&mut self.vector[output].points, step, value)
+        evaluator.request.charge(value.bytes())?;
+        evaluator.push_point(&mut self.vector[output].points, step, value)
     }
 
     /// Returns the index of a pair's result series, and creates the series if necessary.
     fn output_index(
         &mut self,
-        evaluation: &Evaluation<'_>,
+        evaluator: &Evaluator<'_>,
         many: Option<usize>,
         one: Option<usize>,
     ) -> Result<usize> {
         // A pair is matched at most once per step, so a single-step query does not need `by_pair`.
-        let has_multiple_steps = evaluation.steps.count > 1;
+        let has_multiple_steps = evaluator.steps.count > 1;
         if has_multiple_steps && let Some(index) = self.by_pair.get(&(many, one)) {
             return Ok(*index);
         }
@@ -420,7 +426,7 @@ impl Matches<'_> {
             (None, Some(one)) => result_labels(&filled(one), one, self.expr),
             (None, None) => unreachable!("a pair has at most one fill value"),
         });
-        evaluation.request.charge(series.bytes())?;
+        evaluator.request.charge(series.bytes())?;
         self.vector.push(series);
         if has_multiple_steps {
             self.by_pair.insert((many, one), self.vector.len() - 1);

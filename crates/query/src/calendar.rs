@@ -38,12 +38,12 @@ pub fn parse_rfc3339(text: &str) -> Option<i64> {
     let (decimals, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
     let decimals = if decimals.is_empty() { "0" } else { decimals.strip_prefix('.')? };
     let is_number = !decimals.is_empty() && decimals.bytes().all(|byte| byte.is_ascii_digit());
-    if !is_number || !has_shape(local, "9999-99-99T99:99:59") {
+    if !is_number || !matches_pattern(local, "9999-99-99T99:99:59") {
         return None;
     }
     let offset = match zone.split_at(1) {
         ("Z", "") => SignedDuration::ZERO,
-        (sign @ ("+" | "-"), offset) if has_shape(offset, "99:99") => {
+        (sign @ ("+" | "-"), offset) if matches_pattern(offset, "99:99") => {
             let offset = offset.parse::<Time>().ok()?.duration_since(Time::midnight());
             if sign == "-" { -offset } else { offset }
         }
@@ -53,11 +53,11 @@ pub fn parse_rfc3339(text: &str) -> Option<i64> {
     (local.duration_since(EPOCH) - offset).as_millis().try_into().ok()
 }
 
-/// Returns whether `text` matches `shape`, in which a digit is an upper limit: `5` matches `0` to
+/// Returns whether `text` matches `pattern`, in which a digit is an upper limit: `5` matches `0` to
 /// `5`. Any other character matches only itself.
-fn has_shape(text: &str, shape: &str) -> bool {
+fn matches_pattern(text: &str, pattern: &str) -> bool {
     let matches = |(byte, expected): (u8, u8)| {
         byte == expected || (expected.is_ascii_digit() && (b'0'..expected).contains(&byte))
     };
-    text.len() == shape.len() && text.bytes().zip(shape.bytes()).all(matches)
+    text.len() == pattern.len() && text.bytes().zip(pattern.bytes()).all(matches)
 }

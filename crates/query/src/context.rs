@@ -1,13 +1,13 @@
-//! [`Context`]: the settings, limits and notes (warnings and infos on the results) of a request.
+//! [`Context`]: the settings, limits and annotations of a request.
 
+use super::annotations::{Annotations, Notes};
 use super::current::Scope;
 use super::language::Language;
-use super::notes::{NoteCollector, Notes};
 use super::request::Request;
 use super::settings::{Bounds, Settings};
 use std::rc::Rc;
 
-/// The settings, limits and notes of one request, which can consist of several queries.
+/// The settings, limits and annotations of one request, which can consist of several queries.
 ///
 /// Pass a context to [`Query::parse_in`](crate::Query::parse_in),
 /// [`Query::instant_in`](crate::Query::instant_in) and [`Query::range_in`](crate::Query::range_in).
@@ -38,7 +38,7 @@ pub struct Context {
     pub(crate) settings: Settings,
     pub(crate) language: Language,
     pub(crate) request: Rc<Request>,
-    pub(crate) notes: NoteCollector,
+    pub(crate) annotations: Annotations,
 }
 
 impl Context {
@@ -51,14 +51,14 @@ impl Context {
     /// Returns the context for a query that was called with `settings` and no context.
     ///
     /// If this thread is already running a request, the query becomes part of that request. The
-    /// query's notes go to the enclosing query or [`noted`](crate::noted) call, if any.
+    /// query's annotations go to the enclosing query or [`noted`](crate::noted) call, if any.
     pub(crate) fn implicit(settings: &Settings) -> Context {
-        let Scope { request, notes, .. } = Scope::current();
+        let Scope { request, annotations, .. } = Scope::current();
         let context = match request {
             Some(request) => request.context().with_settings(settings.clone()),
             None => Context::new(settings.clone()),
         };
-        Context { notes, ..context }
+        Context { annotations, ..context }
     }
 
     /// Sets the request's memory limit, in bytes.
@@ -76,21 +76,26 @@ impl Context {
         Context { language, ..self }
     }
 
-    /// Collects notes for [`Context::take_notes`].
+    /// Collects annotations for [`Context::take_notes`].
     ///
     /// This is off by default because it has a cost: if a result is empty, the source is read again
-    /// to add a note that explains why.
+    /// to add an annotation that explains why.
     #[must_use]
     pub fn collect_notes(self) -> Context {
-        Context { notes: NoteCollector::collecting(), ..self }
+        Context { annotations: Annotations::collecting(), ..self }
     }
 
     /// Returns a context for the same request whose queries use `settings`. Those queries still
     /// count towards the request's timeout and sample limit.
     #[must_use]
     pub fn with_settings(&self, settings: Settings) -> Context {
-        let (request, notes) = (self.request.clone(), self.notes.clone());
-        Context { settings, language: self.language, request, notes }
+        let Context { language, request, annotations, .. } = self;
+        Context {
+            settings,
+            language: *language,
+            request: request.clone(),
+            annotations: annotations.clone(),
+        }
     }
 
     /// Returns the settings of this context's queries.
@@ -98,8 +103,8 @@ impl Context {
         &self.settings
     }
 
-    /// Removes and returns the notes that have been collected.
+    /// Removes and returns the annotations that have been collected.
     pub fn take_notes(&self) -> Notes {
-        self.notes.take()
+        self.annotations.take()
     }
 }

@@ -5,9 +5,9 @@
 //! source. A running query therefore stores its context in a thread-local variable, which these
 //! functions read. Outside a query they do nothing, or return `None`, `false` or zero.
 
+use super::annotations::Annotations;
 use super::context::Context;
 use super::error::QueryError;
-use super::notes::NoteCollector;
 use super::request::Request;
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -21,7 +21,7 @@ thread_local! {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scope {
     pub(crate) request: Option<Rc<Request>>,
-    pub(crate) notes: NoteCollector,
+    pub(crate) annotations: Annotations,
     /// The metric names in the query's selectors; see [`selects`].
     pub(crate) metric_names: Option<Arc<[Box<str>]>>,
     /// See [`counts_from_zero`].
@@ -33,44 +33,49 @@ pub(crate) struct Scope {
 impl Scope {
     /// Returns this thread's scope, or an empty one while the thread's destructors run.
     pub(crate) fn current() -> Scope {
-        read(Scope::clone)
+        with_scope(Scope::clone)
     }
 
-    pub(crate) fn of(context: &Context) -> Scope {
-        let (request, notes) = (Some(context.request.clone()), context.notes.clone());
-        Scope { request, notes, ..Scope::default() }
+    pub(crate) fn from_context(context: &Context) -> Scope {
+        let (request, annotations) = (Some(context.request.clone()), context.annotations.clone());
+        Scope { request, annotations, ..Scope::default() }
     }
 
     /// Installs `self` as the thread's scope until the returned guard is dropped.
-    pub(crate) fn enter(self) -> Entered {
-        Entered(SCOPE.try_with(|scope| scope.replace(self)).unwrap_or_default())
+    pub(crate) fn enter(self) -> ScopeGuard {
+        ScopeGuard(SCOPE.try_with(|scope| scope.replace(self)).unwrap_or_default())
     }
 }
 
-fn read<T: Default>(get: impl FnOnce(&Scope) -> T) -> T {
+fn with_scope<T: Default>(get: impl FnOnce(&Scope) -> T) -> T {
     SCOPE.try_with(|scope| get(&scope.borrow())).unwrap_or_default()
 }
 
 /// Restores the previous context when it is dropped.
 #[derive(Debug)]
 #[must_use]
-pub struct Entered(Scope);
+pub struct ScopeGuard(Scope);
 
-impl Drop for Entered {
+impl Drop for ScopeGuard {
     fn drop(&mut self) {
-        // The scope is gone if the thread is exiting.
+        // The scope has already been destroyed if the thread is exiting.
         let _ = SCOPE.try_with(|scope| scope.replace(std::mem::take(&mut self.0)));
     }
 }
 
 /// Makes `context` current, for code that reads a source without a query.
-pub fn enter(context: &Context) -> Entered {
-    Scope::of(context).enter()
+pub fn enter(context: &Context) -> ScopeGuard {
+    Scope::from_context(context).enter()
+}
+
+/// Sets the result of [`counts_from_zero`] until the returned guard is dropped.
+pub(crate) fn set_counts_from_zero(counts_from_zero: bool) -> ScopeGuard {
+    Scope { counts_from_zero, ..Scope::current() }.enter()
 }
 
 /// Returns the current request.
 pub fn request() -> Option<Rc<Request>> {
-    read(|scope| scope.request.clone())
+    with_scope(|scope| scope.request.clone())
 }
 
 /// Counts `bytes` towards the request's memory limit, and fails if that exceeds the limit.
@@ -80,12 +85,12 @@ pub fn charge(bytes: usize) -> Result<(), QueryError> {
 
 /// Adds a warning to the result.
 pub fn warn(text: impl FnOnce() -> String) {
-    read(|scope| scope.notes.clone()).warn(text);
+    with_scope(|scope| scope.annotations.clone()).warn(text);
 }
 
-/// Adds an info note to the result.
+/// Adds an info annotation to the result.
 pub fn inform(text: impl FnOnce() -> String) {
-    read(|scope| scope.notes.clone()).inform(text);
+    with_scope(|scope| scope.annotations.clone()).inform(text);
 }
 
 /// Returns `true` if the query has a selector for the metric `name`.
@@ -94,7 +99,7 @@ pub fn inform(text: impl FnOnce() -> String) {
 /// selects both: `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the
 /// classic series only if the query does not select the histogram itself.
 pub fn selects(name: &str) -> bool {
-    read(|scope| {
+    with_scope(|scope| {
         scope.metric_names.iter().flat_map(|names| &**names).any(|selected| **selected == *name)
     })
 }
@@ -102,7 +107,7 @@ pub fn selects(name: &str) -> bool {
 /// Returns `true` if the selector being read is the argument of `rate`, `increase` or `irate`. A
 /// source that has a counter's start time can then add a zero before the counter's first sample.
 pub fn counts_from_zero() -> bool {
-    read(|scope| scope.counts_from_zero)
+    with_scope(|scope| scope.counts_from_zero)
 }
 
 /// Returns the milliseconds from the start of the query to the first step being evaluated.
@@ -111,7 +116,7 @@ pub fn counts_from_zero() -> bool {
 /// source that stores several resolutions needs it to choose the same resolution for the slice as
 /// for the whole query.
 pub fn skipped_ms() -> i64 {
-    read(|scope| scope.skipped_ms)
+    with_scope(|scope| scope.skipped_ms)
 }
 
 /// Returns `true` if a source that is still loading should return the data loaded so far instead of

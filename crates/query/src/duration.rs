@@ -21,7 +21,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     match text {
         "" => Err("the duration is empty: use a value such as 30s, 5m or 1h30m".to_owned()),
         "0" => Ok(Duration::ZERO),
-        _ => match milliseconds(text) {
+        _ => match parse_millis(text) {
             Some(millis) if millis > MAX_MS => {
                 Err(format!("{text:?} is too long: the maximum is 292 years"))
             }
@@ -32,19 +32,21 @@ pub fn parse(text: &str) -> Result<Duration, String> {
 }
 
 /// Parses a sequence of numbers with units into milliseconds. Returns `None` for any other text.
-pub(crate) fn milliseconds(text: &str) -> Option<u64> {
-    let (mut rest, mut units, mut total) = (text, &UNITS[..], 0u64);
+pub(crate) fn parse_millis(text: &str) -> Option<u64> {
+    let mut rest = text;
+    let mut units = &UNITS[..];
+    let mut total = 0u64;
     while !rest.is_empty() {
         let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
         let after = &rest[digits..];
         let letters = after.bytes().take_while(u8::is_ascii_lowercase).count();
         let unit = units.iter().position(|(unit, _)| *unit == &after[..letters])?;
         // Saturate on overflow, so that the error is "too long" rather than a syntax error.
-        let number = rest[..digits].parse::<u64>().or_else(|error| match error.kind() {
-            IntErrorKind::PosOverflow => Ok(u64::MAX),
-            _ => Err(()),
-        });
-        total = total.saturating_add(number.ok()?.saturating_mul(units[unit].1));
+        let number = match rest[..digits].parse::<u64>() {
+            Err(error) if *error.kind() == IntErrorKind::PosOverflow => u64::MAX,
+            result => result.ok()?,
+        };
+        total = total.saturating_add(number.saturating_mul(units[unit].1));
         // Only shorter units may follow.
         units = &units[unit + 1..];
         rest = &after[letters..];
@@ -58,12 +60,12 @@ pub(crate) fn canonical(millis: u64) -> String {
     let exact = UNITS[..2].iter().find(|(_, length)| millis > 0 && millis.is_multiple_of(*length));
     match exact {
         Some((unit, length)) => format!("{}{unit}", millis / length),
-        None => in_units(millis),
+        None => format_millis(millis),
     }
 }
 
 /// Formats a duration in days and shorter units, because `30d` is easier to read than `4w2d`.
-fn in_units(mut millis: u64) -> String {
+fn format_millis(mut millis: u64) -> String {
     let mut text = String::new();
     for (unit, length) in &UNITS[2..] {
         if millis >= *length {
@@ -77,12 +79,11 @@ fn in_units(mut millis: u64) -> String {
 /// Formats a duration in the syntax of [`parse`] and PromQL, using units from days down to
 /// milliseconds.
 pub fn format(duration: Duration) -> Result<String, String> {
-    let total = u64::try_from(duration.as_millis()).ok().filter(|total| *total <= MAX_MS);
-    let Some(total) = total else {
+    let Ok(total @ ..=MAX_MS) = u64::try_from(duration.as_millis()) else {
         return Err(format!("{duration:?} is too long: the maximum is 292 years"));
     };
     if !duration.subsec_nanos().is_multiple_of(1_000_000) {
         return Err(format!("{duration:?} is not a whole number of milliseconds"));
     }
-    Ok(in_units(total))
+    Ok(format_millis(total))
 }

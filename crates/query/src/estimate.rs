@@ -1,14 +1,14 @@
 //! Estimates the size of a range query, to reject an oversized one before allocating its memory.
 //!
 //! The expression is first evaluated under a small memory limit, which is enough for most queries.
-//! If the evaluation exceeds that limit, the expression is evaluated in *slices* of a few steps
+//! If the evaluation exceeds that limit, the expression is evaluated in slices of a few steps
 //! each. Each slice is measured and discarded, and the sizes of the slices are added up.
 
+use super::annotations::Annotations;
+use super::ast::{HistogramNeeds, Node};
 use super::current::Scope;
 use super::error::{QueryError, Result};
-use super::eval::Evaluation;
-use super::notes::NoteCollector;
-use super::plan::{HistogramNeeds, Node};
+use super::eval::Evaluator;
 use super::request::ResponseLimit;
 use super::value::{Steps, Value};
 
@@ -24,11 +24,11 @@ const FIRST_SLICE_STEPS: usize = 16;
 /// The number of steps that each slice shares with the previous one. Evaluating only these steps
 /// measures the fixed cost of a slice. One step is not enough, because a single-step query reads
 /// the source differently.
-const OVERLAP: usize = 2;
+const OVERLAP_STEPS: usize = 2;
 
 /// What is known about the size of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sizing {
+pub(crate) enum SizeCheck {
     /// A large result must be estimated before it is built.
     Unknown,
     /// The evaluation is running under a small memory limit.
@@ -37,43 +37,55 @@ pub(crate) enum Sizing {
     Fits,
 }
 
-/// The size of an evaluation, as `[bytes, points, length]`:
-///
-/// - `bytes` is the memory of results and their operands. It excludes the raw samples of the series
-///   being read, because their size would hide how much the results grow with each step.
-/// - `points` is the number of points in the largest result.
-/// - `length` is the length of the response in bytes.
-type Size = [usize; 3];
+/// The size of an evaluation, in each of the quantities that have a limit.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Size {
+    /// The peak memory of results and their operands. It excludes the raw samples of the series
+    /// being read, because their size would hide how much the results grow with each step.
+    pub(crate) bytes: usize,
+    /// The number of points in the largest result.
+    pub(crate) points: usize,
+    response_bytes: usize,
+}
 
-impl Evaluation<'_> {
-    /// Like [`Evaluation::eval`], but estimates the size first if the result is large. Pass
+impl Size {
+    /// Applies `op` to each pair of corresponding fields.
+    fn combine(self, other: Size, op: fn(usize, usize) -> usize) -> Size {
+        Size {
+            bytes: op(self.bytes, other.bytes),
+            points: op(self.points, other.points),
+            response_bytes: op(self.response_bytes, other.response_bytes),
+        }
+    }
+}
+
+impl Evaluator<'_> {
+    /// Like [`Evaluator::eval`], but estimates the size first if the result is large. Pass
     /// `response` if `node` is the root of the query.
     pub(crate) fn eval_estimated(
         &mut self,
         node: &Node,
         response: Option<&ResponseLimit>,
     ) -> Result<Value> {
-        if self.sizing != Sizing::Unknown
-            || self.steps.count <= OVERLAP
+        if self.size_check != SizeCheck::Unknown
+            || self.steps.count <= OVERLAP_STEPS
             || self.request.bytes_left() <= UNESTIMATED_BYTES
         {
             return self.eval(node);
         }
-        if let Some((value, [bytes, points])) =
-            self.eval_capped(node, self.steps, self.notes, UNESTIMATED_BYTES)?
-        {
-            self.peak_bytes = self.peak_bytes.max(bytes);
-            self.peak_points = self.peak_points.max(points);
+        let trial = self.eval_capped(node, self.steps, self.annotations, UNESTIMATED_BYTES)?;
+        if let Some((value, size)) = trial {
+            self.size = self.size.combine(size, usize::max);
             return Ok(value);
         }
-        self.sizing = self.estimate(node, response)?;
+        self.size_check = self.estimate(node, response)?;
         let value = self.eval(node);
-        self.sizing = Sizing::Unknown;
+        self.size_check = SizeCheck::Unknown;
         value
     }
 
     /// Evaluates `node` at `steps`, using at most `max_bytes` of additional memory. Returns the
-    /// value, and the peak size as `[bytes, points]`.
+    /// value and the size of the evaluation.
     ///
     /// Returns `None` if the evaluation exceeds `max_bytes` while the request's own limit is
     /// higher. Exceeding the request's own limit is an error.
@@ -81,18 +93,17 @@ impl Evaluation<'_> {
         &self,
         node: &Node,
         steps: Steps,
-        notes: &NoteCollector,
+        annotations: &Annotations,
         max_bytes: usize,
-    ) -> Result<Option<(Value, [usize; 2])>> {
+    ) -> Result<Option<(Value, Size)>> {
         let request = &self.request;
         let (bytes, samples, limit) = (request.bytes(), request.samples(), request.max_bytes());
         let is_capped = max_bytes < request.bytes_left();
-        let mut trial = Evaluation {
+        let mut trial = Evaluator {
             steps,
-            notes,
-            sizing: if is_capped { Sizing::Trial } else { Sizing::Unknown },
-            peak_bytes: 0,
-            peak_points: 0,
+            annotations,
+            size_check: if is_capped { SizeCheck::Trial } else { SizeCheck::Unknown },
+            size: Size::default(),
             histogram_needs: HistogramNeeds::All,
             quantiles: None,
             request: request.clone(),
@@ -108,91 +119,99 @@ impl Evaluation<'_> {
                 request.rewind(bytes, samples);
                 Ok(None)
             }
-            result => Ok(Some((result?, [trial.peak_bytes, trial.peak_points]))),
+            result => Ok(Some((result?, trial.size))),
         }
     }
 
     /// Evaluates the `count` steps before step `end`, and discards the result. Returns its size,
     /// and the peak memory in bytes including raw samples. Returns `None` if the evaluation exceeds
-    /// `max_bytes`, as [`Evaluation::eval_capped`] does.
+    /// `max_bytes`, as [`Evaluator::eval_capped`] does.
     fn measure(
         &self,
         node: &Node,
-        (end, count): (usize, usize),
+        end: usize,
+        count: usize,
         response: Option<&ResponseLimit>,
         max_bytes: usize,
     ) -> Result<Option<(Size, usize)>> {
         let steps = Steps { start_ms: self.steps.time(end - count), count, ..self.steps };
-        let mut scope = Scope { notes: NoteCollector::default(), ..Scope::current() };
+        let mut scope = Scope { annotations: Annotations::default(), ..Scope::current() };
         let skipped_ms = steps.start_ms.saturating_sub(self.steps.start_ms);
         scope.skipped_ms = scope.skipped_ms.saturating_add(skipped_ms);
-        let _entered = scope.enter();
+        let _scope = scope.enter();
         let (bytes, samples) = (self.request.bytes(), self.request.samples());
-        let (result, peak) = self
+        let (result, peak_bytes) = self
             .request
-            .measure_peak(|| self.eval_capped(node, steps, &NoteCollector::default(), max_bytes));
-        self.check_time()?;
-        let Some((value, [peak_bytes, points])) = result? else { return Ok(None) };
+            .measure_peak(|| self.eval_capped(node, steps, &Annotations::default(), max_bytes));
+        self.check_timeout()?;
+        let Some((value, mut size)) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);
-        let length = match (response, value) {
-            (Some(response), Value::Vector(vector)) => (response.measure)(
-                vector.into_iter().map(|series| series.into_range(&steps)).collect(),
-            ),
-            _ => 0,
-        };
-        Ok(Some(([peak_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
+
+        size.bytes = size.bytes.saturating_sub(bytes);
+        if let (Some(response), Value::Vector(vector)) = (response, value) {
+            let ranges = vector.into_iter().map(|series| series.into_range(&steps));
+            size.response_bytes = (response.measure)(ranges.collect());
+        }
+        Ok(Some((size, peak_bytes.saturating_sub(bytes))))
     }
 
     /// Adds up the sizes of the slices, starting with the latest steps, which usually have the most
-    /// series. Fails if the total exceeds a limit, and otherwise returns `Sizing::Fits`. Stops
-    /// early and returns `Sizing::Unknown` if the projected total is below half of every limit.
-    fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
+    /// series. Fails if the total exceeds a limit, and otherwise returns `SizeCheck::Fits`. Stops
+    /// early and returns `SizeCheck::Unknown` if the projected total is below half of every limit.
+    fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<SizeCheck> {
         let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
-        let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
+        let max_response_bytes = response.map_or(usize::MAX, |response| response.max_bytes);
         let max_bytes = self.request.bytes_left();
-        let limits: Size = [max_bytes, max_points, max_length];
-        let (mut end, mut count, mut total) = (self.steps.count, FIRST_SLICE_STEPS, None);
-        while end > OVERLAP {
-            let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
-            let (overlap, peak) = overlap.unwrap_or_default();
-            // `peak`, the peak memory of the overlap alone, is a fixed cost of every slice. To
-            // amortize it, the slice's other steps should use at least that much memory too.
-            let target = SLICE_BYTES.max(peak);
-            let cap = UNESTIMATED_BYTES.max(peak + target);
-            // Shorten the slice until it fits in `cap`. The shortest possible slice has no cap.
+        let mut end = self.steps.count;
+        let mut count = FIRST_SLICE_STEPS;
+        let mut total = None;
+        while end > OVERLAP_STEPS {
+            let overlap = self.measure(node, end, OVERLAP_STEPS, response, usize::MAX)?;
+            let (overlap, peak_bytes) = overlap.unwrap_or_default();
+            // `peak_bytes`, the peak memory of the overlap alone, is a fixed cost of every slice.
+            // To amortize it, the slice's other steps should use at least that much memory too.
+            let target_bytes = SLICE_BYTES.max(peak_bytes);
+            let cap_bytes = UNESTIMATED_BYTES.max(peak_bytes + target_bytes);
+            // Shorten the slice until it fits in `cap_bytes`. The shortest possible slice has no
+            // cap.
             let slice = loop {
-                count = count.clamp(OVERLAP + 1, end);
-                let cap = if count > OVERLAP + 1 { cap } else { usize::MAX };
-                match self.measure(node, (end, count), response, cap)? {
+                count = count.clamp(OVERLAP_STEPS + 1, end);
+                let cap_bytes = if count > OVERLAP_STEPS + 1 { cap_bytes } else { usize::MAX };
+                match self.measure(node, end, count, response, cap_bytes)? {
                     Some((slice, _)) => break slice,
                     None => count /= 4,
                 }
             };
-            let added: Size =
-                std::array::from_fn(|index| slice[index].saturating_sub(overlap[index]));
+
+            let added = slice.combine(overlap, usize::saturating_sub);
             let total = total.get_or_insert(overlap);
-            *total = std::array::from_fn(|index| total[index].saturating_add(added[index]));
-            let [bytes, points, length] = *total;
-            if bytes > max_bytes {
+            *total = total.combine(added, usize::saturating_add);
+            if total.bytes > max_bytes {
                 return Err(self.request.too_many_bytes());
             }
-            self.check_points(points)?;
-            if let Some(response) = response.filter(|_| length > max_length) {
+            self.check_points(total.points)?;
+            if let Some(response) = response
+                && total.response_bytes > max_response_bytes
+            {
                 return Err(response.error.clone());
             }
-            // The next slice ends with the first `OVERLAP` steps of this one.
-            end -= count - OVERLAP;
-            let slices_left = (end - OVERLAP) as f64 / (count - OVERLAP) as f64;
-            let is_far_below = |index: usize| {
-                total[index] as f64 + added[index] as f64 * slices_left < limits[index] as f64 / 2.0
+
+            // The next slice ends with the first `OVERLAP_STEPS` steps of this one.
+            end -= count - OVERLAP_STEPS;
+            let slices_left = (end - OVERLAP_STEPS) as f64 / (count - OVERLAP_STEPS) as f64;
+            let is_far_below = |total: usize, added: usize, limit: usize| {
+                total as f64 + added as f64 * slices_left < limit as f64 / 2.0
             };
-            // Index 0 of a `Size` is its memory in bytes.
-            if slice[0] >= REPRESENTATIVE_BYTES && (0..limits.len()).all(is_far_below) {
-                return Ok(Sizing::Unknown);
+            if slice.bytes >= REPRESENTATIVE_BYTES
+                && is_far_below(total.bytes, added.bytes, max_bytes)
+                && is_far_below(total.points, added.points, max_points)
+                && is_far_below(total.response_bytes, added.response_bytes, max_response_bytes)
+            {
+                return Ok(SizeCheck::Unknown);
             }
             // Grow the next slice towards the target size, by a factor of at most eight.
-            count = count.saturating_mul((target / added[0].max(1)).clamp(1, 8));
+            count = count.saturating_mul((target_bytes / added.bytes.max(1)).clamp(1, 8));
         }
-        Ok(Sizing::Fits)
+        Ok(SizeCheck::Fits)
     }
 }

@@ -1,15 +1,16 @@
 //! The evaluator. Each expression is evaluated once, for all steps (evaluation times) together.
 
 use super::aggregate;
+use super::annotations::{Annotations, Annotator};
+use super::ast::{At, HistogramNeeds, Node, Position, Shift, Subquery};
 use super::binary;
 use super::context::Context;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
-use super::estimate::Sizing;
+use super::estimate::{Size, SizeCheck};
 use super::functions;
-use super::notes::{NoteCollector, NoteWriter};
-use super::plan::{At, HistogramNeeds, Node, Position, Shift, Subquery};
 use super::request::Request;
+use super::select::SampleField;
 use super::settings::Settings;
 use super::source::Source;
 use super::value::{Point, Points, Sample, StepSeries, Steps, Value, merge_duplicates};
@@ -22,10 +23,10 @@ use tachometer_support::limits::MAX_QUERY_SUBSTEPS;
 const WORK_PER_TIMEOUT_CHECK: u64 = 1 << 14;
 
 /// The state of one evaluation of a query.
-pub(crate) struct Evaluation<'a> {
+pub(crate) struct Evaluator<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a Settings,
-    pub(crate) notes: &'a NoteCollector,
+    pub(crate) annotations: &'a Annotations,
     /// The current evaluation times. A subquery temporarily replaces them with its own.
     pub(crate) steps: Steps,
     /// The times of `@ start()` and `@ end()`.
@@ -43,18 +44,16 @@ pub(crate) struct Evaluation<'a> {
     /// Accounts for the memory and samples that the evaluation uses.
     pub(crate) request: Rc<Request>,
     /// Whether the size of the result has been estimated, or is being estimated.
-    pub(crate) sizing: Sizing,
-    /// The most memory in use after evaluating any node.
-    pub(crate) peak_bytes: usize,
-    /// The number of points in the largest result of any node.
-    pub(crate) peak_points: usize,
+    pub(crate) size_check: SizeCheck,
+    /// The largest size after evaluating any node.
+    pub(crate) size: Size,
     /// The elapsed time of `settings.clock` at which the evaluation times out.
     pub(crate) deadline: Duration,
-    /// The units of work done so far; see [`Evaluation::count_work`].
+    /// The units of work done so far; see [`Evaluator::count_work`].
     pub(crate) work: u64,
 }
 
-impl<'a> Evaluation<'a> {
+impl<'a> Evaluator<'a> {
     /// Starts an evaluation and its timeout. `end_ms` is the end of a range query, which need not
     /// fall on a step. It is `None` for an instant query.
     pub(crate) fn new(
@@ -63,30 +62,29 @@ impl<'a> Evaluation<'a> {
         steps: Steps,
         end_ms: Option<i64>,
     ) -> Self {
-        let Context { settings, request, notes, .. } = context;
-        Evaluation {
+        let Context { settings, request, annotations, .. } = context;
+        Evaluator {
             source,
             settings,
-            notes,
+            annotations,
             steps,
             start_ms: steps.start_ms,
             end_ms: end_ms.unwrap_or(steps.start_ms),
-            step_ms: end_ms.map_or(0, |_| steps.step_ms),
+            step_ms: if end_ms.is_some() { steps.step_ms } else { 0 },
             histogram_needs: HistogramNeeds::All,
             skipped_histograms: false,
             quantiles: None,
             request: request.clone(),
-            sizing: Sizing::Unknown,
-            peak_bytes: 0,
-            peak_points: 0,
+            size_check: SizeCheck::Unknown,
+            size: Size::default(),
             deadline: settings.deadline(),
             work: 0,
         }
     }
 
-    /// Returns a writer of warnings and infos about the expression at `position` in the query.
-    pub(crate) fn notes_at(&self, position: Option<Position>) -> NoteWriter<'a> {
-        NoteWriter { collector: self.notes, position }
+    /// Returns an annotator for the expression at `position` in the query.
+    pub(crate) fn annotator(&self, position: Option<Position>) -> Annotator<'a> {
+        Annotator { collector: self.annotations, position }
     }
 
     /// Counts samples that were read towards the request's sample limit, and as work.
@@ -140,26 +138,26 @@ impl<'a> Evaluation<'a> {
         if before / WORK_PER_TIMEOUT_CHECK == self.work / WORK_PER_TIMEOUT_CHECK {
             return Ok(());
         }
-        self.check_time()
+        self.check_timeout()
     }
 
-    pub(crate) fn check_time(&self) -> Result<()> {
+    pub(crate) fn check_timeout(&self) -> Result<()> {
         self.request.check_until(self.deadline, self.settings.time_limit)
     }
 
     /// Releases the memory of a node's intermediate results, so that the request is charged only
     /// `bytes_before` plus the size of `value`. Fails if `value` has too many points.
-    fn account_for(&mut self, bytes_before: usize, value: Value) -> Result<Value> {
+    fn charge_result(&mut self, bytes_before: usize, value: Value) -> Result<Value> {
         let (points, bytes) = match &value {
             Value::Scalar(values) => (values.len(), values.capacity() * size_of::<f64>()),
             Value::Vector(vector) => vector.iter().fold((0, 0), |(points, bytes), series| {
                 (points + series.points.len(), bytes + series.bytes())
             }),
         };
-        self.peak_bytes = self.peak_bytes.max(self.request.bytes());
+        self.size.bytes = self.size.bytes.max(self.request.bytes());
         self.request.set_bytes_since(bytes_before, bytes)?;
         self.count_work(points)?;
-        self.peak_points = self.peak_points.max(points);
+        self.size.points = self.size.points.max(points);
         self.check_points(points)?;
         Ok(value)
     }
@@ -181,8 +179,9 @@ impl<'a> Evaluation<'a> {
         let bytes_before = self.request.bytes();
         let value = match node.bare() {
             Node::Number(number) => Value::Scalar(vec![*number; self.steps.count]),
-            // `false` selects the samples' values rather than their timestamps.
-            Node::Selector(selector) => Value::Vector(self.instant(selector, false)?),
+            Node::Selector(selector) => {
+                Value::Vector(self.instant_selector(selector, SampleField::Value)?)
+            }
             Node::Negate(inner) => self.negate(inner)?,
             Node::Binary(expr) => binary::eval(self, expr)?,
             Node::Aggregate(expr) => Value::Vector(aggregate::eval(self, expr)?),
@@ -192,7 +191,7 @@ impl<'a> Evaluation<'a> {
                 return Err(QueryError::invalid(format!("a {found} cannot be evaluated here")));
             }
         };
-        self.account_for(bytes_before, value)
+        self.charge_result(bytes_before, value)
     }
 
     /// Evaluates an instant vector expression.
@@ -251,7 +250,7 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Returns the time of the `@` modifier, if there is one.
-    pub(crate) fn fixed_time(&self, shift: &Shift) -> Option<i64> {
+    pub(crate) fn fixed_time_ms(&self, shift: &Shift) -> Option<i64> {
         shift.at.map(|at| match at {
             At::Start => self.start_ms,
             At::End => self.end_ms,
@@ -285,6 +284,7 @@ impl<'a> Evaluation<'a> {
                 advice: "use a longer step or a shorter range, such as [1d:1m]",
             });
         }
+
         let steps = Steps { start_ms, step_ms, count: count as usize };
         if count == 0 {
             return Ok((steps, Vec::new()));
@@ -295,7 +295,7 @@ impl<'a> Evaluation<'a> {
             return Err(QueryError::invalid(reason));
         };
         self.steps = outer_steps;
-        self.check_time()?;
+        self.check_timeout()?;
         Ok((steps, vector))
     }
 }

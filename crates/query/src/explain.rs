@@ -1,52 +1,51 @@
 //! Explains an empty result: which selector matched nothing, and which name was probably intended.
 
+use super::ast::Node;
 use super::error::Result;
-use super::eval::Evaluation;
+use super::eval::Evaluator;
 use super::labels::METRIC_NAME;
 use super::matcher::Matcher;
-use super::plan::Node;
 use super::source::{Content, Series};
 use super::spelling::suggestion;
 
 /// The maximum number of selectors to examine.
 const MAX_SELECTORS: usize = 8;
 
-/// Adds info notes that explain an empty result. Errors from the source are ignored, because the
-/// result itself is already complete.
-pub(crate) fn add_notes_on_empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
-    if !evaluation.notes.is_collecting() {
+/// Adds info annotations that explain an empty result. Errors from the source are ignored, because
+/// the result itself is already complete.
+pub(crate) fn add_notes_on_empty_result(evaluator: &mut Evaluator<'_>, root: &Node) {
+    if !evaluator.annotations.is_collecting() {
         return;
     }
-    let mut selectors = Vec::new();
-    root.selectors(0, &mut selectors);
-    for (matchers, back_ms) in selectors.into_iter().take(MAX_SELECTORS) {
-        if let Ok(Some(reason)) = explain_selector(evaluation, matchers, back_ms) {
-            evaluation.notes.inform(|| reason);
+    for (matchers, max_age_ms) in root.selectors().into_iter().take(MAX_SELECTORS) {
+        if let Ok(Some(reason)) = explain_selector(evaluator, matchers, max_age_ms) {
+            evaluator.annotations.inform(|| reason);
         }
     }
 }
 
 /// Returns why a selector contributes nothing to the result, or `None` if there is no evident
-/// reason. `back_ms` is how far before the evaluation time the selector reads.
+/// reason. `max_age_ms` is how far before the evaluation time the selector reads.
 fn explain_selector(
-    evaluation: &Evaluation<'_>,
+    evaluator: &Evaluator<'_>,
     matchers: &[Matcher],
-    back_ms: i64,
+    max_age_ms: i64,
 ) -> Result<Option<String>> {
-    let source = evaluation.source;
-    let back_ms = back_ms.max(0).saturating_add(evaluation.settings.lookback_ms());
-    let (from, to) = (evaluation.start_ms.saturating_sub(back_ms), evaluation.end_ms);
+    let source = evaluator.source;
+    let max_age_ms = max_age_ms.max(0).saturating_add(evaluator.settings.lookback_ms());
+    let (from, to) = (evaluator.start_ms.saturating_sub(max_age_ms), evaluator.end_ms);
     let selector_text = || {
         let all: Vec<_> = matchers.iter().map(|matcher| format!("{matcher:?}")).collect();
         format!("{{{}}}", all.join(","))
     };
-    let found = source.select(matchers, from, to)?;
-    if let Some(first) = found.first() {
+
+    let selected = source.select(matchers, from, to)?;
+    if let Some(first) = selected.first() {
         let name = first.labels().metric().unwrap_or_default();
-        if !found.iter().any(|series| has_samples(&**series, from, to)) {
+        if !selected.iter().any(|series| has_samples(&**series, from, to)) {
             return Ok(Some(format!("{name} has no samples in this time range")));
         }
-        let only_histograms = found.iter().all(|series| series.content() == Content::Histograms);
+        let only_histograms = selected.iter().all(|series| series.content() == Content::Histograms);
         return Ok(only_histograms.then(|| {
             format!(
                 "{name} is a histogram, not a number: use histogram_quantile(0.99, rate({name}[5m])), histogram_count, \
@@ -54,6 +53,7 @@ fn explain_selector(
             )
         }));
     }
+
     let is_named = |matcher: &&Matcher| matcher.metric().is_some_and(|name| !name.is_empty());
     let Some(name_matcher) = matchers.iter().find(is_named) else {
         return Ok(Some(format!("no series matches {} in this time range", selector_text())));
@@ -66,6 +66,7 @@ fn explain_selector(
     if names.iter().any(|name| name == metric) {
         return Ok(Some(format!("{metric} has no samples in this time range")));
     }
+
     // The message refers to series rather than to the metric, because a registered metric has no
     // series until its first update.
     let hint = suggestion(metric, names.iter().map(String::as_str));

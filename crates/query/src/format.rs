@@ -1,7 +1,7 @@
 //! Formats expressions as the Prometheus API does.
 
+use super::ast::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, Shift};
 use super::matcher::Matcher;
-use super::plan::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, Shift};
 use super::{duration, is_label_name, number::number_text};
 use std::fmt::{Display, Formatter, Result};
 
@@ -39,9 +39,9 @@ impl Display for Node {
 
 impl Display for Selector {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        // If `is_named` is set, the first matcher is the metric name, which precedes the braces.
-        let name = self.matchers.first().filter(|_| self.is_named);
-        f.write_str(name.map_or("", Matcher::value))?;
+        if self.is_named {
+            f.write_str(self.matchers[0].value())?;
+        }
         if self.matchers.len() == usize::from(self.is_named) && self.or_matchers.is_empty() {
             return Ok(());
         }
@@ -135,7 +135,8 @@ impl Node {
 
     /// Like [`Node::pretty`], but indented by `level` levels of two spaces.
     fn pretty_at(&self, level: usize) -> String {
-        let (text, indent) = (self.to_string(), "  ".repeat(level));
+        let text = self.to_string();
+        let indent = "  ".repeat(level);
         if text.chars().count() <= MAX_LINE_WIDTH {
             return indent + &text;
         }

@@ -4,7 +4,7 @@ use crate::labels::Labels;
 use hashbrown::HashTable;
 
 /// Maps label sets to their positions in a list that the caller owns. Each method takes a function
-/// `set_at`, which returns the set at a position in that list.
+/// `labels_at`, which returns the set at a position in that list.
 #[derive(Debug, Default)]
 pub(crate) struct LabelIndex(HashTable<u32>);
 
@@ -17,24 +17,25 @@ impl LabelIndex {
     pub(crate) fn find<'a>(
         &self,
         labels: &Labels,
-        set_at: impl Fn(u32) -> &'a Labels,
+        labels_at: impl Fn(u32) -> &'a Labels,
     ) -> Option<u32> {
-        self.0.find(labels.cached_hash(), |position| set_at(*position) == labels).copied()
+        self.0.find(labels.cached_hash(), |position| labels_at(*position) == labels).copied()
     }
 
     /// Adds the set at `position`. The index must not contain that set yet.
-    pub(crate) fn insert<'a>(&mut self, position: u32, set_at: impl Fn(u32) -> &'a Labels) {
-        let hash = |position: &u32| set_at(*position).cached_hash();
+    pub(crate) fn insert<'a>(&mut self, position: u32, labels_at: impl Fn(u32) -> &'a Labels) {
+        let hash = |position: &u32| labels_at(*position).cached_hash();
         self.0.insert_unique(hash(&position), position, hash);
     }
 
     /// Removes the set at `position` from the index. The set must still be in the caller's list.
-    pub(crate) fn remove<'a>(&mut self, position: u32, set_at: impl Fn(u32) -> &'a Labels) {
-        let hash = |position: &u32| set_at(*position).cached_hash();
+    pub(crate) fn remove<'a>(&mut self, position: u32, labels_at: impl Fn(u32) -> &'a Labels) {
+        let hash = |position: &u32| labels_at(*position).cached_hash();
         if let Ok(entry) = self.0.find_entry(hash(&position), |other| *other == position) {
             entry.remove();
         }
-        // Shrink a mostly empty table, but leave room so that it need not grow again at once.
+
+        // Shrink a mostly empty table, but keep spare capacity for the next insertions.
         if self.0.capacity() > 8 * self.0.len() {
             self.0.shrink_to(2 * self.0.len(), hash);
         }
@@ -54,7 +55,8 @@ mod tests {
         #[test]
         fn finds_exactly_the_inserted_sets(toggled in prop::collection::vec(0..48u32, 0..200)) {
             let sets = Vec::from_iter((0..48).map(|key| Labels::new([("key", key.to_string())])));
-            let (mut index, mut is_inserted) = (LabelIndex::default(), [false; 48]);
+            let mut index = LabelIndex::default();
+            let mut is_inserted = [false; 48];
             for position in toggled {
                 is_inserted[position as usize] ^= true;
                 if is_inserted[position as usize] {

@@ -76,7 +76,7 @@ impl<V> LabelMap<V> {
         }
         debug_assert!(self.search(&labels).is_none());
         self.entries.push(Entry { labels, value, next: 0 });
-        self.positions.insert(position as u32, |at| &self.entries[at as usize].labels);
+        self.positions.insert(position as u32, |index| &self.entries[index as usize].labels);
         self.advance_to(position as u32);
         position
     }
@@ -92,11 +92,11 @@ impl<V> LabelMap<V> {
     /// Removes the entry at `position`, and moves the last entry there.
     pub fn swap_remove(&mut self, position: usize) -> V {
         let last = self.entries.len() - 1;
-        self.positions.remove(position as u32, |at| &self.entries[at as usize].labels);
-        self.positions.remove(last as u32, |at| &self.entries[at as usize].labels);
+        self.positions.remove(position as u32, |index| &self.entries[index as usize].labels);
+        self.positions.remove(last as u32, |index| &self.entries[index as usize].labels);
         let removed = self.entries.swap_remove(position);
         if position < last {
-            self.positions.insert(position as u32, |at| &self.entries[at as usize].labels);
+            self.positions.insert(position as u32, |index| &self.entries[index as usize].labels);
         }
         if self.entries.capacity() > 4 * self.entries.len() {
             self.entries.shrink_to_fit();

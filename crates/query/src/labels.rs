@@ -79,12 +79,12 @@ impl SharedLabel {
         labels.sort_by(|a, b| a.name().cmp(b.name()));
         // `dedup_by` keeps the first of the labels with the same name, so swap each later label
         // into that place. The sort is stable, so the label that was given last wins.
-        labels.dedup_by(|later, kept| {
-            let same = later.name() == kept.name();
-            if same {
-                std::mem::swap(later, kept);
+        labels.dedup_by(|later, earlier| {
+            let is_duplicate = later.name() == earlier.name();
+            if is_duplicate {
+                std::mem::swap(later, earlier);
             }
-            same
+            is_duplicate
         });
         labels.retain(|label| !label.value().is_empty());
         Labels::from_sorted(labels.into())
@@ -132,9 +132,9 @@ fn hash_and_length<'a>(labels: impl IntoIterator<Item = &'a SharedLabel>) -> (u6
 #[derive(Clone)]
 pub struct Labels {
     pairs: Arc<[SharedLabel]>,
-    /// The number of labels at the start of `pairs` that are not part of the set. The metric name
-    /// usually comes first, so dropping it needs no copy.
-    skipped: u16,
+    /// The set consists of `pairs[start..]`. The metric name usually comes first, so dropping the
+    /// name only increments this index.
+    start: u16,
     metadata: MetadataPosition,
     /// The total length of the names and values.
     text_bytes: u32,
@@ -154,7 +154,7 @@ enum MetadataPosition {
 }
 
 impl MetadataPosition {
-    fn of(pairs: &[SharedLabel]) -> MetadataPosition {
+    fn find(pairs: &[SharedLabel]) -> MetadataPosition {
         match pairs.iter().rposition(|label| label.0.is_metadata) {
             None => MetadataPosition::None,
             Some(0) => MetadataPosition::OnlyFirst,
@@ -169,9 +169,9 @@ impl PartialEq for Labels {
         if self.hash != other.hash {
             return false;
         }
-        let (mine, theirs) = (self.pairs(), other.pairs());
-        std::ptr::eq(mine, theirs)
-            || mine.len() == theirs.len() && mine.iter().zip(theirs).all(|(a, b)| a.equals(b))
+        let (left, right) = (self.pairs(), other.pairs());
+        std::ptr::eq(left, right)
+            || left.len() == right.len() && left.iter().zip(right).all(|(a, b)| a.equals(b))
     }
 }
 
@@ -222,12 +222,12 @@ impl Labels {
 
     fn from_sorted(pairs: Arc<[SharedLabel]>) -> Self {
         let (hash, text_bytes) = hash_and_length(&*pairs);
-        Labels { metadata: MetadataPosition::of(&pairs), pairs, skipped: 0, text_bytes, hash }
+        Labels { metadata: MetadataPosition::find(&pairs), pairs, start: 0, text_bytes, hash }
     }
 
     #[inline]
     fn pairs(&self) -> &[SharedLabel] {
-        &self.pairs[self.skipped as usize..]
+        &self.pairs[self.start as usize..]
     }
 
     /// Returns the value of the label `name`.
@@ -273,14 +273,14 @@ impl Labels {
         let (dropped, rest) = pairs.split_at(dropped_count);
         let kept = rest.iter().filter(|label| keep(label.name()));
         let kept_count = kept.clone().count();
-        match u16::try_from(self.skipped as usize + dropped_count) {
+        match u16::try_from(self.start as usize + dropped_count) {
             // Only leading labels are dropped, so the result can share `pairs`.
-            Ok(skipped) if kept_count == rest.len() => {
+            Ok(start) if kept_count == rest.len() => {
                 let (hash, bytes) = hash_and_length(dropped);
                 Labels {
                     pairs: self.pairs.clone(),
-                    skipped,
-                    metadata: MetadataPosition::of(rest),
+                    start,
+                    metadata: MetadataPosition::find(rest),
                     text_bytes: self.text_bytes.saturating_sub(bytes),
                     hash: self.hash.wrapping_sub(hash),
                 }
@@ -304,13 +304,13 @@ impl Labels {
 
     /// Returns `true` if both sets are equal after dropping the labels whose names `keep` rejects.
     pub(crate) fn agrees_with(&self, other: &Labels, keep: impl Fn(&str) -> bool) -> bool {
-        let (mut mine, mut theirs) = (self.pairs(), other.pairs());
+        let (mut left, mut right) = (self.pairs(), other.pairs());
         loop {
-            (mine, theirs) = match (mine, theirs) {
-                ([a, mine @ ..], [b, theirs @ ..]) if a.equals(b) => (mine, theirs),
-                ([a, mine @ ..], _) if !keep(a.name()) => (mine, theirs),
-                (_, [b, theirs @ ..]) if !keep(b.name()) => (mine, theirs),
-                _ => return mine.is_empty() && theirs.is_empty(),
+            (left, right) = match (left, right) {
+                ([a, left @ ..], [b, right @ ..]) if a.equals(b) => (left, right),
+                ([a, left @ ..], _) if !keep(a.name()) => (left, right),
+                (_, [b, right @ ..]) if !keep(b.name()) => (left, right),
+                _ => return left.is_empty() && right.is_empty(),
             };
         }
     }
@@ -324,13 +324,13 @@ impl Labels {
 
     /// Like [`Labels::without_name`], but in place.
     pub(crate) fn drop_name(&mut self) {
-        match (self.metadata, self.skipped.checked_add(1)) {
+        match (self.metadata, self.start.checked_add(1)) {
             (MetadataPosition::None, _) => {}
-            (MetadataPosition::OnlyFirst, Some(skipped)) => {
+            (MetadataPosition::OnlyFirst, Some(start)) => {
                 let (hash, bytes) = hash_and_length(&self.pairs()[..1]);
                 self.hash = self.hash.wrapping_sub(hash);
                 self.text_bytes = self.text_bytes.saturating_sub(bytes);
-                self.skipped = skipped;
+                self.start = start;
                 self.metadata = MetadataPosition::None;
             }
             _ => *self = self.filtered(|name| !is_metadata(name)),
@@ -363,10 +363,10 @@ impl Labels {
 /// A clone increments a reference count, which stalls the CPU if that count is not in the cache.
 /// The counts of upcoming sets are therefore prefetched.
 pub fn clone_labels<'a>(
-    all: impl Iterator<Item = &'a Labels> + Clone,
+    sets: impl Iterator<Item = &'a Labels> + Clone,
 ) -> impl Iterator<Item = Labels> {
-    let mut upcoming = all.clone().skip(prefetch::BATCH);
-    all.map(move |labels| {
+    let mut upcoming = sets.clone().skip(prefetch::BATCH);
+    sets.map(move |labels| {
         if let Some(upcoming) = upcoming.next() {
             prefetch::reference_counts(&upcoming.pairs);
         }
@@ -424,7 +424,7 @@ mod tests {
             kept: [bool; 5],
         ) {
             let keep = |name: &str| NAMES.iter().zip(kept).any(|(candidate, kept)| kept && *candidate == name);
-            let direct = |all: [u8; 5]| labels(std::array::from_fn(|at| all[at] * u8::from(kept[at])));
+            let direct = |sets: [u8; 5]| labels(std::array::from_fn(|at| sets[at] * u8::from(kept[at])));
             let subset = labels(a).filtered(keep);
             prop_assert!(subset.iter().eq(direct(a).iter()));
             prop_assert_eq!(&subset, &direct(a));

@@ -16,7 +16,8 @@
 #![warn(missing_docs)]
 
 mod aggregate;
-mod answer;
+mod annotations;
+mod ast;
 mod binary;
 pub mod bound;
 pub mod calendar;
@@ -36,10 +37,9 @@ mod labels;
 mod language;
 pub mod literal;
 mod matcher;
-mod notes;
 pub mod number;
 mod parse;
-mod plan;
+mod query;
 mod request;
 mod results;
 mod select;
@@ -50,7 +50,7 @@ pub mod statistics;
 pub mod syntax;
 mod value;
 
-pub use answer::{Answer, InstantSample, Query, SampleRange};
+pub use annotations::{Notes, noted};
 pub use context::Context;
 pub use distribution::{Bucket, Distribution, Layout, explicit_distribution};
 pub use error::QueryError;
@@ -58,7 +58,7 @@ pub use label_map::LabelMap;
 pub use labels::{Label, Labels, METRIC_NAME, SharedLabel, clone_labels, is_label_name};
 pub use language::Language;
 pub use matcher::{MatchOp, Matcher};
-pub use notes::{Notes, noted};
+pub use query::{Answer, InstantSample, Query, SampleRange};
 pub use request::{Request, ResponseLimit};
 pub use settings::{Bounds, DEFAULT_LOOKBACK, Settings};
 pub use source::{

@@ -12,7 +12,7 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
     }
     let mut out = Vec::new();
     let mut chars = rest.char_indices().skip(1);
-    while let Some((at, c)) = chars.next() {
+    while let Some((offset, c)) = chars.next() {
         match c {
             '\n' => break,
             '\\' => {
@@ -52,7 +52,7 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
             }
             c if c == quote => {
                 let invalid = |_| "the escape sequences do not form valid UTF-8";
-                return Ok((String::from_utf8(out).map_err(invalid)?, at + 1));
+                return Ok((String::from_utf8(out).map_err(invalid)?, offset + 1));
             }
             c => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }

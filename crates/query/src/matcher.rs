@@ -146,9 +146,10 @@ fn escape_literal_braces(pattern: &str) -> String {
         let (min, max) = counts.split_once(',').unwrap_or((counts, ""));
         !min.is_empty() && digits(min) && digits(max)
     };
-    let (mut out, mut is_escaped) = (String::with_capacity(pattern.len() + 1), false);
-    for (at, character) in pattern.char_indices() {
-        if character == '{' && !is_escaped && !is_repetition(&pattern[at + 1..]) {
+    let mut out = String::with_capacity(pattern.len() + 1);
+    let mut is_escaped = false;
+    for (offset, character) in pattern.char_indices() {
+        if character == '{' && !is_escaped && !is_repetition(&pattern[offset + 1..]) {
             out.push('\\');
         }
         is_escaped = character == '\\' && !is_escaped;

@@ -1,10 +1,10 @@
 //! [`Request`]: accounts for the memory, samples and time that a request uses.
 
-use super::answer::SampleRange;
+use super::annotations::Annotations;
 use super::context::Context;
 use super::error::{QueryError, Result};
 use super::language::Language;
-use super::notes::NoteCollector;
+use super::query::SampleRange;
 use super::settings::Settings;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -43,7 +43,7 @@ pub struct Request {
     bytes: Cell<usize>,
     /// The highest value of `bytes`; see [`Request::measure_peak`].
     peak_bytes: Cell<usize>,
-    response: RefCell<Option<ResponseLimit>>,
+    response_limit: RefCell<Option<ResponseLimit>>,
     /// The request's share of the memory budget for all requests.
     reservation: RefCell<Reservation>,
     /// The most bytes reserved in `reservation` so far. The reservation never shrinks.
@@ -66,7 +66,7 @@ impl Request {
             samples: Cell::new(0),
             bytes: Cell::new(0),
             peak_bytes: Cell::new(0),
-            response: RefCell::default(),
+            response_limit: RefCell::default(),
             reservation: RefCell::default(),
             reserved_bytes: Cell::new(0),
             is_exhausted: Cell::new(false),
@@ -76,17 +76,18 @@ impl Request {
 
     /// Returns a context whose queries count towards this request.
     pub fn context(self: Rc<Self>) -> Context {
-        let (settings, language) = (self.settings.clone(), Language::now());
-        Context { settings, language, request: self, notes: NoteCollector::default() }
+        let settings = self.settings.clone();
+        let language = Language::now();
+        Context { settings, language, request: self, annotations: Annotations::default() }
     }
 
     /// Declares the limit on the response to the request's range queries.
     pub fn limit_response(&self, limit: ResponseLimit) {
-        self.response.replace(Some(limit));
+        self.response_limit.replace(Some(limit));
     }
 
     pub(crate) fn response_limit(&self) -> Option<ResponseLimit> {
-        self.response.borrow().clone()
+        self.response_limit.borrow().clone()
     }
 
     /// Calls `work`, and returns its result and the largest number of bytes in use meanwhile.
@@ -118,9 +119,11 @@ impl Request {
     /// Returns `true` if called during [`Request::without_waiting`]. In that case, it also marks
     /// the result as incomplete.
     pub(crate) fn skips_waiting(&self) -> bool {
-        let skips = self.is_incomplete.get().is_some();
-        self.is_incomplete.set(skips.then_some(true));
-        skips
+        if self.is_incomplete.get().is_none() {
+            return false;
+        }
+        self.is_incomplete.set(Some(true));
+        true
     }
 
     /// Returns the settings that the request started with.
@@ -150,11 +153,11 @@ impl Request {
         self.set_bytes_since(self.bytes(), bytes)
     }
 
-    /// Releases the memory charged since [`Request::bytes`] returned `before`, except for `kept`
-    /// bytes. The memory in use becomes `before + kept`, and the call fails if that is too much.
+    /// Releases the memory charged since [`Request::bytes`] returned `bytes_before`, except for
+    /// `retained_bytes`. Fails if the memory still in use exceeds the limit.
     #[inline]
-    pub fn set_bytes_since(&self, before: usize, kept: usize) -> Result<()> {
-        let bytes = before.saturating_add(kept);
+    pub fn set_bytes_since(&self, bytes_before: usize, retained_bytes: usize) -> Result<()> {
+        let bytes = bytes_before.saturating_add(retained_bytes);
         self.bytes.set(bytes);
         self.peak_bytes.set(self.peak_bytes.get().max(bytes));
         if !self.is_exhausted.get() && bytes <= self.reserved_bytes.get().min(self.max_bytes()) {
@@ -205,9 +208,9 @@ impl Request {
 
     /// Like [`Request::set_bytes_since`], but also clears an earlier failure. The request can then
     /// continue after one of its parts exceeded the memory limit.
-    pub fn recover(&self, before: usize, kept: usize) {
+    pub fn recover(&self, bytes_before: usize, retained_bytes: usize) {
         self.is_exhausted.set(false);
-        self.bytes.set(before.saturating_add(kept));
+        self.bytes.set(bytes_before.saturating_add(retained_bytes));
     }
 
     /// Returns the number of samples read so far.
@@ -241,20 +244,19 @@ impl Request {
         if has_disconnected { Err(QueryError::Canceled) } else { Ok(()) }
     }
 
-    /// Like [`Request::check`], but also times out at `deadline`. `limit` is the timeout that the
-    /// error reports.
-    pub(crate) fn check_until(&self, deadline: Duration, limit: Duration) -> Result<()> {
+    /// Like [`Request::check`], but also times out at `deadline`. `timeout` is only used in the
+    /// error.
+    pub(crate) fn check_until(&self, deadline: Duration, timeout: Duration) -> Result<()> {
         let mut has_waited = false;
         loop {
             self.check_client()?;
             if self.settings.clock.elapsed() > deadline.min(self.deadline) {
-                return Err(if has_waited {
-                    let reason = "queries have exhausted their CPU budget; retry later, query less data, or raise \
-                                  the budget's processor limit";
-                    QueryError::Unavailable { reason: reason.to_owned() }
-                } else {
-                    QueryError::TimedOut { limit_ms: limit.as_millis() as u64 }
-                });
+                if !has_waited {
+                    return Err(QueryError::TimedOut { limit_ms: timeout.as_millis() as u64 });
+                }
+                let reason = "queries have exhausted their CPU budget; retry later, query less \
+                              data, or raise the budget's processor limit";
+                return Err(QueryError::Unavailable { reason: reason.to_owned() });
             }
             let Some(wait) = query_wait() else { return Ok(()) };
             has_waited = true;

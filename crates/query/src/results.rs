@@ -1,10 +1,10 @@
 //! Builds one result series for each selected series. A result that would be too large is rejected
 //! before its memory is allocated.
 
-use super::answer::SampleRange;
 use super::error::{QueryError, Result};
-use super::estimate::Sizing;
-use super::eval::Evaluation;
+use super::estimate::SizeCheck;
+use super::eval::Evaluator;
+use super::query::SampleRange;
 use super::value::StepSeries;
 
 /// The size that a partial result must reach before its final size is projected.
@@ -20,7 +20,7 @@ pub(crate) trait ResultPart {
     fn shrink(&mut self) -> (usize, usize);
 }
 
-impl Evaluation<'_> {
+impl Evaluator<'_> {
     /// Calls `make` for each of `series` and returns the parts that have points.
     ///
     /// If the result is likely to be large, its size is measured first: each remaining part is
@@ -32,30 +32,32 @@ impl Evaluation<'_> {
         mut make: impl FnMut(&mut Self, &S) -> Result<P>,
     ) -> Result<Vec<P>> {
         // Makes one part, adds its points to `points`, and charges its memory to the request.
-        let mut make_counted = |evaluation: &mut Self, input: &S, points: &mut usize| {
-            let bytes_before = evaluation.request.bytes();
-            let mut part = make(evaluation, input)?;
+        let mut make_counted = |evaluator: &mut Self, input: &S, points: &mut usize| {
+            let bytes_before = evaluator.request.bytes();
+            let mut part = make(evaluator, input)?;
             let (added, bytes) = part.shrink();
             *points += added;
-            evaluation.check_points(*points)?;
-            evaluation.request.set_bytes_since(bytes_before, if added > 0 { bytes } else { 0 })?;
+            evaluator.check_points(*points)?;
+            evaluator.request.set_bytes_since(bytes_before, if added > 0 { bytes } else { 0 })?;
             Ok::<_, QueryError>((added > 0).then_some(part))
         };
-        let (mut parts, mut points) = (Vec::new(), 0);
-        let (start_bytes, mut is_measured) = (self.request.bytes(), self.sizing == Sizing::Fits);
-        for (done, input) in series.iter().enumerate() {
+        let mut parts = Vec::new();
+        let mut points = 0;
+        let start_bytes = self.request.bytes();
+        let mut is_measured = self.size_check == SizeCheck::Fits;
+        for (series_done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());
             let result_bytes = bytes - start_bytes;
-            // Project the final size from the `done` series so far. `points > done` excludes
-            // results with at most one point per series, which are no larger than `series` itself.
+            // Project the final size from the series so far. A result with at most one point per
+            // series is never measured, because it is no larger than the input.
             if !is_measured
-                && points > done
+                && points > series_done
                 && result_bytes >= MIN_BYTES_TO_PROJECT
-                && (result_bytes / done * series.len() >= LARGE_RESULT_BYTES
-                    || (points / done * series.len()) as u64 > self.settings.max_points)
+                && (result_bytes / series_done * series.len() >= LARGE_RESULT_BYTES
+                    || (points / series_done * series.len()) as u64 > self.settings.max_points)
             {
                 let mut total_points = points;
-                for remaining in &series[done..] {
+                for remaining in &series[series_done..] {
                     make_counted(self, remaining, &mut total_points)?;
                 }
                 // The parts fit. They are made again below, so do not count them twice.

@@ -1,20 +1,44 @@
 //! Evaluates instant selectors, and the windows of range selectors and subqueries. Each selector
-//! reads the source once for all steps (evaluation times).
+//! reads the source once for all steps.
 
-use super::answer::{InstantSample, SampleRange};
+use super::ast::{Boundary, HistogramNeeds, Node, Selector};
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
-use super::eval::Evaluation;
+use super::eval::Evaluator;
 use super::functions::over_time::pick_sample;
-use super::functions::window::Span;
+use super::functions::window::TimeSpan;
 use super::labels::Labels;
-use super::plan::{Boundary, HistogramNeeds, Node, Selector};
+use super::query::{InstantSample, SampleRange};
 use super::source::{Content, Series, is_stale};
 use super::value::{Histograms, Point, Points, Sample, StepSeries, Steps};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-impl Evaluation<'_> {
+/// The part of each sample that an instant selector returns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SampleField {
+    Value,
+    /// The sample's time in seconds, for `timestamp()`.
+    Timestamp,
+}
+
+impl SampleField {
+    fn get(self, time_ms: i64, value: Sample) -> Sample {
+        match self {
+            SampleField::Value => value,
+            SampleField::Timestamp => Sample::Float(time_ms as f64 / 1000.0),
+        }
+    }
+}
+
+/// How far before and after a window samples are also read, for `anchored` and `smoothed`.
+#[derive(Clone, Copy)]
+pub(crate) struct Margin {
+    pub(crate) before_ms: i64,
+    after_ms: i64,
+}
+
+impl Evaluator<'_> {
     /// Returns the series that match the selector or any of its `or` alternatives, sorted by labels
     /// and without duplicates.
     fn select(
@@ -36,16 +60,15 @@ impl Evaluation<'_> {
         Ok(series)
     }
 
-    /// Evaluates an instant selector: at each step, the last sample within the lookback period. If
-    /// `returns_timestamps` is set, returns each sample's time instead of its value.
-    pub(crate) fn instant(
+    /// Evaluates an instant selector: at each step, the last sample within the lookback period.
+    pub(crate) fn instant_selector(
         &mut self,
         selector: &Selector,
-        returns_timestamps: bool,
+        field: SampleField,
     ) -> Result<Vec<StepSeries>> {
-        let fixed_time = self.fixed_time(&selector.shift);
+        let fixed_time_ms = self.fixed_time_ms(&selector.shift);
         // The times at which to look up a sample. With `@`, all steps share a single lookup.
-        let lookups = match fixed_time {
+        let lookups = match fixed_time_ms {
             Some(time) => Steps { start_ms: time, step_ms: 1, count: 1 },
             None => self.steps,
         };
@@ -53,55 +76,51 @@ impl Evaluation<'_> {
         let first_ms = lookups.start_ms.saturating_sub(offset_ms);
         let last_ms = lookups.end_ms().saturating_sub(offset_ms);
         let from_ms = self.settings.oldest_ms(first_ms, self.settings.lookback_ms());
-        let (_, margin_after) = self.margin(selector.boundary);
+        let margin_ms = self.margin(selector.boundary).after_ms;
         if lookups.count == 1
-            && margin_after == 0
+            && margin_ms == 0
             && selector.or_matchers.is_empty()
             && let Some(latest) = self.source.latest(&selector.matchers, from_ms, last_ms)?
         {
-            return self.latest_to_vector(latest, returns_timestamps);
+            return self.latest_to_vector(latest, field);
         }
-        let last_ms = last_ms.saturating_add(margin_after);
+
+        let last_ms = last_ms.saturating_add(margin_ms);
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         let selected = self.select(selector, from_ms, last_ms)?;
-        self.map_series(&selected, |evaluation, series| {
+        self.map_series(&selected, |evaluator, series| {
             let labels = series.labels().clone();
-            if evaluation.histogram_needs == HistogramNeeds::FloatsOnly
+            if evaluator.histogram_needs == HistogramNeeds::FloatsOnly
                 && series.content() == Content::Histograms
             {
-                evaluation.skipped_histograms = true;
+                evaluator.skipped_histograms = true;
                 return Ok(StepSeries::empty(labels));
             }
-            let bytes_before = evaluation.request.bytes();
+
+            let bytes_before = evaluator.request.bytes();
             floats.clear();
             histograms.clear();
             series.floats(from_ms, last_ms, &mut floats);
             if series.content() != Content::Floats {
-                match lookups.count {
-                    1 if margin_after == 0 => {
-                        histograms.extend(series.latest_histogram(from_ms, last_ms))
-                    }
-                    _ if returns_timestamps
-                        || evaluation.histogram_needs == HistogramNeeds::Presence =>
-                    {
-                        // Only the times matter, so read each histogram's count as a float.
-                        series.counts(from_ms, last_ms, &mut floats);
-                        floats.sort_by_key(|(time, _)| *time);
-                    }
-                    _ => series.histograms(from_ms, last_ms, &mut histograms),
+                if lookups.count == 1 && margin_ms == 0 {
+                    histograms.extend(series.latest_histogram(from_ms, last_ms));
+                } else if field == SampleField::Timestamp
+                    || evaluator.histogram_needs == HistogramNeeds::Presence
+                {
+                    // Only the times matter, so read each histogram's count as a float.
+                    series.counts(from_ms, last_ms, &mut floats);
+                    floats.sort_by_key(|(time, _)| *time);
+                } else {
+                    series.histograms(from_ms, last_ms, &mut histograms);
                 }
             }
-            evaluation.count_loaded(bytes_before, &floats, &histograms)?;
-            let mut points = evaluation.last_samples(
-                &lookups,
-                offset_ms,
-                &floats,
-                &histograms,
-                returns_timestamps,
-            );
-            if selector.boundary == Boundary::Smoothed && !returns_timestamps {
+            evaluator.count_loaded(bytes_before, &floats, &histograms)?;
+
+            let mut points =
+                evaluator.last_samples(&lookups, offset_ms, &floats, &histograms, field);
+            if selector.boundary == Boundary::Smoothed && field == SampleField::Value {
                 floats.retain(|(_, value)| !is_stale(*value));
-                points = evaluation.smooth_points(
+                points = evaluator.smooth_points(
                     selector,
                     &labels,
                     &lookups,
@@ -110,9 +129,9 @@ impl Evaluation<'_> {
                     points,
                 );
             }
-            evaluation.count_work(lookups.count)?;
-            if fixed_time.is_some() {
-                points = repeat_at_each_step(&points, evaluation.steps.count);
+            evaluator.count_work(lookups.count)?;
+            if fixed_time_ms.is_some() {
+                points = repeat_at_each_step(&points, evaluator.steps.count);
             }
             Ok(StepSeries { labels, points })
         })
@@ -138,7 +157,7 @@ impl Evaluation<'_> {
     fn latest_to_vector(
         &mut self,
         mut latest: Vec<InstantSample>,
-        returns_timestamps: bool,
+        field: SampleField,
     ) -> Result<Vec<StepSeries>> {
         self.count_samples(latest.len())?;
         sort_by_labels(&mut latest, |sample| &sample.labels);
@@ -147,8 +166,7 @@ impl Evaluation<'_> {
             if value.as_float().is_some_and(is_stale) {
                 continue;
             }
-            let value =
-                if returns_timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
+            let value = field.get(time_ms, value);
             let points = repeat_at_each_step(&[Point { step: 0, value }], self.steps.count);
             self.push_series(&mut vector, StepSeries { labels, points })?;
         }
@@ -163,7 +181,7 @@ impl Evaluation<'_> {
         offset_ms: i64,
         floats: &[(i64, f64)],
         histograms: &Histograms,
-        returns_timestamps: bool,
+        field: SampleField,
     ) -> Points {
         let mut points = Points::new();
         let (mut float_end, mut histogram_end) = (0, 0);
@@ -175,19 +193,17 @@ impl Evaluation<'_> {
             histogram_end += remaining.take_while(|(time, _)| *time <= to).count();
             let float = floats[..float_end].last().filter(|(time, _)| *time >= from);
             let histogram = histograms[..histogram_end].last().filter(|(time, _)| *time >= from);
-            let sample = pick_sample(float, histogram, Ordering::Greater);
-            let live = sample.filter(|(_, value)| !value.as_float().is_some_and(is_stale));
-            points.extend(live.map(|(at, value)| {
-                let value =
-                    if returns_timestamps { Sample::Float(at as f64 / 1000.0) } else { value };
-                Point { step: step as u32, value }
-            }));
+            if let Some((time_ms, value)) = pick_sample(float, histogram, Ordering::Greater)
+                && !value.as_float().is_some_and(is_stale)
+            {
+                points.push(Point { step: step as u32, value: field.get(time_ms, value) });
+            }
         }
         points
     }
 
     /// Selects the series of a range selector or subquery, for the windows of all steps.
-    pub(crate) fn windows(&mut self, node: &Node) -> Result<Windows> {
+    pub(crate) fn range_vector(&mut self, node: &Node) -> Result<RangeVector> {
         let (shift, range_ms, boundary) = match node.bare() {
             Node::Matrix(selector, range_ms) => (selector.shift, *range_ms, selector.boundary),
             Node::Subquery(subquery) => (subquery.shift, subquery.range_ms, Boundary::Samples),
@@ -196,55 +212,59 @@ impl Evaluation<'_> {
                 return Err(QueryError::invalid(format!("expected a range vector, got {found}")));
             }
         };
-        let mut windows = Windows {
+        let mut range_vector = RangeVector {
             series: Vec::new(),
             range_ms,
             offset_ms: shift.offset_ms,
-            fixed_time: self.fixed_time(&shift),
+            fixed_time_ms: self.fixed_time_ms(&shift),
             boundary,
             margin: self.margin(boundary),
-            is_prometheus_2: !self.settings.left_open,
+            is_prometheus_2: self.settings.is_prometheus_2(),
         };
         if let Node::Subquery(subquery) = node.bare() {
-            let [first, last] =
-                [self.steps.start_ms, self.steps.end_ms()].map(|time| windows.span(time).to_ms);
+            let [first, last] = [self.steps.start_ms, self.steps.end_ms()]
+                .map(|time| range_vector.span(time).to_ms);
             let (inner_steps, vector) = self.subquery(subquery, first, last)?;
             let to_series =
                 |series: StepSeries| Arc::new(SubquerySeries(series.into_range(&inner_steps))) as _;
-            windows.series = vector.into_iter().map(to_series).collect();
+            range_vector.series = vector.into_iter().map(to_series).collect();
         } else if let Node::Matrix(selector, _) = node.bare() {
-            let (from, to) = windows.extent(&self.steps);
-            windows.series = self.select(selector, from, to)?;
+            let (from, to) = range_vector.extent(&self.steps);
+            range_vector.series = self.select(selector, from, to)?;
         }
-        Ok(windows)
+        Ok(range_vector)
     }
 
     /// Returns the window of `length_ms` that a selector reads at the first step, for use with
     /// shortcuts such as `Source::ends`. Returns `None` if the selector has `or` alternatives,
     /// `anchored` or `smoothed`, because those shortcuts do not support them.
-    pub(crate) fn plain_selector_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
+    pub(crate) fn plain_selector_span(
+        &self,
+        selector: &Selector,
+        length_ms: i64,
+    ) -> Option<TimeSpan> {
         if selector.boundary != Boundary::Samples || !selector.or_matchers.is_empty() {
             return None;
         }
-        let time = self.fixed_time(&selector.shift).unwrap_or(self.steps.start_ms);
+        let time = self.fixed_time_ms(&selector.shift).unwrap_or(self.steps.start_ms);
         let to_ms = time.saturating_sub(selector.shift.offset_ms);
-        Some(Span::ending_at(to_ms, length_ms, !self.settings.left_open))
+        Some(TimeSpan::ending_at(to_ms, length_ms, self.settings.is_prometheus_2()))
     }
 
-    /// Returns how far before and after a window samples must be read, in milliseconds.
-    fn margin(&self, boundary: Boundary) -> (i64, i64) {
+    fn margin(&self, boundary: Boundary) -> Margin {
+        let lookback_ms = self.settings.lookback_ms();
         match boundary {
-            Boundary::Samples => (0, 0),
-            Boundary::Anchored => (self.settings.lookback_ms(), 0),
-            Boundary::Smoothed => (self.settings.lookback_ms(), self.settings.lookback_ms()),
+            Boundary::Samples => Margin { before_ms: 0, after_ms: 0 },
+            Boundary::Anchored => Margin { before_ms: lookback_ms, after_ms: 0 },
+            Boundary::Smoothed => Margin { before_ms: lookback_ms, after_ms: lookback_ms },
         }
     }
 }
 
 /// Sorts series by labels, so that results do not depend on the source's order.
-pub(crate) fn sort_by_labels<T>(all: &mut [T], labels: impl Fn(&T) -> &Labels) {
-    if !all.is_sorted_by(|a, b| labels(a) <= labels(b)) {
-        all.sort_by(|a, b| labels(a).cmp(labels(b)));
+pub(crate) fn sort_by_labels<T>(items: &mut [T], labels: impl Fn(&T) -> &Labels) {
+    if !items.is_sorted_by(|a, b| labels(a) <= labels(b)) {
+        items.sort_by(|a, b| labels(a).cmp(labels(b)));
     }
 }
 
@@ -255,29 +275,29 @@ fn repeat_at_each_step(points: &[Point], count: usize) -> Points {
 }
 
 /// A range vector: its series, and the parameters that determine the window at each step.
-pub(crate) struct Windows {
+pub(crate) struct RangeVector {
     pub(crate) series: Vec<Arc<dyn Series>>,
     pub(crate) range_ms: i64,
     offset_ms: i64,
     /// The time of the `@` modifier, in milliseconds.
-    fixed_time: Option<i64>,
+    fixed_time_ms: Option<i64>,
     /// The `anchored` or `smoothed` modifier, if any.
     pub(crate) boundary: Boundary,
-    /// How far before and after each window samples are also read, in milliseconds.
-    pub(crate) margin: (i64, i64),
+    pub(crate) margin: Margin,
     is_prometheus_2: bool,
 }
 
-impl Windows {
+impl RangeVector {
     /// Returns the window for an evaluation at `time_ms`.
-    pub(crate) fn span(&self, time_ms: i64) -> Span {
-        let to_ms = self.fixed_time.unwrap_or(time_ms).saturating_sub(self.offset_ms);
-        Span::ending_at(to_ms, self.range_ms, self.is_prometheus_2)
+    pub(crate) fn span(&self, time_ms: i64) -> TimeSpan {
+        let to_ms = self.fixed_time_ms.unwrap_or(time_ms).saturating_sub(self.offset_ms);
+        TimeSpan::ending_at(to_ms, self.range_ms, self.is_prometheus_2)
     }
 
     /// Returns the oldest and the newest time that `span` reads, including the margins.
-    pub(crate) fn with_margins(&self, span: Span) -> (i64, i64) {
-        (span.oldest_ms().saturating_sub(self.margin.0), span.to_ms.saturating_add(self.margin.1))
+    pub(crate) fn with_margins(&self, span: TimeSpan) -> (i64, i64) {
+        let Margin { before_ms, after_ms } = self.margin;
+        (span.oldest_ms().saturating_sub(before_ms), span.to_ms.saturating_add(after_ms))
     }
 
     /// Returns the oldest and the newest time that the windows of all `steps` read.
@@ -292,10 +312,10 @@ impl Windows {
 struct SubquerySeries(SampleRange);
 
 /// Returns the samples whose times are in `from..=to`.
-fn within<T: Clone>(all: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
-    let first = all.partition_point(|(time, _)| *time < from);
-    let end = all.partition_point(|(time, _)| *time <= to);
-    all.get(first..end).unwrap_or_default()
+fn within<T: Clone>(items: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
+    let first = items.partition_point(|(time, _)| *time < from);
+    let end = items.partition_point(|(time, _)| *time <= to);
+    items.get(first..end).unwrap_or_default()
 }
 
 impl Series for SubquerySeries {

@@ -114,6 +114,10 @@ impl Settings {
         self.clock.elapsed().saturating_add(self.time_limit)
     }
 
+    pub(crate) fn is_prometheus_2(&self) -> bool {
+        !self.left_open
+    }
+
     pub(crate) fn lookback_ms(&self) -> i64 {
         i64::try_from(self.lookback.as_millis()).unwrap_or(i64::MAX)
     }

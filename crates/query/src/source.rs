@@ -4,12 +4,12 @@
 //! `from_ms..=to_ms`. The sample times of a series are strictly increasing. A series ends with a
 //! [staleness marker](STALE). All other NaNs are ordinary values.
 
-use super::answer::{Answer, InstantSample, Query};
 use super::bound::Bind;
 use super::distribution::Distribution;
 use super::error::QueryError;
 use super::labels::Labels;
 use super::matcher::Matcher;
+use super::query::{Answer, InstantSample, Query};
 use super::settings::Settings;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -317,9 +317,9 @@ pub trait Series: Send + Sync {
 
     /// Returns the latest histogram in `from_ms..=to_ms`.
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
-        let mut all = Vec::new();
-        self.histograms(from_ms, to_ms, &mut all);
-        all.pop()
+        let mut histograms = Vec::new();
+        self.histograms(from_ms, to_ms, &mut histograms);
+        histograms.pop()
     }
 
     /// Appends the observation count of each histogram in `from_ms..=to_ms` to `out`, in time
@@ -328,9 +328,9 @@ pub trait Series: Send + Sync {
     /// Callers use this when they only need to know whether a histogram exists, because a source
     /// may be able to provide the counts without building the histograms.
     fn counts(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let mut all = Vec::new();
-        self.histograms(from_ms, to_ms, &mut all);
-        out.extend(all.iter().map(|(time, histogram)| (*time, histogram.count())));
+        let mut histograms = Vec::new();
+        self.histograms(from_ms, to_ms, &mut histograms);
+        out.extend(histograms.iter().map(|(time, histogram)| (*time, histogram.count())));
     }
 
     /// Returns the increase of the histogram over `from_ms..=to_ms`, or `None` if the window has
@@ -339,9 +339,9 @@ pub trait Series: Send + Sync {
     /// This is used by `rate` and `increase`. A source that stores deltas can override it to avoid
     /// building each cumulative histogram.
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
-        let mut all = Vec::new();
-        self.histograms(from_ms, to_ms, &mut all);
-        Increase::of(&all)
+        let mut histograms = Vec::new();
+        self.histograms(from_ms, to_ms, &mut histograms);
+        Increase::of(&histograms)
     }
 
     /// Returns the observation count of the histogram at `time_ms`.
@@ -398,24 +398,21 @@ pub struct Increase {
 impl Increase {
     /// Computes the increase from cumulative histograms that are in time order. Returns `None` if
     /// there are fewer than two.
-    pub fn of(all: &[(i64, Arc<Distribution>)]) -> Option<Increase> {
-        let ([(first_ms, first), ..], [.., (last_ms, last)]) = (all, all) else { return None };
-        if all.len() < 2 {
-            return None;
-        }
+    pub fn of(histograms: &[(i64, Arc<Distribution>)]) -> Option<Increase> {
+        let [(first_ms, first), .., (last_ms, last)] = histograms else { return None };
         let mut delta = Distribution::clone(last);
         let was_reset = |pair: &&[(i64, Arc<Distribution>)]| pair[1].1.is_reset_of(&pair[0].1);
         // The increase is the last histogram minus the first, plus the histogram before each reset.
         // If the second histogram is a reset, the first would be both subtracted and added. It is
         // skipped instead, because it may have a different layout.
-        if !was_reset(&&all[..2]) {
+        if !was_reset(&&histograms[..2]) {
             delta.sub(first);
         }
-        for pair in all[1..].windows(2).filter(was_reset) {
+        for pair in histograms[1..].windows(2).filter(was_reset) {
             delta.add(&pair[0].1);
         }
         delta.compact();
         let (first_ms, last_ms) = (*first_ms, *last_ms);
-        Some(Increase { first_ms, last_ms, samples: all.len() as u64, delta })
+        Some(Increase { first_ms, last_ms, samples: histograms.len() as u64, delta })
     }
 }

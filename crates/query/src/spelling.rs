@@ -6,7 +6,8 @@ use strsim::normalized_damerau_levenshtein as similarity;
 /// more than 50% similar.
 pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
-    let (mut nearest, mut best) = (None, 0.5);
+    let mut nearest = None;
+    let mut best = 0.5;
     for candidate in names {
         let other = candidate.to_lowercase();
         // The edit distance is slow to compute, but it is at least the difference in length. Skip a

@@ -48,6 +48,7 @@ pub fn simple_moving_average(samples: &[TimedValue], window_ms: i64) -> Vec<Time
             out.push((time, window_sum.total() / (index - first + 1) as f64));
             continue;
         }
+
         // The window has a non-finite value or its sum overflowed. Average it directly and rebuild
         // the sum.
         let values = samples[first..=index].iter().map(|(_, value)| *value);

@@ -1,6 +1,6 @@
 //! The syntax tree of a query.
 
-pub use crate::plan::{At, Binary, Boundary, Grouping, ManySide, Node, Op, Selector, Shift, Type};
+pub use crate::ast::{At, Binary, Boundary, Grouping, ManySide, Node, Op, Selector, Shift, Type};
 
 use crate::{Matcher, Query};
 
@@ -45,14 +45,12 @@ pub trait Inspect {
     /// and range, plus those of enclosing subqueries. Each alternative of `{a="1" or b="2"}` counts
     /// as a separate selector.
     fn selectors(&self) -> Vec<(&[Matcher], i64)> {
-        let mut selectors = Vec::new();
-        self.root().selectors(0, &mut selectors);
-        selectors
+        self.root().selectors()
     }
 
     /// Returns `true` if `predicate` returns `true` for any of the [`Inspect::selectors`].
     fn any_selector(&self, mut predicate: impl FnMut(&[Matcher], i64) -> bool) -> bool {
-        self.selectors().into_iter().any(|(matchers, back_ms)| predicate(matchers, back_ms))
+        self.selectors().into_iter().any(|(matchers, max_age_ms)| predicate(matchers, max_age_ms))
     }
 
     /// Returns the operator and the number that the query's values are compared with. For `5 < a`,

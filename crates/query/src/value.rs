@@ -1,9 +1,9 @@
 //! The values of expressions. A value covers all steps (evaluation times) of a query at once.
 
-use super::answer::SampleRange;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::labels::Labels;
+use super::query::SampleRange;
 use super::request::Request;
 use hashbrown::HashTable;
 use std::sync::Arc;
@@ -105,12 +105,16 @@ impl StepSeries {
         if let [point] = &self.points[..] {
             return base_bytes + point.value.bytes();
         }
-        let mut last = None;
-        let histograms = self.points.iter().filter_map(|point| point.value.as_histogram());
-        let distinct = histograms.filter(|histogram| {
-            last.replace(Arc::as_ptr(histogram)) != Some(Arc::as_ptr(histogram))
-        });
-        base_bytes + distinct.map(|histogram| histogram.bytes()).sum::<usize>()
+
+        let mut bytes = base_bytes;
+        let mut previous = None;
+        for histogram in self.points.iter().filter_map(|point| point.value.as_histogram()) {
+            if previous.is_none_or(|previous| !Arc::ptr_eq(previous, histogram)) {
+                bytes += histogram.bytes();
+            }
+            previous = Some(histogram);
+        }
+        bytes
     }
 
     /// Converts the points to timestamped samples.
@@ -142,16 +146,16 @@ pub(crate) struct LabelSetIds<'a, F> {
 }
 
 impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
-    /// Creates a table for up to `sets` IDs, and counts its memory.
-    pub(crate) fn new(request: &Request, sets: usize, keep: F) -> Result<Self> {
+    /// Creates a table for up to `capacity` IDs, and counts its memory.
+    pub(crate) fn new(request: &Request, capacity: usize, keep: F) -> Result<Self> {
         const BYTES_PER_SET: usize = 48;
-        request.charge(sets * BYTES_PER_SET)?;
-        Ok(LabelSetIds::uncounted(sets, keep))
+        request.charge(capacity * BYTES_PER_SET)?;
+        Ok(LabelSetIds::uncounted(capacity, keep))
     }
 
     /// Like [`LabelSetIds::new`], but does not count the table's memory.
-    fn uncounted(sets: usize, keep: F) -> Self {
-        let by_hash = HashTable::with_capacity(sets / 2);
+    fn uncounted(capacity: usize, keep: F) -> Self {
+        let by_hash = HashTable::with_capacity(capacity / 2);
         LabelSetIds { keep, representatives: Vec::new(), by_hash, last_id: 0 }
     }
 
@@ -227,11 +231,16 @@ pub(crate) enum Value {
     Vector(Vec<StepSeries>),
 }
 
-pub(crate) fn duplicate_labels_error() -> QueryError {
-    QueryError::execution(
-        "vector cannot contain metrics with the same labelset: two series differ only in labels that the expression \
-         removes, such as the metric name; select one of them or aggregate them",
-    )
+/// Sorts the merged points of series that have the same labels. Fails if two have the same step.
+pub(crate) fn sort_points(points: &mut [Point]) -> Result<()> {
+    points.sort_by_key(|point| point.step);
+    if points.windows(2).all(|pair| pair[0].step != pair[1].step) {
+        return Ok(());
+    }
+    Err(QueryError::execution(
+        "vector cannot contain metrics with the same labelset: two series differ only in labels \
+         that the expression removes, such as the metric name; select one of them or aggregate them",
+    ))
 }
 
 /// Merges series that have the same labels, and removes series without points. Fails if two series
@@ -248,6 +257,7 @@ pub(crate) fn merge_duplicates(mut vector: Vec<StepSeries>) -> Result<Vec<StepSe
     if ids.len() == vector.len() {
         return Ok(vector);
     }
+
     let mut out: Vec<StepSeries> = Vec::with_capacity(ids.len());
     for (mut series, index) in vector.into_iter().zip(indices) {
         let Some(StepSeries { points, .. }) = out.get_mut(index) else {
@@ -255,10 +265,7 @@ pub(crate) fn merge_duplicates(mut vector: Vec<StepSeries>) -> Result<Vec<StepSe
             continue;
         };
         points.append(&mut series.points);
-        points.sort_by_key(|point| point.step);
-        if points.windows(2).any(|pair| pair[0].step == pair[1].step) {
-            return Err(duplicate_labels_error());
-        }
+        sort_points(points)?;
     }
     Ok(out)
 }

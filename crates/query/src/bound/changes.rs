@@ -1,4 +1,4 @@
-//! [`ChangeLog`] tells the readers of a table which of its entries have changed.
+//! [`ChangeLog`] records which entries of a table have changed.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -58,9 +58,11 @@ impl ChangeLog {
     /// Returns the entries that changed after `position`. Returns `None` if the position is too old
     /// or belongs to another log, in which case any entry may have changed.
     pub fn since(&self, position: LogPosition) -> Option<IndexSet> {
-        let start =
-            position.changes.checked_sub(self.dropped).filter(|_| position.log == self.id)?;
-        Some(IndexSet::of(self.recent.get(start as usize..)?))
+        if position.log != self.id {
+            return None;
+        }
+        let start = position.changes.checked_sub(self.dropped)?;
+        Some(IndexSet::from_indices(self.recent.get(start as usize..)?))
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -73,7 +75,7 @@ impl ChangeLog {
 pub struct IndexSet(Vec<u64>);
 
 impl IndexSet {
-    fn of(indices: &[u32]) -> IndexSet {
+    fn from_indices(indices: &[u32]) -> IndexSet {
         let mut words = vec![0; indices.iter().max().map_or(0, |max| *max as usize / 64 + 1)];
         for &index in indices {
             words[index as usize / 64] |= 1 << (index % 64);
@@ -125,7 +127,8 @@ mod tests {
 
     #[test]
     fn a_reader_gets_every_change_unless_it_falls_too_far_behind() {
-        let (mut log, table_len) = (ChangeLog::default(), 2_000);
+        let mut log = ChangeLog::default();
+        let table_len = 2_000;
         // Squares modulo a prime give scattered indices, some of which repeat.
         let indices: Vec<u32> = (0..1_500).map(|step| step * step % 1_999).collect();
         let mut positions = vec![log.end()];

@@ -4,15 +4,14 @@
 //! expression, [`Bindings`] stores which series the node selects and how they are grouped and
 //! matched. An intermediate result is then a list of floats with indices into a [`Shape`], the
 //! table of label sets that the node can return. Each shape has a [`ChangeLog`], so when series are
-//! added or removed, each node processes only those series. This is called *bound evaluation*.
+//! added or removed, each node processes only those series.
 //!
-//! The *general evaluator*, in `eval.rs`, keeps no state between evaluations. A node falls back to
-//! it if the node's operation is not supported here, if the node has histograms, or if evaluating
-//! the node would return an error. Both evaluators give the same results in the same order, and the
-//! same errors.
+//! A node falls back to the stateless [`Evaluator`] if its operation is not supported here, if it
+//! has histograms, or if evaluating it would return an error. Both evaluators give the same results
+//! in the same order, and the same errors.
 
 mod changes;
-mod mapping;
+mod groups;
 mod operators;
 mod selection;
 mod selectors;
@@ -22,27 +21,28 @@ pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
 pub use selection::{Bind, Counts, Found, Gained, Selection};
 pub use shape::Shape;
 
-use crate::answer::{Answer, InstantSample, Query};
+use crate::ast::{HistogramNeeds, Node, Type};
 use crate::context::Context;
 use crate::error::{QueryError, Result};
-use crate::eval::Evaluation;
+use crate::eval::Evaluator;
 use crate::functions::Body;
 use crate::labels::{Labels, clone_labels};
-use crate::plan::{HistogramNeeds, Node, Type};
+use crate::query::{Answer, InstantSample, Query};
+use crate::select::SampleField;
 use crate::settings::Settings;
 use crate::source::Source;
 use crate::value::{Sample, Steps};
-use mapping::Mapping;
+use groups::SeriesGroups;
 use std::fmt;
 
-/// The maximum number of consecutive evaluations in which a node uses the general evaluator before
-/// its bindings are tried again.
+/// The maximum number of consecutive evaluations in which a node uses the stateless evaluator
+/// before its bindings are tried again.
 const MAX_BACKOFF: u32 = 63;
 
 /// The series that a bound query reads.
 #[derive(Clone, Copy)]
 pub struct Inputs<'a> {
-    /// The source that the general evaluator reads.
+    /// The source that the stateless evaluator reads.
     pub source: &'a dyn Source,
     /// Binds selectors to the series of `source`.
     pub bind: &'a dyn Bind,
@@ -80,14 +80,13 @@ impl Bindings {
         if query.root.returns() == Type::Vector
             && !query.uses_step_or_range
             && !inputs.source.evaluates()
-            && !context.notes.is_collecting()
+            && !context.annotations.is_collecting()
         {
-            let _entered = query.enter(&context);
+            let _scope = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
-            let general = Evaluation::new(inputs.source, &context, steps, None);
-            if let Some(vector) =
-                (BoundEvaluation { general, inputs }).try_bound(&mut self.0, &query.root)?
-            {
+            let stateless = Evaluator::new(inputs.source, &context, steps, None);
+            let mut evaluator = BoundEvaluator { stateless, inputs };
+            if let Some(vector) = evaluator.try_bound(&mut self.0, &query.root)? {
                 return Ok(Answer::Vector(vector.to_samples(time_ms)));
             }
         }
@@ -99,7 +98,7 @@ impl Bindings {
         self.0.bytes()
     }
 
-    /// Frees the bindings. The next `MAX_BACKOFF` evaluations use the general evaluator.
+    /// Frees the bindings. The next `MAX_BACKOFF` evaluations use the stateless evaluator.
     pub fn release(&mut self) {
         self.0 = NodeState { backoff_left: MAX_BACKOFF, ..NodeState::default() };
     }
@@ -109,7 +108,7 @@ impl Bindings {
 #[derive(Default)]
 struct Vector {
     shape: Shape,
-    /// The index in `shape` and the value of each sample, in the general evaluator's order.
+    /// The index in `shape` and the value of each sample, in the stateless evaluator's order.
     samples: Vec<(u32, f64)>,
     /// Whether the metric name in the label sets of `shape` is to be treated as dropped. The flag
     /// avoids building a copy of the shape without the name.
@@ -141,14 +140,14 @@ struct NodeState {
     /// The selected series, if the node reads a selector directly.
     selection: Option<Box<dyn Selection>>,
     /// Maps the series of both operands to the labels by which they are matched.
-    signatures: Mapping,
+    signatures: SeriesGroups,
     /// Maps the series of the operands to the series of the result.
-    results: Mapping,
-    /// The series of the last result from the general evaluator.
+    results: SeriesGroups,
+    /// The series of the last result from the stateless evaluator.
     fallback_shape: Shape,
     /// The number of evaluations left until bound evaluation is retried.
     backoff_left: u32,
-    /// The value of `backoff_left` after the next fallback to the general evaluator.
+    /// The value of `backoff_left` after the next fallback to the stateless evaluator.
     next_backoff: u32,
 }
 
@@ -158,7 +157,7 @@ impl NodeState {
     }
 
     fn bytes(&self) -> usize {
-        let operands = self.operands.iter().flat_map(|both| both.iter());
+        let operands = self.operands.iter().flat_map(|states| states.iter());
         operands.map(NodeState::bytes).sum::<usize>()
             + self.selection.as_ref().map_or(0, |selection| selection.bytes())
             + self.signatures.bytes()
@@ -168,29 +167,29 @@ impl NodeState {
     }
 }
 
-/// The result of a node. `Ok(None)` means that the general evaluator must evaluate it.
-type Outcome = Result<Option<Vector>>;
+/// The result of a node. `Ok(None)` means that the stateless evaluator must evaluate it.
+type NodeResult = Result<Option<Vector>>;
 
 /// One evaluation of a bound query.
-struct BoundEvaluation<'a> {
-    /// The general evaluator, which also enforces the limits of the request.
-    general: Evaluation<'a>,
+struct BoundEvaluator<'a> {
+    /// The stateless evaluator, which also enforces the limits of the request.
+    stateless: Evaluator<'a>,
     inputs: Inputs<'a>,
 }
 
-impl BoundEvaluation<'_> {
-    /// Evaluates an operand from its bindings, or falls back to the general evaluator. Returns
+impl BoundEvaluator<'_> {
+    /// Evaluates an operand from its bindings, or falls back to the stateless evaluator. Returns
     /// `None` if the result contains histograms.
-    fn operand(&mut self, state: &mut NodeState, node: &Node, needs: HistogramNeeds) -> Outcome {
+    fn operand(&mut self, state: &mut NodeState, node: &Node, needs: HistogramNeeds) -> NodeResult {
         if let Some(vector) = self.try_bound(state, node)? {
             return Ok(Some(vector));
         }
-        let (vector, _) = self.general.vector_with_needs(node, needs)?;
-        let present = vector.iter().filter(|series| !series.points.is_empty());
-        let floats = present.clone().map(|series| series.points[0].value.as_float());
+        let (vector, _) = self.stateless.vector_with_needs(node, needs)?;
+        let nonempty_series = vector.iter().filter(|series| !series.points.is_empty());
+        let floats = nonempty_series.clone().map(|series| series.points[0].value.as_float());
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
         let Some(samples) = samples.collect() else { return Ok(None) };
-        let labels = present.map(|series| &series.labels);
+        let labels = nonempty_series.map(|series| &series.labels);
         // Keep the previous shape if the series are the same, so that the parent node does not have
         // to process their labels again.
         if !labels.clone().eq(state.fallback_shape.iter().map(|(_, labels)| labels)) {
@@ -200,13 +199,13 @@ impl BoundEvaluation<'_> {
     }
 
     /// Evaluates a node from its bindings, and applies the limits to the result. Returns `None` if
-    /// the node needs the general evaluator, or needed it recently and is still backing off.
-    fn try_bound(&mut self, state: &mut NodeState, node: &Node) -> Outcome {
+    /// the node needs the stateless evaluator, or needed it recently and is still backing off.
+    fn try_bound(&mut self, state: &mut NodeState, node: &Node) -> NodeResult {
         if state.backoff_left > 0 {
             state.backoff_left -= 1;
             return Ok(None);
         }
-        let request = self.general.request.clone();
+        let request = self.stateless.request.clone();
         let (bytes, samples) = (request.bytes(), request.samples());
         let Some(vector) = self.dispatch(state, node.bare())? else {
             request.rewind(bytes, samples);
@@ -217,16 +216,15 @@ impl BoundEvaluation<'_> {
         };
         state.next_backoff = 0;
         request.set_bytes_since(bytes, size_of_val(&*vector.samples))?;
-        self.general.count_work(vector.samples.len())?;
-        self.general.check_points(vector.samples.len())?;
+        self.stateless.count_work(vector.samples.len())?;
+        self.stateless.check_points(vector.samples.len())?;
         Ok(Some(vector))
     }
 
     /// Calls the bound implementation of the node's operation. Returns `None` if there is none.
-    fn dispatch(&mut self, state: &mut NodeState, node: &Node) -> Outcome {
+    fn dispatch(&mut self, state: &mut NodeState, node: &Node) -> NodeResult {
         match node {
-            // The last argument of `instant_selector` is `returns_timestamps`.
-            Node::Selector(selector) => self.instant_selector(state, selector, false),
+            Node::Selector(selector) => self.instant_selector(state, selector, SampleField::Value),
             Node::Binary(expr) => self.binary(state, expr),
             Node::Aggregate(expr) => self.aggregate(state, expr),
             Node::Call(name, function, args) => match (name.as_str(), function.body, &args[..]) {
@@ -237,7 +235,9 @@ impl BoundEvaluation<'_> {
                 ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.bare() {
-                    Node::Selector(selector) => self.instant_selector(state, selector, true),
+                    Node::Selector(selector) => {
+                        self.instant_selector(state, selector, SampleField::Timestamp)
+                    }
                     _ => Ok(None),
                 },
                 _ => Ok(None),
@@ -247,6 +247,6 @@ impl BoundEvaluation<'_> {
     }
 
     fn scalar(&mut self, node: &Node) -> Result<f64> {
-        Ok(self.general.scalar(node)?.first().copied().unwrap_or(f64::NAN))
+        Ok(self.stateless.scalar(node)?.first().copied().unwrap_or(f64::NAN))
     }
 }

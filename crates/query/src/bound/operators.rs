@@ -1,27 +1,27 @@
 //! Functions, aggregations and binary operators for [bound evaluation](super), which reuses the
 //! work on labels from one evaluation to the next.
 //!
-//! The arithmetic is shared with the general evaluator, which keeps no such state. A method returns
-//! `Ok(None)` if the general evaluator must evaluate the node instead.
+//! The arithmetic is shared with the stateless evaluator, which keeps no such state. A method
+//! returns `Ok(None)` if the stateless evaluator must evaluate the node instead.
 
-use super::{BoundEvaluation, NodeState, Outcome, Shape, Vector};
+use super::{BoundEvaluator, NodeResult, NodeState, Shape, Vector};
 use crate::aggregate::Accumulator;
+use crate::ast::{Aggregate, AggregateOp, Binary, HistogramNeeds, ManySide, Node, Op, Type};
 use crate::binary::apply_to_floats;
 use crate::functions::label::absent_labels;
 use crate::functions::math::MathFunction;
 use crate::functions::number::Sum;
 use crate::labels::is_metadata;
-use crate::plan::{Aggregate, AggregateOp, Binary, HistogramNeeds, ManySide, Node, Op, Type};
 use crate::value::Sample;
 
-impl BoundEvaluation<'_> {
+impl BoundEvaluator<'_> {
     /// Applies a function, such as `abs`, to each sample.
     pub(super) fn math_function(
         &mut self,
         state: &mut NodeState,
         function: MathFunction,
         args: &[Node],
-    ) -> Outcome {
+    ) -> NodeResult {
         let vector = self.operand(state.operand(0), &args[0], HistogramNeeds::FloatsOnly)?;
         let Some(mut vector) = vector else { return Ok(None) };
         // Omitted parameters default to 1.
@@ -30,11 +30,11 @@ impl BoundEvaluation<'_> {
             *parameter = self.scalar(arg)?;
         }
         filter_map(&mut vector.samples, |value| function(value, parameters));
-        state.results.drop_name(&self.general.request, vector)
+        state.results.drop_name(&self.stateless.request, vector)
     }
 
     /// Evaluates `absent`: one sample with the value 1 if `inner` is empty, and otherwise nothing.
-    pub(super) fn absent(&mut self, state: &mut NodeState, inner: &Node) -> Outcome {
+    pub(super) fn absent(&mut self, state: &mut NodeState, inner: &Node) -> NodeResult {
         Ok(self.operand(state.operand(0), inner, HistogramNeeds::All)?.map(|vector| {
             if !vector.samples.is_empty() {
                 return Vector::default();
@@ -44,7 +44,7 @@ impl BoundEvaluation<'_> {
     }
 
     /// Evaluates an aggregation. Of those that take a parameter, only `quantile` is supported.
-    pub(super) fn aggregate(&mut self, state: &mut NodeState, expr: &Aggregate) -> Outcome {
+    pub(super) fn aggregate(&mut self, state: &mut NodeState, expr: &Aggregate) -> NodeResult {
         let param = match &expr.param {
             None => None,
             Some(param) if expr.op == AggregateOp::Quantile => Some(self.scalar(param)?),
@@ -55,7 +55,9 @@ impl BoundEvaluation<'_> {
         if vector.samples.is_empty() {
             return Ok(Some(vector));
         }
-        let (groups, request) = (&mut state.results, &self.general.request);
+
+        let groups = &mut state.results;
+        let request = &self.stateless.request;
         groups.update(request, &[&vector], |name| expr.grouping.is_key_label(name))?;
         request.charge(groups.id_limit() * size_of::<(u32, Accumulator)>())?;
         // `sum` has its own path because it is the most common aggregation, and a `Sum` is far
@@ -70,15 +72,16 @@ impl BoundEvaluation<'_> {
             let finish = |(group, accumulator): (u32, Accumulator)| {
                 Some((group, accumulator.finish(expr.op, param)?.as_float()?))
             };
-            let all = groups.accumulate(&vector.samples, || Accumulator::new(expr.op), add);
-            all.into_iter().filter_map(finish).collect()
+            let accumulators =
+                groups.accumulate(&vector.samples, || Accumulator::new(expr.op), add);
+            accumulators.into_iter().filter_map(finish).collect()
         };
         Ok(Some(groups.vector(samples)))
     }
 
     /// Evaluates a binary operator. The trim operators (`</` and `>/`), the `fill` modifiers, and
     /// labels listed in `group_left` or `group_right` are not supported.
-    pub(super) fn binary(&mut self, state: &mut NodeState, expr: &Binary) -> Outcome {
+    pub(super) fn binary(&mut self, state: &mut NodeState, expr: &Binary) -> NodeResult {
         if expr.op.is_trim() || expr.matching.has_fill() || !expr.matching.include.is_empty() {
             return Ok(None);
         }
@@ -105,11 +108,12 @@ impl BoundEvaluation<'_> {
             (_, true, _) | (_, _, true) => return Ok(Some(Vector::default())),
             _ => {}
         }
+
         // Put the "many" side of a many-to-one match first, as `match_vectors` expects.
         let (lhs, rhs) =
             if expr.matching.side == ManySide::Right { (rhs, lhs) } else { (lhs, rhs) };
         let keep = |name: &str| expr.matching.labels.is_key_label(name);
-        state.signatures.update(&self.general.request, &[&lhs, &rhs], keep)?;
+        state.signatures.update(&self.stateless.request, &[&lhs, &rhs], keep)?;
         if expr.op.is_set() {
             self.set_operation(state, expr.op, lhs, rhs)
         } else {
@@ -125,7 +129,7 @@ impl BoundEvaluation<'_> {
         expr: &Binary,
         mut vector: Vector,
         operands: impl Fn(f64) -> (f64, f64),
-    ) -> Outcome {
+    ) -> NodeResult {
         // A comparison keeps the vector's sample, whichever side the vector is on.
         let is_filter = expr.is_filter();
         filter_map(&mut vector.samples, |value| {
@@ -135,7 +139,7 @@ impl BoundEvaluation<'_> {
         if is_filter {
             return Ok(Some(vector));
         }
-        state.results.drop_name(&self.general.request, vector)
+        state.results.drop_name(&self.stateless.request, vector)
     }
 
     /// Applies `and`, `or` or `unless`. `state.signatures` must be up to date for both vectors.
@@ -145,7 +149,7 @@ impl BoundEvaluation<'_> {
         op: Op,
         mut lhs: Vector,
         rhs: Vector,
-    ) -> Outcome {
+    ) -> NodeResult {
         let NodeState { signatures, results, .. } = state;
         // Two series match if they have the same signature, which is the ID of their matching
         // labels. `side` is 0 for `lhs` and 1 for `rhs`.
@@ -158,8 +162,9 @@ impl BoundEvaluation<'_> {
             lhs.samples.retain(|(index, _)| is_present[signature(0, *index)] == (op == Op::And));
             return Ok(Some(lhs));
         }
+
         // `or` returns series of both operands, so `results` gives them indices in one table.
-        results.update(&self.general.request, &[&lhs, &rhs], |_| true)?;
+        results.update(&self.stateless.request, &[&lhs, &rhs], |_| true)?;
         for (index, _) in &mut lhs.samples {
             is_present[signature(0, *index)] = true;
             *index = results.id(0, *index);
@@ -171,7 +176,7 @@ impl BoundEvaluation<'_> {
 
     /// Applies an arithmetic operator or a comparison to the matching series of two vectors. `many`
     /// and `one` are the two sides of a many-to-one match; in a one-to-one match, `many` is the
-    /// left operand. Returns `None` if a match is ambiguous, which the general evaluator then
+    /// left operand. Returns `None` if a match is ambiguous, which the stateless evaluator then
     /// reports.
     fn match_vectors(
         &self,
@@ -179,7 +184,7 @@ impl BoundEvaluation<'_> {
         expr: &Binary,
         many: Vector,
         one: &Vector,
-    ) -> Outcome {
+    ) -> NodeResult {
         let (NodeState { signatures, results, .. }, side) = (state, expr.matching.side);
         // For each signature (the ID of a set of matching labels), the value on the "one" side.
         let mut one_values = vec![None; signatures.id_limit()];
@@ -188,6 +193,7 @@ impl BoundEvaluation<'_> {
                 return Ok(None);
             }
         }
+
         let mut is_matched = vec![false; one_values.len()];
         let mut samples = Vec::with_capacity(many.samples.len());
         for &(index, value) in &many.samples {
@@ -199,7 +205,9 @@ impl BoundEvaluation<'_> {
             let (lhs, rhs) = if side == ManySide::Right { (other, value) } else { (value, other) };
             samples.extend(apply_to_floats(expr, lhs, rhs).map(|value| (index, value)));
         }
-        let (vector, request) = (Vector { samples, ..many }, &self.general.request);
+
+        let vector = Vector { samples, ..many };
+        let request = &self.stateless.request;
         let keeps_name = expr.is_filter();
         if expr.matching.narrows_labels() {
             results.retain_labels(request, vector, |name| {
@@ -215,5 +223,9 @@ impl BoundEvaluation<'_> {
 
 /// Replaces each value, and removes the samples for which `map` returns `None`.
 fn filter_map(samples: &mut Vec<(u32, f64)>, map: impl Fn(f64) -> Option<f64>) {
-    samples.retain_mut(|(_, value)| map(*value).map(|mapped| *value = mapped).is_some());
+    samples.retain_mut(|(_, value)| {
+        let Some(mapped) = map(*value) else { return false };
+        *value = mapped;
+        true
+    });
 }

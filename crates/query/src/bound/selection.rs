@@ -21,30 +21,34 @@ pub trait Bind {
 
 /// The series of one selector.
 ///
-/// Each method reads the window `from_ms..=to_ms` and calls `each` at most once per series, in
+/// Each method reads the window `from_ms..=to_ms` and calls `visit` at most once per series, in
 /// ascending order of labels, with the series' index in [`Found::shape`]. If a method returns
-/// `None`, the evaluator discards the values passed to `each` and reads the
+/// `None`, the evaluator discards the values passed to `visit` and reads the
 /// [`Source`](crate::Source) instead.
 pub trait Selection: Send {
-    /// Reads the same samples as [`Source::latest`](crate::Source::latest). `each` receives the
+    /// Reads the same samples as [`Source::latest`](crate::Source::latest). `visit` receives the
     /// index, the time in milliseconds and the value. Supports only floats.
     fn latest(
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, i64, f64),
+        visit: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<Found>;
 
     /// Reads the same values as [`Source::ends`](crate::Source::ends).
-    fn ends(&mut self, from_ms: i64, to_ms: i64, each: &mut dyn FnMut(u32, &Ends))
-    -> Option<Found>;
+    fn ends(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        visit: &mut dyn FnMut(u32, &Ends),
+    ) -> Option<Found>;
 
     /// Reads the increase of each series. Supports only histograms.
     fn increases(
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, Gained<'_>),
+        visit: &mut dyn FnMut(u32, Gained<'_>),
     ) -> Option<Found>;
 
     /// Estimates the memory that is kept between reads.
@@ -117,7 +121,8 @@ impl Counts<'_> {
         };
         let scaled = |index: usize| f64::from(self.buckets[index]) * factor;
         let total = self.total as f64 * factor;
-        let (target_rank, mut cumulative) = (total * q, scaled(index));
+        let target_rank = total * q;
+        let mut cumulative = scaled(index);
         // Skip the blocks of buckets that end below the target rank. The counts are still added one
         // by one, to get the same rounding. The sum never decreases, so one comparison per block is
         // enough.
@@ -132,6 +137,7 @@ impl Counts<'_> {
             index += 1;
             cumulative += scaled(index);
         }
+
         // Interpolate linearly. `rank` is the part of the target rank that lies within the bucket.
         let rank = target_rank - (cumulative.min(total) - scaled(index));
         let [lower, upper] = (self.bounds)(index);

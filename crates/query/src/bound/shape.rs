@@ -116,9 +116,9 @@ impl Index<u32> for Shape {
 
 /// Assigns the indices in order, starting at zero.
 impl FromIterator<Labels> for Shape {
-    fn from_iter<I: IntoIterator<Item = Labels>>(all: I) -> Shape {
+    fn from_iter<I: IntoIterator<Item = Labels>>(sets: I) -> Shape {
         let mut shape = Shape::default();
-        for labels in all {
+        for labels in sets {
             shape.insert(labels);
         }
         shape

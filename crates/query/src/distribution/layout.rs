@@ -27,7 +27,7 @@ pub enum Layout {
 
 /// Whether the bucket layouts of two distributions can be combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LayoutFit {
+pub(crate) enum MergeOutcome {
     Compatible,
     /// The layouts have different custom bounds, and only the shared bounds remain.
     Reconciled,
@@ -40,10 +40,10 @@ pub(crate) enum LayoutFit {
 pub(super) fn reconcile<'a>(
     target: &mut Distribution,
     other: &'a Distribution,
-) -> (LayoutFit, Cow<'a, [Bucket]>) {
-    let all = target.buckets.iter().chain(&other.buckets).copied();
-    let (fit, layout) = common_layout(&target.layout, &other.layout, all);
-    let Some(layout) = layout else { return (fit, Cow::Borrowed(&other.buckets)) };
+) -> (MergeOutcome, Cow<'a, [Bucket]>) {
+    let buckets = target.buckets.iter().chain(&other.buckets).copied();
+    let (outcome, layout) = common_layout(&target.layout, &other.layout, buckets);
+    let Some(layout) = layout else { return (outcome, Cow::Borrowed(&other.buckets)) };
     let convert = |from: &Distribution| {
         let mut out = Vec::with_capacity(from.buckets.len());
         for bucket in &from.buckets {
@@ -55,7 +55,7 @@ pub(super) fn reconcile<'a>(
     target.buckets = convert(target);
     let other = convert(other);
     target.layout = layout;
-    (fit, other.into())
+    (outcome, other.into())
 }
 
 /// Returns the layout in which two histograms with the layouts `a` and `b` can be added. `buckets`
@@ -67,20 +67,20 @@ pub(super) fn common_layout(
     a: &Layout,
     b: &Layout,
     buckets: impl Iterator<Item = Bucket> + Clone,
-) -> (LayoutFit, Option<Layout>) {
+) -> (MergeOutcome, Option<Layout>) {
     use Layout::{Custom, Exponential, Free};
     match (a, b) {
-        (a, b) if a == b => (LayoutFit::Compatible, None),
+        (a, b) if a == b => (MergeOutcome::Compatible, None),
         (&Exponential { schema: a, zero: zero_a }, &Exponential { schema: b, zero: zero_b }) => {
             let zero = common_zero_threshold(zero_a, zero_b, buckets);
-            (LayoutFit::Compatible, Some(Exponential { schema: a.min(b), zero }))
+            (MergeOutcome::Compatible, Some(Exponential { schema: a.min(b), zero }))
         }
         (Custom(a), Custom(b)) => {
             let shared = a.iter().filter(|bound| b.contains(bound)).copied().collect();
-            (LayoutFit::Reconciled, Some(Custom(shared)))
+            (MergeOutcome::Reconciled, Some(Custom(shared)))
         }
-        (Free, _) | (_, Free) => (LayoutFit::Compatible, Some(Free)),
-        _ => (LayoutFit::Incompatible, None),
+        (Free, _) | (_, Free) => (MergeOutcome::Compatible, Some(Free)),
+        _ => (MergeOutcome::Incompatible, None),
     }
 }
 
@@ -95,6 +95,7 @@ fn common_zero_threshold(
     if first == second {
         return zero;
     }
+
     // For each bucket except the zero bucket, the distances of its two bounds from zero.
     let ends = buckets.filter(|bucket| !bucket.has_zero()).map(|bucket| {
         let (a, b) = (bucket.lower.abs(), bucket.upper.abs());

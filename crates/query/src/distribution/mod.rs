@@ -3,16 +3,16 @@
 //! All values are `f64`, so that histograms can be added, subtracted and scaled. The [`Layout`] of
 //! the buckets can be that of an HDR histogram, exponential, or a list of explicit bounds.
 
-mod detail;
 mod layout;
-mod spread;
+mod quantile;
 mod sum;
 mod trim;
+mod views;
 
-pub use detail::explicit_distribution;
 pub use layout::Layout;
-pub(crate) use layout::LayoutFit;
+pub(crate) use layout::MergeOutcome;
 pub(crate) use sum::HistogramSum;
+pub use views::explicit_distribution;
 
 use std::fmt;
 use std::sync::Arc;
@@ -59,8 +59,7 @@ pub struct Distribution {
     /// Whether this is a gauge histogram rather than a cumulative one.
     is_gauge: bool,
     /// A second set of buckets for the same values, if the histogram has both explicit bounds and
-    /// HDR buckets; see [`detail`]. Each set is called a view. The hidden view's own
-    /// `hidden_view` is always `None`.
+    /// HDR buckets; see [`views`]. A hidden view never has a hidden view itself.
     hidden_view: Option<Box<Distribution>>,
 }
 
@@ -82,17 +81,20 @@ impl Distribution {
     /// Overlapping buckets are merged. Empty buckets and buckets whose bounds are out of order are
     /// dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
-        let is_kept = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
+        let is_valid = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
         // Sources usually pass sorted, disjoint, non-empty buckets, which need no further work.
         // Check for that case first, with `&` instead of `&&` to avoid branches.
-        let (is_clean, _) =
-            buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, previous_upper), bucket| {
-                (is_clean & is_kept(bucket) & (previous_upper < bucket.lower), bucket.upper)
-            });
-        if is_clean {
+        let mut is_normalized = true;
+        let mut previous_upper = f64::NEG_INFINITY;
+        for bucket in &buckets {
+            is_normalized &= is_valid(bucket) & (previous_upper < bucket.lower);
+            previous_upper = bucket.upper;
+        }
+        if is_normalized {
             return Distribution { count, sum, buckets, ..Distribution::default() };
         }
-        buckets.retain(is_kept);
+
+        buckets.retain(is_valid);
         let ascending =
             |a: &Bucket, b: &Bucket| a.upper < b.lower || precedes(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {
@@ -108,7 +110,7 @@ impl Distribution {
 
     /// Creates a Prometheus native histogram with the given schema (−4 to 8).
     ///
-    /// `zero` is the threshold of the zero bucket, and `zeros` is its count. `positive` and
+    /// `zero` is the threshold of the zero bucket, and `zero_count` is its count. `positive` and
     /// `negative` contain pairs of a bucket index and a count. With schema 0, index 1 is the bucket
     /// from 1 to 2, or from −2 to −1.
     ///
@@ -121,25 +123,22 @@ impl Distribution {
         count: f64,
         sum: f64,
         schema: i32,
-        (zero, zeros): (f64, f64),
+        (zero, zero_count): (f64, f64),
         positive: impl IntoIterator<Item = (i32, f64)>,
         negative: impl IntoIterator<Item = (i32, f64)>,
     ) -> Self {
         let schema = schema.clamp(-4, 8);
-        let ends = |index: i32| {
-            [i64::from(index) - 1, i64::from(index)]
-                .map(|index| layout::exponential_bound(schema, index))
+        let to_bucket = |(index, count): (i32, f64)| Bucket {
+            lower: layout::exponential_bound(schema, i64::from(index) - 1),
+            upper: layout::exponential_bound(schema, i64::from(index)),
+            count,
         };
-        let positive = positive.into_iter().map(|(index, count)| {
-            let [lower, upper] = ends(index);
-            Bucket { lower, upper, count }
-        });
-        let negative = negative.into_iter().map(|(index, count)| {
-            let [near, far] = ends(index);
-            Bucket { lower: -far, upper: -near, count }
-        });
+        let negate =
+            |bucket: Bucket| Bucket { lower: -bucket.upper, upper: -bucket.lower, ..bucket };
+        let positive = positive.into_iter().map(to_bucket);
+        let negative = negative.into_iter().map(to_bucket).map(negate);
         let mut buckets: Vec<_> = negative.chain(positive).collect();
-        buckets.push(Bucket { lower: -zero, upper: zero, count: zeros });
+        buckets.push(Bucket { lower: -zero, upper: zero, count: zero_count });
         let layout = Layout::Exponential { schema, zero };
         Distribution { layout, ..Distribution::new(count, sum, buckets) }
     }
@@ -175,11 +174,12 @@ impl Distribution {
         let Some(explicit) = histogram.explicit() else {
             return Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets);
         };
+
         // Convert the cumulative counts to a count for each bucket.
-        let mut below = 0;
-        let cumulative = explicit.cumulative().iter().copied().chain([explicit.count()]);
-        let bucket_count = |upto: u64| upto.saturating_sub(std::mem::replace(&mut below, upto));
-        let counts: Vec<u64> = cumulative.map(bucket_count).collect();
+        let mut counts = [explicit.cumulative(), &[explicit.count()]].concat();
+        for index in (1..counts.len()).rev() {
+            counts[index] = counts[index].saturating_sub(counts[index - 1]);
+        }
         explicit_distribution(explicit.bounds(), &counts, explicit.sum(), buckets)
     }
 
@@ -237,7 +237,7 @@ impl Distribution {
     /// Adds `other` multiplied by `sign`. If the layouts are incompatible, switches to
     /// [`Layout::Free`], which is compatible with every layout.
     fn combine(&mut self, other: &Distribution, sign: f64) {
-        if self.merge(other, sign) == LayoutFit::Incompatible {
+        if self.merge(other, sign) == MergeOutcome::Incompatible {
             self.layout = Layout::Free;
             self.merge(other, sign);
         }
@@ -267,8 +267,8 @@ impl Distribution {
             hidden.divide(divisor);
         }
         if divisor == 0.0 {
-            let zeros = self.buckets.iter().find(|bucket| bucket.has_zero());
-            let count = zeros.map_or(f64::NAN, |bucket| bucket.count);
+            let zero_bucket = self.buckets.iter().find(|bucket| bucket.has_zero());
+            let count = zero_bucket.map_or(f64::NAN, |bucket| bucket.count);
             self.buckets.clear();
             if let Layout::Exponential { zero, .. } = self.layout {
                 self.buckets.push(Bucket { lower: -zero, upper: zero, count });
@@ -285,7 +285,7 @@ impl Distribution {
     }
 
     /// Adds `other` multiplied by `sign`. Does nothing if the layouts are incompatible.
-    pub(crate) fn merge(&mut self, other: &Distribution, sign: f64) -> LayoutFit {
+    pub(crate) fn merge(&mut self, other: &Distribution, sign: f64) -> MergeOutcome {
         if let Some(bounds) = self.shared_bounds(other) {
             return self.merge_views(other, sign, &bounds);
         }
@@ -294,35 +294,36 @@ impl Distribution {
     }
 
     /// Like [`Distribution::merge`], but ignores hidden views.
-    fn merge_visible(&mut self, other: &Distribution, sign: f64) -> LayoutFit {
-        let (fit, other_buckets) = layout::reconcile(self, other);
-        if fit == LayoutFit::Incompatible {
-            return fit;
+    fn merge_visible(&mut self, other: &Distribution, sign: f64) -> MergeOutcome {
+        let (outcome, other_buckets) = layout::reconcile(self, other);
+        if outcome == MergeOutcome::Incompatible {
+            return outcome;
         }
         self.count += sign * other.count;
         self.sum += sign * other.sum;
         let same = |(a, b): (&Bucket, &Bucket)| a.lower == b.lower && a.upper == b.upper;
         let is_same_length = self.buckets.len() == other_buckets.len();
         if is_same_length && self.buckets.iter().zip(&*other_buckets).all(same) {
-            for (mine, theirs) in self.buckets.iter_mut().zip(&*other_buckets) {
-                mine.count += sign * theirs.count;
+            for (existing, added) in self.buckets.iter_mut().zip(&*other_buckets) {
+                existing.count += sign * added.count;
             }
-            return fit;
+            return outcome;
         }
-        // Most buckets usually occur in both lists. The 8 leaves room for a few that do not.
+
+        // Most buckets usually occur in both lists. Allow for a few that do not.
         let mut merged = Vec::with_capacity(self.buckets.len().max(other_buckets.len()) + 8);
-        let mut mine = self.buckets.iter().peekable();
-        for theirs in &*other_buckets {
-            while let Some(earlier) = mine.next_if(|bucket| precedes(bucket, theirs)) {
+        let mut existing = self.buckets.iter().peekable();
+        for added in &*other_buckets {
+            while let Some(earlier) = existing.next_if(|bucket| precedes(bucket, added)) {
                 push_or_merge(&mut merged, *earlier);
             }
-            push_or_merge(&mut merged, Bucket { count: sign * theirs.count, ..*theirs });
+            push_or_merge(&mut merged, Bucket { count: sign * added.count, ..*added });
         }
-        for remaining in mine {
+        for remaining in existing {
             push_or_merge(&mut merged, *remaining);
         }
         self.buckets = merged;
-        fit
+        outcome
     }
 
     /// Returns `true` if a cumulative histogram was reset between `earlier` and `self`. A reset
@@ -349,7 +350,8 @@ impl Distribution {
                 true
             }
             (Exponential { .. }, Exponential { .. }) | (Custom(_), Custom(_)) => {
-                let (mut current, layout) = (self.clone(), &self.layout);
+                let mut current = self.clone();
+                let layout = &self.layout;
                 let (_, earlier_buckets) = layout::reconcile(&mut current, earlier);
                 // If the zero bucket had to be widened, its threshold lies inside a populated
                 // bucket. Prometheus treats that as a reset.

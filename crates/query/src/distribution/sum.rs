@@ -1,7 +1,7 @@
 //! Sums and means of histograms. Sums are compensated for rounding error, and means do not
 //! overflow.
 
-use super::layout::{self, LayoutFit};
+use super::layout::{self, MergeOutcome};
 use super::{Bucket, Distribution, Layout, overlap, precedes};
 use crate::functions::number::Sum;
 
@@ -50,17 +50,14 @@ impl BucketSum {
 impl HistogramSum {
     /// Starts a sum or, if `is_mean`, a mean.
     pub(crate) fn new(first: &Distribution, is_mean: bool) -> HistogramSum {
+        let scaling = Scaling { histograms: 0.0, factor: 1.0, magnitude: 0.0 };
         let mut total = HistogramSum {
             count: Sum::default(),
             sum: Sum::default(),
             buckets: Vec::new(),
             layout: first.layout.clone(),
             is_gauge: false,
-            mean_scaling: is_mean.then_some(Scaling {
-                histograms: 0.0,
-                factor: 1.0,
-                magnitude: 0.0,
-            }),
+            mean_scaling: is_mean.then_some(scaling),
             two_view_total: None,
         };
         total.add(first);
@@ -73,25 +70,27 @@ impl HistogramSum {
     }
 
     /// Adds a histogram, unless its layout is incompatible.
-    pub(crate) fn add(&mut self, other: &Distribution) -> LayoutFit {
+    pub(crate) fn add(&mut self, other: &Distribution) -> MergeOutcome {
         if self.two_view_total.is_none() && other.hidden_view.is_some() {
             let factor = self.mean_scaling.as_ref().map_or(1.0, |mean| mean.factor);
             self.two_view_total = Some(Box::new(self.divided(factor)));
         }
         if let Some(total) = &mut self.two_view_total {
-            let fit = total.merge(other, 1.0);
-            if fit != LayoutFit::Incompatible {
+            let outcome = total.merge(other, 1.0);
+            if outcome != MergeOutcome::Incompatible {
                 total.is_gauge |= other.is_gauge;
                 if let Some(mean) = &mut self.mean_scaling {
                     mean.histograms += 1.0;
                 }
             }
-            return fit;
+            return outcome;
         }
-        let all = self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
-        let (fit, common) = layout::common_layout(&self.layout, &other.layout, all);
-        if fit == LayoutFit::Incompatible {
-            return fit;
+
+        let buckets =
+            self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
+        let (outcome, common) = layout::common_layout(&self.layout, &other.layout, buckets);
+        if outcome == MergeOutcome::Incompatible {
+            return outcome;
         }
         if let Some(common) = common {
             let converted = std::mem::take(&mut self.buckets).into_iter().map(|existing| {
@@ -101,6 +100,7 @@ impl HistogramSum {
             self.buckets = merged(&[], converted);
             self.layout = common;
         }
+
         let factor = self.prepare_to_add(other);
         self.is_gauge |= other.is_gauge;
         self.count.add(other.count * factor);
@@ -111,8 +111,9 @@ impl HistogramSum {
             for (existing, added) in self.buckets.iter_mut().zip(&other.buckets) {
                 existing.count.add(added.count * factor);
             }
-            return fit;
+            return outcome;
         }
+
         let is_same_layout = self.layout == other.layout;
         let added = other.buckets.iter().map(|bucket| {
             let (lower, upper) = if is_same_layout {
@@ -123,7 +124,7 @@ impl HistogramSum {
             BucketSum { lower, upper, count: Sum::of([bucket.count * factor]) }
         });
         self.buckets = merged(&self.buckets, added);
-        fit
+        outcome
     }
 
     /// Prepares to add `next`, and returns the factor by which to multiply its counts and its sum.
@@ -187,7 +188,7 @@ fn merged(
     existing: &[BucketSum],
     added: impl ExactSizeIterator<Item = BucketSum>,
 ) -> Vec<BucketSum> {
-    // Most buckets usually occur in both sequences. The 8 leaves room for a few that do not.
+    // Most buckets usually occur in both sequences. Allow for a few that do not.
     let mut out: Vec<BucketSum> = Vec::with_capacity(existing.len().max(added.len()) + 8);
     let mut push = |next: BucketSum| match out.last_mut() {
         Some(last) if overlap(&last.bucket(), &next.bucket()) => {

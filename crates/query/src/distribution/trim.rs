@@ -11,15 +11,17 @@ impl Distribution {
     pub(crate) fn trimmed(&self, threshold: f64, keeps_below: bool) -> Distribution {
         let mut trimmed = self.clone();
         trimmed.compact();
-        let (mut count, mut sum, mut has_changed) = (0.0, 0.0, false);
+        let mut count = 0.0;
+        let mut sum = 0.0;
+        let mut has_changed = false;
         for bucket in &mut trimmed.buckets {
-            let (share, value) = self.share_and_mean_kept(bucket, threshold, keeps_below);
-            has_changed |= share != 1.0;
-            if share == 0.0 {
+            let (fraction, value) = self.trim_bucket(bucket, threshold, keeps_below);
+            has_changed |= fraction != 1.0;
+            if fraction == 0.0 {
                 bucket.count = 0.0;
                 continue;
             }
-            bucket.count *= share;
+            bucket.count *= fraction;
             count += bucket.count;
             sum += bucket.count * value;
         }
@@ -32,12 +34,7 @@ impl Distribution {
 
     /// Returns the fraction of a bucket's observations that remain after trimming, and an estimate
     /// of their mean value.
-    fn share_and_mean_kept(
-        &self,
-        bucket: &Bucket,
-        threshold: f64,
-        keeps_below: bool,
-    ) -> (f64, f64) {
+    fn trim_bucket(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
         let is_geometric = self.is_exponential(bucket);
         let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
         let (lower, upper) = if is_zero_bucket {
@@ -45,6 +42,7 @@ impl Distribution {
         } else {
             (bucket.lower, bucket.upper)
         };
+
         // The zero bucket is the bucket of an exponential layout that contains zero. If its width
         // is 0, Prometheus removes it in `</ 0`, but keeps it in `>/ 0`.
         let is_zero_bucket_removed = is_zero_bucket && keeps_below && threshold <= lower;
@@ -68,8 +66,8 @@ impl Distribution {
         };
         let scale = |value: f64| if is_geometric { value.abs().log2() } else { value };
         let (from, to) = if keeps_below { (lower, threshold) } else { (threshold, upper) };
-        let share = (scale(to) - scale(from)) / (scale(upper) - scale(lower));
-        (share, midpoint(from, to, is_geometric))
+        let fraction = (scale(to) - scale(from)) / (scale(upper) - scale(lower));
+        (fraction, midpoint(from, to, is_geometric))
     }
 
     /// Returns the bounds of the zero bucket. If all other observations have the same sign, the

@@ -11,7 +11,7 @@ const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 pub(crate) type Field = fn(i64, DateTime) -> i64;
 
 /// Looks up a date or time function by its PromQL name.
-pub(crate) fn named(name: &str) -> Option<Field> {
+pub(crate) fn from_name(name: &str) -> Option<Field> {
     Some(match name {
         "days_in_month" => |_, time| time.days_in_month().into(),
         "day_of_month" => |_, time| time.day().into(),

@@ -6,12 +6,12 @@
 use super::label::text;
 use super::number::invalid_quantile;
 use super::{Body, Function, map_to_floats};
+use crate::annotations::Annotator;
+use crate::ast::Node;
 use crate::distribution::Distribution;
 use crate::error::Result;
-use crate::eval::Evaluation;
+use crate::eval::Evaluator;
 use crate::labels::{BUCKET_BOUND, Labels};
-use crate::notes::NoteWriter;
-use crate::plan::Node;
 use crate::value::{Point, Points, Sample, StepSeries, group_series, merge_duplicates};
 use tachometer_engine::naming::canonical_bound;
 
@@ -35,18 +35,18 @@ struct Histograms<'a> {
     native: Vec<StepSeries>,
     /// The labels of each classic histogram, without `le`, and its buckets at each step.
     classic: Vec<(Labels, Vec<Vec<ClassicBucket>>)>,
-    notes: NoteWriter<'a>,
+    annotator: Annotator<'a>,
 }
 
 impl<'a> Histograms<'a> {
     /// Evaluates `arg` and collects its histograms, ignoring other series. If a native and a
     /// classic histogram have the same labels at a step, both are ignored at that step.
-    fn collect_from(evaluation: &mut Evaluation<'a>, arg: &Node) -> Result<Self> {
-        let mut vector = evaluation.vector(arg)?;
-        let notes = evaluation.notes_at(arg.position());
+    fn collect_from(evaluator: &mut Evaluator<'a>, arg: &Node) -> Result<Self> {
+        let mut vector = evaluator.vector(arg)?;
+        let annotator = evaluator.annotator(arg.position());
         for series in &vector {
             let is_float = |point: &Point| point.value.as_float().is_some();
-            if evaluation.notes.is_collecting()
+            if evaluator.annotations.is_collecting()
                 && upper_bound(&series.labels).is_none()
                 && series.points.iter().any(is_float)
             {
@@ -55,23 +55,24 @@ impl<'a> Histograms<'a> {
                     series.labels.get(BUCKET_BOUND).unwrap_or_default()
                 );
                 match series.labels.metric() {
-                    Some(_) => notes.warn_about(&series.labels, &message),
-                    None => notes.warn(message),
+                    Some(_) => annotator.warn_about(&series.labels, &message),
+                    None => annotator.warn(message),
                 }
             }
         }
+
         // Group by all labels except `le`. That includes the name, so different metrics stay
         // separate.
         let has_bound = |labels: &Labels| upper_bound(labels).is_some();
         let groups =
-            group_series(&evaluation.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
+            group_series(&evaluator.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
         let mut classic = Vec::new();
         for (labels, members) in groups {
-            let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.list_per_step()?;
+            let mut by_step: Vec<Vec<ClassicBucket>> = evaluator.list_per_step()?;
             for series in members.into_iter().map(|index| &vector[index]) {
-                evaluation.count_work(series.points.len())?;
+                evaluator.count_work(series.points.len())?;
                 // The lists grow by doubling, so each bucket is charged twice its size.
-                evaluation.request.charge(2 * series.points.len() * size_of::<ClassicBucket>())?;
+                evaluator.request.charge(2 * series.points.len() * size_of::<ClassicBucket>())?;
                 let upper = upper_bound(&series.labels).unwrap_or(f64::NAN);
                 for point in &series.points {
                     if let Sample::Float(count) = point.value {
@@ -81,6 +82,7 @@ impl<'a> Histograms<'a> {
             }
             classic.push((labels, by_step));
         }
+
         for series in &mut vector {
             series.points.retain(|point| point.value.as_histogram().is_some());
             if series.points.is_empty() {
@@ -92,12 +94,12 @@ impl<'a> Histograms<'a> {
                 let has_both_forms = !std::mem::take(&mut by_step[point.step as usize]).is_empty();
                 if has_both_forms {
                     let message = "vector contains a mix of classic and native histograms";
-                    notes.warn_about(labels, message);
+                    annotator.warn_about(labels, message);
                 }
                 !has_both_forms
             });
         }
-        Ok(Histograms { native: vector, classic, notes })
+        Ok(Histograms { native: vector, classic, annotator })
     }
 
     /// Maps each histogram to a float, with the closure for its kind. Both closures receive the
@@ -105,23 +107,23 @@ impl<'a> Histograms<'a> {
     /// returned by [`normalize`].
     fn map_to_floats(
         &self,
-        evaluation: &mut Evaluation<'_>,
+        evaluator: &mut Evaluator<'_>,
         native: impl Fn(usize, &Distribution) -> f64,
         classic: impl Fn(usize, &[ClassicBucket], Option<f64>) -> f64,
     ) -> Result<Vec<StepSeries>> {
         let mut out = Vec::new();
         for (labels, by_step) in &self.classic {
             let mut points = Points::new();
-            for (step, buckets) in by_step.iter().enumerate().filter(|(_, all)| !all.is_empty()) {
+            for (step, buckets) in by_step.iter().enumerate().filter(|(_, list)| !list.is_empty()) {
                 let mut buckets = buckets.clone();
                 let (total, was_corrected) = normalize(&mut buckets);
                 if was_corrected {
-                    self.notes.inform_about(labels, NOT_MONOTONIC);
+                    self.annotator.inform_about(labels, NOT_MONOTONIC);
                 }
                 points.push(Point::float(step, classic(step, &buckets, total)));
             }
             let series = StepSeries { labels: labels.without_name(), points };
-            evaluation.push_series(&mut out, series)?;
+            evaluator.push_series(&mut out, series)?;
         }
         let to_float = |step, value: &Sample| Some(native(step, value.as_histogram()?));
         out.extend(map_to_floats(self.native.clone(), to_float)?);
@@ -132,30 +134,31 @@ impl<'a> Histograms<'a> {
     /// `q_node` is its expression, whose position is used in warnings.
     fn quantiles(
         &self,
-        evaluation: &mut Evaluation<'_>,
+        evaluator: &mut Evaluator<'_>,
         q: &[f64],
         q_node: &Node,
     ) -> Result<Vec<StepSeries>> {
-        evaluation.notes_at(q_node.position().or(self.notes.position)).warn_if_invalid_quantile(q);
+        evaluator
+            .annotator(q_node.position().or(self.annotator.position))
+            .warn_if_invalid_quantile(q);
         for (labels, step, histogram) in self.native_with_nan() {
             let result = if histogram.quantile(q[step]).is_nan() { "NaN" } else { "skewed higher" };
             let message = "input to histogram_quantile has NaN observations, result is";
-            self.notes.inform_about(labels, format_args!("{message} {result}"));
+            self.annotator.inform_about(labels, format_args!("{message} {result}"));
         }
-        // Prometheus 2, which `left_open` being off selects, always interpolates linearly.
-        let is_prometheus_2 = !evaluation.settings.left_open;
-        let native = |step: usize, histogram: &Distribution| {
-            histogram.quantile_with(q[step], is_prometheus_2)
-        };
+
+        let is_linear = evaluator.settings.is_prometheus_2();
+        let native =
+            |step: usize, histogram: &Distribution| histogram.quantile_with(q[step], is_linear);
         let classic = |step: usize, buckets: &[_], total| classic_quantile(q[step], buckets, total);
-        self.map_to_floats(evaluation, native, classic)
+        self.map_to_floats(evaluator, native, classic)
     }
 
     /// Returns the native histograms that have NaN observations, with their labels and steps.
     fn native_with_nan(&self) -> impl Iterator<Item = (&Labels, usize, &Distribution)> {
         self.native.iter().flat_map(|series| {
             series.points.iter().filter_map(|point| {
-                let histogram = point.value.as_histogram().filter(|all| all.has_nan())?;
+                let histogram = point.value.as_histogram().filter(|value| value.has_nan())?;
                 Some((&series.labels, point.step as usize, &**histogram))
             })
         })
@@ -163,25 +166,26 @@ impl<'a> Histograms<'a> {
 }
 
 /// Evaluates `histogram_quantile`.
-pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let q = evaluation.scalar(&args[0])?;
+pub(crate) fn quantile(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let q = evaluator.scalar(&args[0])?;
     // If the argument is a range function such as `rate`, pass the quantile on to it. It then
     // shrinks each histogram to one bucket, so that the buckets of all series and steps are never
     // in memory together.
     if matches!(args[1].bare(), Node::Call(_, Function { body: Body::Range(_), .. }, _)) {
-        evaluation.quantiles = Some(q.clone());
+        evaluator.quantiles = Some(q.clone());
     }
-    let histograms = Histograms::collect_from(evaluation, &args[1])?;
-    histograms.quantiles(evaluation, &q, &args[0])
+    let histograms = Histograms::collect_from(evaluator, &args[1])?;
+    histograms.quantiles(evaluator, &q, &args[0])
 }
 
 /// Evaluates `histogram_quantiles`, which labels each result with its quantile.
-pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let (histograms, mut out) = (Histograms::collect_from(evaluation, &args[0])?, Vec::new());
+pub(crate) fn quantiles(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let histograms = Histograms::collect_from(evaluator, &args[0])?;
+    let mut out = Vec::new();
     for arg in &args[2..] {
-        let q = evaluation.scalar(arg)?;
+        let q = evaluator.scalar(arg)?;
         let label = canonical_bound(q.first().copied().unwrap_or(f64::NAN));
-        for series in histograms.quantiles(evaluation, &q, arg)? {
+        for series in histograms.quantiles(evaluator, &q, arg)? {
             out.push(StepSeries { labels: series.labels.with(text(&args[1]), &label), ..series });
         }
     }
@@ -189,18 +193,18 @@ pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Resul
 }
 
 /// Evaluates `histogram_fraction`.
-pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let (from, to) = (evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?);
-    let histograms = Histograms::collect_from(evaluation, &args[2])?;
+pub(crate) fn fraction(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let (from, to) = (evaluator.scalar(&args[0])?, evaluator.scalar(&args[1])?);
+    let histograms = Histograms::collect_from(evaluator, &args[2])?;
     for (labels, ..) in histograms.native_with_nan() {
         let message = "input to histogram_fraction has NaN observations, which are excluded from \
                        all fractions";
-        histograms.notes.inform_about(labels, message);
+        histograms.annotator.inform_about(labels, message);
     }
     let native = |step: usize, histogram: &Distribution| histogram.fraction(from[step], to[step]);
     let classic =
         |step: usize, buckets: &[_], total| classic_fraction(from[step], to[step], buckets, total);
-    histograms.map_to_floats(evaluation, native, classic)
+    histograms.map_to_floats(evaluator, native, classic)
 }
 
 /// Sorts buckets, merges buckets with equal bounds, and raises any cumulative count that is lower
@@ -213,14 +217,15 @@ fn normalize(buckets: &mut Vec<ClassicBucket>) -> (Option<f64>, bool) {
     if buckets.last().is_none_or(|last| last.upper != f64::INFINITY) {
         return (None, false);
     }
-    buckets.dedup_by(|later, kept| {
-        let same = later.upper == kept.upper;
-        if same {
-            kept.count += later.count;
+    buckets.dedup_by(|later, earlier| {
+        let is_duplicate = later.upper == earlier.upper;
+        if is_duplicate {
+            earlier.count += later.count;
         }
-        same
+        is_duplicate
     });
-    let (mut previous, mut was_corrected) = (buckets[0].count, false);
+    let mut previous = buckets[0].count;
+    let mut was_corrected = false;
     for ClassicBucket { count, .. } in &mut buckets[1..] {
         let is_rounding_error = (*count - previous).abs() < 1e-12 * (count.abs() + previous.abs());
         if is_rounding_error || *count < previous {
@@ -237,7 +242,7 @@ fn classic_quantile(q: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f6
     if !(0.0..=1.0).contains(&q) {
         return invalid_quantile(q);
     }
-    let Some(total) = total.filter(|_| buckets.len() >= 2) else { return f64::NAN };
+    let (Some(total), 2..) = (total, buckets.len()) else { return f64::NAN };
     let rank = q * total;
     let last = buckets.len() - 1;
     // NaN counts, and the NaN rank that results from them, match no bucket.
@@ -265,6 +270,7 @@ fn classic_fraction(lower: f64, upper: f64, buckets: &[ClassicBucket], total: Op
     if lower >= upper {
         return 0.0;
     }
+
     // Counts the observations below `value` by linear interpolation. The first bucket starts at
     // zero if its upper bound is positive, and otherwise at −∞. A bucket with an infinite bound
     // cannot be interpolated, so all its observations are taken to lie at that bound.

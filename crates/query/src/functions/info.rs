@@ -1,12 +1,13 @@
 //! The PromQL function `info`, which adds the labels of info metrics such as `target_info` to the
 //! series of the same target. A target is identified by its `instance` and `job` labels.
 
+use crate::ast::{Node, Selector};
 use crate::error::{QueryError, Result};
-use crate::eval::Evaluation;
+use crate::eval::Evaluator;
 use crate::labels::{Labels, METRIC_NAME};
 use crate::matcher::{MatchOp, Matcher};
-use crate::plan::{Node, Selector};
-use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates};
+use crate::select::SampleField;
+use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates, sort_points};
 use std::collections::HashMap;
 
 /// The labels that identify a target.
@@ -16,8 +17,8 @@ const IDENTIFYING_LABELS: [&str; 2] = ["instance", "job"];
 const DEFAULT_INFO_METRIC: &str = "target_info";
 
 /// Evaluates `info`. The optional second argument selects the info metrics and the labels to add.
-pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let base = evaluation.vector(&args[0])?;
+pub(crate) fn info(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let base = evaluator.vector(&args[0])?;
     let (name_matchers, label_matchers) = match args.get(1).map(Node::bare) {
         Some(Node::Selector(selector)) if !selector.or_matchers.is_empty() => {
             let reason =
@@ -25,8 +26,7 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
             return Err(QueryError::invalid(reason));
         }
         Some(Node::Selector(selector)) => {
-            let all = selector.matchers.iter().cloned();
-            all.partition(|matcher| matcher.name() == METRIC_NAME)
+            selector.matchers.iter().cloned().partition(|matcher| matcher.name() == METRIC_NAME)
         }
         Some(_) => {
             let reason = "the second argument of info() must be label matchers in braces, such as {data=~\".+\"}";
@@ -38,13 +38,14 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
     let is_info = |labels: &Labels| name_matchers.iter().all(|matcher| matcher.matches(labels));
     let matchers = name_matchers.iter().chain(&label_matchers).cloned().collect();
     let selector = Selector { matchers, ..Selector::default() };
-    let infos = load_infos(evaluation, &selector)?;
+    let infos = load_infos(evaluator, &selector)?;
+
     let mut vector: HashMap<Labels, Points> = HashMap::new();
     for series in base {
         // A series of a selected info metric is passed through unchanged.
         let is_info_series = is_info(&series.labels);
         for point in series.points {
-            evaluation.count_work(1)?;
+            evaluator.count_work(1)?;
             let labels = if is_info_series {
                 Some(series.labels.clone())
             } else {
@@ -53,18 +54,15 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
             };
             let Some(labels) = labels else { continue };
             let points = vector.entry(labels).or_default();
-            evaluation.push_point(points, point.step as usize, point.value)?;
+            evaluator.push_point(points, point.step as usize, point.value)?;
         }
     }
+
     let mut vector: Vec<_> =
         vector.into_iter().map(|(labels, points)| StepSeries { labels, points }).collect();
     vector.sort_by(|a, b| a.labels.cmp(&b.labels));
-    for series in vector.iter_mut() {
-        series.points.sort_by_key(|point| point.step);
-    }
-    if vector.iter().any(|series| series.points.windows(2).any(|pair| pair[0].step == pair[1].step))
-    {
-        return Err(crate::value::duplicate_labels_error());
+    for series in &mut vector {
+        sort_points(&mut series.points)?;
     }
     merge_duplicates(vector)
 }
@@ -91,22 +89,23 @@ fn target(labels: &Labels) -> [String; 2] {
 /// that series' sample in seconds.
 type Infos = HashMap<(u32, [String; 2]), Vec<(Labels, f64)>>;
 
-fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<Infos> {
-    // The selector is evaluated twice: here for its values (`false`), to reject histograms, and
-    // below for its timestamps (`true`), to find the newest series.
-    let values = evaluation.instant(selector, false)?;
+fn load_infos(evaluator: &mut Evaluator<'_>, selector: &Selector) -> Result<Infos> {
+    let values = evaluator.instant_selector(selector, SampleField::Value)?;
     let is_float = |point: &Point| point.value.as_float().is_some();
     if !values.iter().flat_map(|series| &series.points).all(is_float) {
         return Err(QueryError::execution(
             "an info metric must have float samples, not histograms",
         ));
     }
+
     let mut infos = Infos::new();
-    for StepSeries { labels, points } in evaluation.instant(selector, true)? {
+    for StepSeries { labels, points } in
+        evaluator.instant_selector(selector, SampleField::Timestamp)?
+    {
         let target = target(&labels);
         for Point { step, value } in points {
             let Sample::Float(time) = value else { continue };
-            evaluation.request.charge(labels.bytes())?;
+            evaluator.request.charge(labels.bytes())?;
             let newest = infos.entry((step, target.clone())).or_default();
             match newest.iter_mut().find(|(other, _)| other.metric() == labels.metric()) {
                 Some((other, other_time)) if *other_time == time => {

@@ -1,10 +1,10 @@
 //! Functions that change labels or sort by them, and the result of `absent`.
 
+use crate::ast::Node;
 use crate::error::{QueryError, Result};
-use crate::eval::Evaluation;
+use crate::eval::Evaluator;
 use crate::labels::{Labels, is_metadata};
 use crate::matcher::{MatchOp, anchored_regex};
-use crate::plan::Node;
 use crate::request::Request;
 use crate::value::{Point, Points, StepSeries, merge_duplicates};
 use std::cmp::Ordering;
@@ -26,11 +26,11 @@ fn check_name(name: &str, role: &str, function: &str) -> Result<()> {
 }
 
 /// Warns that sorting has no effect in a range query.
-pub(super) fn warn_if_range_query(evaluation: &Evaluation<'_>, args: &[Node]) {
-    if evaluation.step_ms > 0 {
+pub(super) fn warn_if_range_query(evaluator: &Evaluator<'_>, args: &[Node]) {
+    if evaluator.step_ms > 0 {
         let message =
             "sort is ineffective for range queries since results are always ordered by labels";
-        evaluation.notes_at(args[0].position()).warn(message);
+        evaluator.annotator(args[0].position()).warn(message);
     }
 }
 
@@ -48,25 +48,25 @@ fn set_label(request: &Request, labels: &Labels, name: &str, value: &str) -> Res
 }
 
 /// Evaluates `label_replace`.
-pub(crate) fn replace(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let mut vector = evaluation.vector(&args[0])?;
+pub(crate) fn replace(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let mut vector = evaluator.vector(&args[0])?;
     let [destination, replacement, source, pattern] = [1, 2, 3, 4].map(|index| text(&args[index]));
     let (regex, _) = anchored_regex(pattern)?;
     check_name(destination, "destination", "label_replace")?;
     for series in &mut vector {
-        evaluation.count_work(1)?;
+        evaluator.count_work(1)?;
         if let Some(captures) = regex.captures(series.labels.get(source).unwrap_or_default()) {
             let mut value = String::new();
             captures.expand(replacement, &mut value);
-            series.labels = set_label(&evaluation.request, &series.labels, destination, &value)?;
+            series.labels = set_label(&evaluator.request, &series.labels, destination, &value)?;
         }
     }
     merge_duplicates(vector)
 }
 
 /// Evaluates `label_join`.
-pub(crate) fn join(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let mut vector = evaluation.vector(&args[0])?;
+pub(crate) fn join(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let mut vector = evaluator.vector(&args[0])?;
     let (destination, separator) = (text(&args[1]), text(&args[2]));
     let names: Vec<_> = args[3..].iter().map(text).collect();
     for name in &names {
@@ -74,22 +74,22 @@ pub(crate) fn join(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
     }
     check_name(destination, "destination", "label_join")?;
     for series in &mut vector {
-        evaluation.count_work(1)?;
+        evaluator.count_work(1)?;
         let values = names.iter().map(|name| series.labels.get(name).unwrap_or_default());
         let value = values.collect::<Vec<_>>().join(separator);
-        series.labels = set_label(&evaluation.request, &series.labels, destination, &value)?;
+        series.labels = set_label(&evaluator.request, &series.labels, destination, &value)?;
     }
     merge_duplicates(vector)
 }
 
 /// Evaluates `sort_by_label` and `sort_by_label_desc`, which only affect instant queries.
 pub(crate) fn sort_by_label(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     args: &[Node],
     descending: bool,
 ) -> Result<Vec<StepSeries>> {
-    let mut vector = evaluation.vector(&args[0])?;
-    warn_if_range_query(evaluation, args);
+    let mut vector = evaluator.vector(&args[0])?;
+    warn_if_range_query(evaluator, args);
     let names: Vec<_> = args[1..].iter().map(text).collect();
     let ascending = |a: &StepSeries, b: &StepSeries| {
         let by_label = names.iter().map(|name| {
@@ -98,8 +98,8 @@ pub(crate) fn sort_by_label(
         });
         by_label.fold(Ordering::Equal, Ordering::then).then_with(|| a.labels.cmp(&b.labels))
     };
-    if evaluation.steps.count == 1 {
-        evaluation.count_work(vector.len())?;
+    if evaluator.steps.count == 1 {
+        evaluator.count_work(vector.len())?;
         vector.sort_by(|a, b| if descending { ascending(b, a) } else { ascending(a, b) });
     }
     Ok(vector)
@@ -109,9 +109,7 @@ pub(crate) fn sort_by_label(
 /// `n10`.
 fn natural_cmp(mut a: &str, mut b: &str) -> Ordering {
     while !a.is_empty() && !b.is_empty() {
-        let (left, right);
-        (left, a) = split_run(a);
-        (right, b) = split_run(b);
+        let (left, right) = (take_run(&mut a), take_run(&mut b));
         let is_number = |run: &str| run.starts_with(|first: char| first.is_ascii_digit());
         let order = if is_number(left) && is_number(right) {
             let [left, right] = [left, right].map(|run| run.trim_start_matches('0'));
@@ -127,12 +125,13 @@ fn natural_cmp(mut a: &str, mut b: &str) -> Ordering {
     a.len().cmp(&b.len())
 }
 
-/// Splits off the leading run of digits, or of non-digits.
-fn split_run(text: &str) -> (&str, &str) {
-    let is_digit = |byte: &u8| byte.is_ascii_digit();
-    let starts_with_digit = text.as_bytes().first().is_some_and(is_digit);
+/// Removes and returns the leading run of digits, or of non-digits.
+fn take_run<'a>(text: &mut &'a str) -> &'a str {
+    let starts_with_digit = text.as_bytes().first().is_some_and(u8::is_ascii_digit);
     let end = text.bytes().position(|byte| byte.is_ascii_digit() != starts_with_digit);
-    text.split_at(end.unwrap_or(text.len()))
+    let (run, rest) = text.split_at(end.unwrap_or(text.len()));
+    *text = rest;
+    run
 }
 
 /// Returns the result of `absent`: a series that is 1 at each step where `node` has no series.
@@ -153,6 +152,7 @@ pub(crate) fn absent_labels(node: &Node) -> Labels {
     let (Node::Selector(selector) | Node::Matrix(selector, _)) = node.bare() else {
         return Labels::empty();
     };
+
     // A selector with `or` alternatives has no single set of labels.
     if !selector.or_matchers.is_empty() {
         return Labels::empty();

@@ -1,13 +1,13 @@
 //! Functions that apply to each float sample independently.
 
-use super::number::{larger, smaller};
+use super::number::{go_max, go_min};
 
 /// A function of a sample's value and up to two further arguments, such as the limits of `clamp`.
 /// An omitted argument is 1. The function returns `None` to drop the sample.
 pub(crate) type MathFunction = fn(f64, [f64; 2]) -> Option<f64>;
 
 /// Looks up a function by its PromQL name.
-pub(crate) fn named(name: &str) -> Option<MathFunction> {
+pub(crate) fn from_name(name: &str) -> Option<MathFunction> {
     Some(match name {
         "abs" => |value, _| Some(value.abs()),
         "acos" => |value, _| Some(value.acos()),
@@ -18,10 +18,10 @@ pub(crate) fn named(name: &str) -> Option<MathFunction> {
         "atanh" => |value, _| Some(value.atanh()),
         "ceil" => |value, _| Some(value.ceil()),
         "clamp" => |value, [min, max]| {
-            if max < min { None } else { Some(larger(min, smaller(max, value))) }
+            if max < min { None } else { Some(go_max(min, go_min(max, value))) }
         },
-        "clamp_max" => |value, [max, _]| Some(smaller(max, value)),
-        "clamp_min" => |value, [min, _]| Some(larger(min, value)),
+        "clamp_max" => |value, [max, _]| Some(go_min(max, value)),
+        "clamp_min" => |value, [min, _]| Some(go_max(min, value)),
         "cos" => |value, _| Some(value.cos()),
         "cosh" => |value, _| Some(value.cosh()),
         "deg" => |value, _| Some(value * 180.0 / std::f64::consts::PI),

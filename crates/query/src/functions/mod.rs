@@ -1,7 +1,7 @@
-//! The function table: [`Function::named`] gives each function's parameters and implementation.
+//! The function table: [`Function::from_name`] gives each function's parameters and implementation.
 
+mod boundary;
 mod calendar;
-mod ends;
 mod histogram;
 mod info;
 pub(crate) mod label;
@@ -12,10 +12,11 @@ pub(crate) mod range;
 pub(crate) mod rate;
 pub(crate) mod window;
 
+use super::ast::{HistogramNeeds, Node, Position, Type};
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
-use super::eval::Evaluation;
-use super::plan::{HistogramNeeds, Node, Position, Type};
+use super::eval::Evaluator;
+use super::select::SampleField;
 use super::value::{Sample, StepSeries, Value, merge_duplicates};
 
 /// The signature and implementation of a PromQL function.
@@ -31,7 +32,7 @@ pub struct Function {
     pub(crate) body: Body,
 }
 
-/// Every name that [`Function::named`] accepts.
+/// Every name that [`Function::from_name`] accepts.
 const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atanh avg_over_time ceil changes clamp clamp_max clamp_min cos \
     cosh count_over_time day_of_month day_of_week day_of_year days_in_month deg delta deriv double_exponential_smoothing end exp \
     first_over_time floor histogram_avg histogram_count histogram_fraction histogram_quantile histogram_quantiles histogram_stddev \
@@ -43,21 +44,11 @@ const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atan
 
 /// The functions that require the experimental dialect. Other functions that are experimental in
 /// Prometheus are always allowed, for compatibility with earlier releases of this crate.
-pub(crate) const EXPERIMENTAL: [&str; 10] = [
-    "end",
-    "histogram_quantiles",
-    "info",
-    "integral",
-    "max_of",
-    "min_of",
-    "range",
-    "start",
-    "start_timestamp",
-    "step",
-];
+const EXPERIMENTAL_NAMES: &str =
+    "end histogram_quantiles info integral max_of min_of range start start_timestamp step";
 
 /// The implementation of a function that receives its arguments as unevaluated expressions.
-type EvalFn<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
+type EvalFn<T> = fn(&mut Evaluator<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
 #[derive(Clone, Copy, Debug)]
@@ -85,8 +76,12 @@ impl Function {
         NAMES.split_ascii_whitespace()
     }
 
+    pub(crate) fn is_experimental(name: &str) -> bool {
+        EXPERIMENTAL_NAMES.split_ascii_whitespace().any(|candidate| candidate == name)
+    }
+
     /// Looks up a function by name.
-    pub(crate) fn named(name: &str) -> Option<Function> {
+    pub(crate) fn from_name(name: &str) -> Option<Function> {
         use Type::{Matrix, Scalar, Text, Vector};
         let new = |parameters: &'static [Type], body| Function {
             position: Position::default(),
@@ -99,7 +94,8 @@ impl Function {
         let variadic =
             |parameters, body| Function { is_variadic: true, ..vector(parameters, body) };
         let histogram = |to_float| new(&[Vector], Body::Histogram(to_float));
-        if let Some(function) = range::named(name) {
+
+        if let Some(function) = range::from_name(name) {
             let parameters: &[Type] = match name {
                 "predict_linear" | "integral" => &[Matrix, Scalar],
                 "holt_winters" | "double_exponential_smoothing" => &[Matrix, Scalar, Scalar],
@@ -109,7 +105,7 @@ impl Function {
             let required = if name == "integral" { 1 } else { parameters.len() };
             return Some(Function { required, ..new(parameters, Body::Range(function)) });
         }
-        if let Some(function) = math::named(name) {
+        if let Some(function) = math::from_name(name) {
             let (parameters, required): (&[Type], _) = match name {
                 "round" => (&[Vector, Scalar], 1),
                 "clamp" => (&[Vector, Scalar, Scalar], 3),
@@ -118,9 +114,10 @@ impl Function {
             };
             return Some(Function { required, ..new(parameters, Body::Math(function)) });
         }
-        if let Some(field) = calendar::named(name) {
+        if let Some(field) = calendar::from_name(name) {
             return Some(Function { required: 0, ..new(&[Vector], Body::Time(field)) });
         }
+
         let by_label = |sort| Function { required: 1, ..variadic(&[Vector, Text], sort) };
         let nullary = |body| new(&[], Body::Scalar(body));
         Some(match name {
@@ -142,28 +139,28 @@ impl Function {
                 Function { required: 3, ..variadic(&[Vector, Text, Text, Text], label::join) }
             }
             "label_replace" => vector(&[Vector, Text, Text, Text, Text], label::replace),
-            "max_of" => new(&[Scalar, Scalar], Body::Pair(number::larger)),
-            "min_of" => new(&[Scalar, Scalar], Body::Pair(number::smaller)),
-            "pi" => nullary(|e, _| Ok(vec![std::f64::consts::PI; e.steps.count])),
-            "start" => nullary(|e, _| Ok(vec![e.start_ms as f64 / 1000.0; e.steps.count])),
-            "end" => nullary(|e, _| Ok(vec![e.end_ms as f64 / 1000.0; e.steps.count])),
+            "max_of" => new(&[Scalar, Scalar], Body::Pair(number::go_max)),
+            "min_of" => new(&[Scalar, Scalar], Body::Pair(number::go_min)),
+            "pi" => nullary(|ev, _| Ok(vec![std::f64::consts::PI; ev.steps.count])),
+            "start" => nullary(|ev, _| Ok(vec![ev.start_ms as f64 / 1000.0; ev.steps.count])),
+            "end" => nullary(|ev, _| Ok(vec![ev.end_ms as f64 / 1000.0; ev.steps.count])),
             "range" => {
-                nullary(|e, _| Ok(vec![(e.end_ms - e.start_ms) as f64 / 1000.0; e.steps.count]))
+                nullary(|ev, _| Ok(vec![(ev.end_ms - ev.start_ms) as f64 / 1000.0; ev.steps.count]))
             }
-            "step" => nullary(|e, _| Ok(vec![e.step_ms as f64 / 1000.0; e.steps.count])),
+            "step" => nullary(|ev, _| Ok(vec![ev.step_ms as f64 / 1000.0; ev.steps.count])),
             "scalar" => new(&[Vector], Body::Scalar(scalar)),
             // The last argument of both sorting functions is `descending`.
-            "sort" => vector(&[Vector], |e, args| sort_by_value(e, args, false)),
-            "sort_desc" => vector(&[Vector], |e, args| sort_by_value(e, args, true)),
-            "sort_by_label" => by_label(|e, args| label::sort_by_label(e, args, false)),
-            "sort_by_label_desc" => by_label(|e, args| label::sort_by_label(e, args, true)),
+            "sort" => vector(&[Vector], |ev, args| sort_by_value(ev, args, false)),
+            "sort_desc" => vector(&[Vector], |ev, args| sort_by_value(ev, args, true)),
+            "sort_by_label" => by_label(|ev, args| label::sort_by_label(ev, args, false)),
+            "sort_by_label_desc" => by_label(|ev, args| label::sort_by_label(ev, args, true)),
             // Start times are not recorded, so the result is empty, as in a Prometheus that does
             // not store them.
             "start_timestamp" => vector(&[Vector], |_, _| Ok(Vec::new())),
-            "time" => nullary(|e, _| Ok(e.steps.seconds().collect())),
+            "time" => nullary(|ev, _| Ok(ev.steps.seconds().collect())),
             "timestamp" => vector(&[Vector], timestamp),
             "vector" => {
-                vector(&[Scalar], |e, args| Ok(vec![StepSeries::unlabelled(e.scalar(&args[0])?)]))
+                vector(&[Scalar], |ev, args| Ok(vec![StepSeries::unlabelled(ev.scalar(&args[0])?)]))
             }
             _ => return None,
         })
@@ -189,7 +186,7 @@ impl Function {
         if args.len() < required || (args.len() > types.len() && !is_variadic) {
             let expected = match (is_variadic, types.len()) {
                 (true, _) => format!("{required} or more"),
-                (false, most) if most > required => format!("{required} to {most}"),
+                (false, max) if max > required => format!("{required} to {max}"),
                 (false, _) => required.to_string(),
             };
             let reason = format!("{name}() takes {expected} arguments, got {}", args.len());
@@ -216,39 +213,39 @@ impl Function {
 /// Evaluates a call. The arguments have passed [`Function::check`].
 #[inline(never)]
 pub(crate) fn call(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     function: Function,
     args: &[Node],
 ) -> Result<Value> {
     Ok(Value::Vector(match function.body {
-        Body::Scalar(function) => return Ok(Value::Scalar(function(evaluation, args)?)),
+        Body::Scalar(function) => return Ok(Value::Scalar(function(evaluator, args)?)),
         Body::Pair(function) => {
-            let [a, b] = [evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?];
+            let [a, b] = [evaluator.scalar(&args[0])?, evaluator.scalar(&args[1])?];
             return Ok(Value::Scalar(a.into_iter().zip(b).map(|(a, b)| function(a, b)).collect()));
         }
-        Body::Vector(vector_function) => vector_function(evaluation, args)?,
+        Body::Vector(vector_function) => vector_function(evaluator, args)?,
         Body::Range(range_function) => {
-            range::call(evaluation, range_function, args, function.position)?
+            range::call(evaluator, range_function, args, function.position)?
         }
         Body::Math(function) => {
-            let (vector, _) = evaluation.vector_with_needs(&args[0], HistogramNeeds::FloatsOnly)?;
-            let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));
+            let (vector, _) = evaluator.vector_with_needs(&args[0], HistogramNeeds::FloatsOnly)?;
+            let parameters = args[1..].iter().map(|arg| evaluator.scalar(arg));
             let parameters = parameters.collect::<Result<Vec<_>>>()?;
             map_to_floats(vector, |step, value| {
                 // Omitted parameters default to 1.
                 let parameter =
-                    |index| parameters.get(index).map_or(1.0, |all: &Vec<f64>| all[step]);
+                    |index| parameters.get(index).map_or(1.0, |by_step: &Vec<f64>| by_step[step]);
                 function(value.as_float()?, [0, 1].map(parameter))
             })?
         }
         Body::Histogram(function) => {
-            let vector = evaluation.vector(&args[0])?;
+            let vector = evaluator.vector(&args[0])?;
             map_to_floats(vector, |_, value| Some(function(value.as_histogram()?)))?
         }
         Body::Time(field) => {
             let times = match args.first() {
-                Some(arg) => evaluation.vector(arg)?,
-                None => vec![StepSeries::unlabelled(evaluation.steps.seconds())],
+                Some(arg) => evaluator.vector(arg)?,
+                None => vec![StepSeries::unlabelled(evaluator.steps.seconds())],
             };
             map_to_floats(times, |_, time| Some(calendar::extract(field, time.as_float()?)))?
         }
@@ -276,15 +273,15 @@ fn map_to_floats(
 /// Evaluates `sort` and `sort_desc`, which sort by value and drop histograms. They only affect
 /// instant queries.
 fn sort_by_value(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     args: &[Node],
     descending: bool,
 ) -> Result<Vec<StepSeries>> {
-    let mut vector = evaluation.vector(&args[0])?;
-    label::warn_if_range_query(evaluation, args);
+    let mut vector = evaluator.vector(&args[0])?;
+    label::warn_if_range_query(evaluator, args);
     let value =
         |series: &StepSeries| series.points.first().and_then(|point| point.value.as_float());
-    if evaluation.steps.count == 1 {
+    if evaluator.steps.count == 1 {
         vector.retain(|series| value(series).is_some());
         vector.sort_by(|a, b| {
             let (a, b) = (value(a).unwrap_or(f64::NAN), value(b).unwrap_or(f64::NAN));
@@ -296,14 +293,15 @@ fn sort_by_value(
 
 /// Evaluates `scalar`. At each step, the result is the value of the only float sample, or NaN if
 /// there is not exactly one.
-fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
-    let vector = evaluation.vector(&args[0])?;
+fn scalar(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<f64>> {
+    let vector = evaluator.vector(&args[0])?;
     // For each step, the number of float samples and the value of the last one.
-    let mut values = vec![(0, f64::NAN); evaluation.steps.count];
+    let mut values = vec![(0, f64::NAN); evaluator.steps.count];
     for point in vector.iter().flat_map(|series| &series.points) {
         if let Some(number) = point.value.as_float() {
-            let value = &mut values[point.step as usize];
-            *value = (value.0 + 1, number);
+            let (count, value) = &mut values[point.step as usize];
+            *count += 1;
+            *value = number;
         }
     }
     Ok(values.into_iter().map(|(n, value)| if n == 1 { value } else { f64::NAN }).collect())
@@ -311,20 +309,19 @@ fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
 
 /// Evaluates `timestamp`, which returns the sample times for a selector, and the evaluation times
 /// for any other expression.
-fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+fn timestamp(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     if let Node::Selector(selector) = args[0].bare() {
-        let returns_timestamps = true;
-        return map_to_floats(evaluation.instant(selector, returns_timestamps)?, |_, time| {
-            time.as_float()
-        });
+        let times = evaluator.instant_selector(selector, SampleField::Timestamp)?;
+        return map_to_floats(times, |_, time| time.as_float());
     }
-    let (vector, steps) = (evaluation.vector(&args[0])?, evaluation.steps);
+    let vector = evaluator.vector(&args[0])?;
+    let steps = evaluator.steps;
     map_to_floats(vector, |step, _| Some(steps.time(step) as f64 / 1000.0))
 }
 
-fn absent(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let vector = evaluation.vector(&args[0])?;
-    let mut present = vec![false; evaluation.steps.count];
+fn absent(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let vector = evaluator.vector(&args[0])?;
+    let mut present = vec![false; evaluator.steps.count];
     for point in vector.iter().flat_map(|series| &series.points) {
         present[point.step as usize] = true;
     }

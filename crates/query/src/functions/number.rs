@@ -139,7 +139,7 @@ pub(crate) fn cmp_nan_last(a: f64, b: f64, descending: bool) -> Ordering {
 
 /// Returns the maximum. As in Go, the result is +∞ if either value is +∞, and otherwise NaN if
 /// either value is NaN.
-pub(crate) fn larger(a: f64, b: f64) -> f64 {
+pub(crate) fn go_max(a: f64, b: f64) -> f64 {
     match (a.is_nan(), b.is_nan()) {
         (false, false) => a.max(b),
         _ if a == f64::INFINITY || b == f64::INFINITY => f64::INFINITY,
@@ -149,8 +149,8 @@ pub(crate) fn larger(a: f64, b: f64) -> f64 {
 
 /// Returns the minimum. As in Go, the result is −∞ if either value is −∞, and otherwise NaN if
 /// either value is NaN.
-pub(crate) fn smaller(a: f64, b: f64) -> f64 {
-    -larger(-a, -b)
+pub(crate) fn go_min(a: f64, b: f64) -> f64 {
+    -go_max(-a, -b)
 }
 
 #[cfg(test)]

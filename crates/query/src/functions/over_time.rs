@@ -50,39 +50,42 @@ fn sum_histograms(window: &Window<'_>, is_mean: bool) -> Option<Sample> {
     let ((_, first), rest) = window.histograms.split_first()?;
     let mut sum = HistogramSum::new(first, is_mean);
     for (_, histogram) in rest {
-        window.report_layout_fit(sum.add(histogram), "aggregation")?;
+        window.report_merge(sum.add(histogram), "aggregation")?;
     }
     Some(Sample::Histogram(Arc::new(sum.finish())))
 }
 
 pub(crate) fn sum(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
-        return sum_histograms(window, false);
+        return sum_histograms(window, /* is_mean */ false);
     }
     Some(Sample::Float(Sum::of(window.values()?).total()))
 }
 
 pub(crate) fn avg(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
-        return sum_histograms(window, true);
+        return sum_histograms(window, /* is_mean */ true);
     }
     Some(Sample::Float(Mean::of(window.values()?).mean()))
 }
 
-/// Returns the minimum or maximum, which is NaN only if all values are NaN. `beats(a, b)` returns
-/// whether `a` replaces `b` as the extreme.
-pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
+/// Returns the minimum or maximum, which is NaN only if all values are NaN. `replaces(a, b)`
+/// returns whether `a` replaces `b` as the extreme.
+pub(crate) fn extreme(window: &Window<'_>, replaces: fn(f64, f64) -> bool) -> Option<Sample> {
     let best = |best: f64, value: f64| {
-        if beats(value, best) || best.is_nan() { value } else { best }
+        if replaces(value, best) || best.is_nan() { value } else { best }
     };
     window.values()?.reduce(best).map(Sample::Float)
 }
 
-/// Returns the time of the minimum or maximum, in seconds. `beats` is as in [`extreme`]. Callers
+/// Returns the time of the minimum or maximum, in seconds. `replaces` is as in [`extreme`]. Callers
 /// pass `>=` or `<=`, so that the last sample wins a tie.
-pub(crate) fn time_of_extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
+pub(crate) fn time_of_extreme(
+    window: &Window<'_>,
+    replaces: fn(f64, f64) -> bool,
+) -> Option<Sample> {
     let best = |best: (i64, f64), next: (i64, f64)| {
-        if beats(next.1, best.1) || best.1.is_nan() { next } else { best }
+        if replaces(next.1, best.1) || best.1.is_nan() { next } else { best }
     };
     let (time, _) = window.floats.iter().copied().reduce(best)?;
     Some(Sample::Float(time as f64 / 1000.0))
@@ -102,7 +105,7 @@ pub(crate) fn variance(window: &Window<'_>) -> Option<f64> {
 pub(crate) fn quantile(window: &Window<'_>) -> Option<Sample> {
     let mut values: Vec<_> = window.values()?.collect();
     let q = window.parameters[0];
-    window.notes.warn_if_invalid_quantile(&[q]);
+    window.annotator.warn_if_invalid_quantile(&[q]);
     Some(Sample::Float(number::quantile(q, &mut values)))
 }
 
@@ -151,9 +154,9 @@ fn count_transitions(
     let floats = window.floats.iter().map(|(time, value)| (*time, Sample::Float(*value)));
     let histograms =
         window.histograms.iter().map(|(time, value)| (*time, Sample::Histogram(value.clone())));
-    let mut all: Vec<_> = floats.chain(histograms).collect();
-    all.sort_by_key(|(time, _)| *time);
-    let transitions = all.windows(2).filter(|pair| match (&pair[0].1, &pair[1].1) {
+    let mut samples: Vec<_> = floats.chain(histograms).collect();
+    samples.sort_by_key(|(time, _)| *time);
+    let transitions = samples.windows(2).filter(|pair| match (&pair[0].1, &pair[1].1) {
         (Sample::Float(previous), Sample::Float(current)) => float_predicate(*previous, *current),
         (Sample::Histogram(previous), Sample::Histogram(current)) => {
             histogram_predicate(previous, current)
@@ -167,7 +170,9 @@ fn count_transitions(
 /// strategy: 0 uses the left value of each interval, and 1 uses the right value. Any other value
 /// uses the trapezoidal rule, as does an omitted argument, which is passed as NaN.
 pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
-    window.floats.first()?;
+    if window.floats.is_empty() {
+        return None;
+    }
     let strategy = window.parameters[0];
     if !strategy.is_nan() && ![0.0, 1.0, 2.0].contains(&strategy) {
         window.warn("integral strategy should be 0, 1 or 2");

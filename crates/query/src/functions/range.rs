@@ -1,20 +1,21 @@
-//! Evaluates functions of range vectors by sliding a window over each series. [`named`] is the
+//! Evaluates functions of range vectors by sliding a window over each series. [`from_name`] is the
 //! table of these functions.
 
 use super::label::absent_result;
-use super::rate::EndsFunction;
-use super::window::{Span, Window};
-use super::{ends, over_time, rate};
-use crate::current::Scope;
+use super::rate::{Change, EndsFunction};
+use super::window::{TimeSpan, Window};
+use super::{boundary, over_time, rate};
+use crate::annotations::{Annotator, MIXED_SAMPLES};
+use crate::ast::{Boundary, Node, Position};
+use crate::current::set_counts_from_zero;
 use crate::distribution::Distribution;
 use crate::error::{QueryError, Result};
-use crate::eval::Evaluation;
+use crate::eval::Evaluator;
 use crate::labels::Labels;
-use crate::notes::{MIXED_SAMPLES, NoteWriter};
-use crate::plan::{Boundary, Node, Position};
-use crate::select::{Windows, sort_by_labels};
+use crate::select::{RangeVector, sort_by_labels};
 use crate::source::{Content, Series, is_stale};
 use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// A function of one window of a series.
@@ -42,7 +43,7 @@ pub(crate) struct RangeFunction {
 #[derive(Clone, Copy, Debug)]
 enum BoundaryEvaluation {
     /// The change from the start of the window to its end.
-    Change { is_counter: bool, is_rate: bool },
+    Change(Change),
     /// Counts transitions between consecutive samples.
     Transitions,
 }
@@ -58,18 +59,7 @@ enum HistogramInput {
 }
 
 /// Looks up a range function by name.
-pub(crate) fn named(name: &str) -> Option<RangeFunction> {
-    // Each closure builds one kind of function:
-    //
-    // - `floats` ignores histograms.
-    // - `all` reads both floats and histograms. The remaining closures extend it.
-    // - `unmixed` has no result for a window that has both floats and histograms.
-    // - `transitions` counts changes between samples, and supports `anchored`.
-    // - `with_boundaries` adds support for `anchored` and `smoothed` to another function. Its
-    //   first two arguments are `is_counter` and `is_rate`.
-    // - `ends` also has the faster `eval_ends` implementation.
-    // - `counter` is like `ends`, for a function of a counter's increase.
-    // - `value` is like `ends`, for a function that returns a sample and keeps the metric name.
+pub(crate) fn from_name(name: &str) -> Option<RangeFunction> {
     let floats = |eval_window| RangeFunction {
         eval_window,
         eval_ends: None,
@@ -80,66 +70,73 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         boundary_evaluation: None,
         check_parameters: |_| Ok(()),
     };
-    let all = |eval_window| RangeFunction {
+    let any_type = |eval_window| RangeFunction {
         histogram_input: HistogramInput::Each,
         ..floats(eval_window)
     };
-    let unmixed = |eval_window| RangeFunction { rejects_mixed: true, ..all(eval_window) };
+    let single_type = |eval_window| RangeFunction { rejects_mixed: true, ..any_type(eval_window) };
     let transitions = |eval_window| RangeFunction {
         boundary_evaluation: Some(BoundaryEvaluation::Transitions),
-        ..all(eval_window)
+        ..any_type(eval_window)
     };
-    let with_boundaries = |is_counter, is_rate, function| {
-        let boundary_evaluation = Some(BoundaryEvaluation::Change { is_counter, is_rate });
-        RangeFunction { boundary_evaluation, rejects_mixed: true, ..function }
+    let with_ends = |eval_window, eval_ends| RangeFunction {
+        eval_ends: Some(eval_ends),
+        ..any_type(eval_window)
     };
-    let ends =
-        |eval_window, eval_ends| RangeFunction { eval_ends: Some(eval_ends), ..all(eval_window) };
-    let counter = |eval_window, eval_ends| RangeFunction {
-        histogram_input: HistogramInput::Increase,
-        counts_from_zero: true,
-        ..ends(eval_window, eval_ends)
+    let keeping_name = |function| RangeFunction { keeps_name: true, ..function };
+    let change = |kind: Change, eval_window, eval_ends| RangeFunction {
+        histogram_input: if kind.is_counter() {
+            HistogramInput::Increase
+        } else {
+            HistogramInput::Each
+        },
+        counts_from_zero: kind.is_counter(),
+        boundary_evaluation: Some(BoundaryEvaluation::Change(kind)),
+        eval_ends: Some(eval_ends),
+        ..single_type(eval_window)
     };
-    let value =
-        |eval_window, eval_ends| RangeFunction { keeps_name: true, ..ends(eval_window, eval_ends) };
+
     Some(match name {
-        "avg_over_time" => unmixed(over_time::avg),
+        "avg_over_time" => single_type(over_time::avg),
         "changes" => transitions(over_time::changes),
-        "count_over_time" => ends(over_time::count, |ends, _| Some(ends.samples as f64)),
-        "delta" => with_boundaries(false, false, ends(rate::delta, rate::DELTA)),
+        "count_over_time" => with_ends(over_time::count, |ends, _| Some(ends.samples as f64)),
+        "delta" => change(Change::Delta, rate::delta, rate::DELTA),
         "deriv" => floats(rate::deriv),
-        "first_over_time" => value(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1)),
+        "first_over_time" => {
+            keeping_name(with_ends(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1)))
+        }
         "holt_winters" | "double_exponential_smoothing" => RangeFunction {
             check_parameters: over_time::check_factors,
             ..floats(over_time::holt_winters)
         },
-        // The flag of `between_last_two` is `is_rate`.
-        "idelta" => all(|window| rate::between_last_two(window, false)),
-        "increase" => with_boundaries(true, false, counter(rate::increase, rate::INCREASE)),
+        "idelta" => any_type(|window| rate::between_last_two(window, Change::Delta)),
+        "increase" => change(Change::Increase, rate::increase, rate::INCREASE),
         "integral" => floats(over_time::integral),
         "irate" => RangeFunction {
             counts_from_zero: true,
-            ..all(|window| rate::between_last_two(window, true))
+            ..any_type(|window| rate::between_last_two(window, Change::Rate))
         },
-        "last_over_time" => value(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
+        "last_over_time" => {
+            keeping_name(with_ends(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)))
+        }
         "mad_over_time" => floats(over_time::median_deviation),
         "max_over_time" => floats(|window| over_time::extreme(window, |value, max| value > max)),
         "min_over_time" => floats(|window| over_time::extreme(window, |value, min| value < min)),
         "predict_linear" => floats(rate::predict_linear),
         "present_over_time" => {
-            ends(|w| over_time::count(w).map(|_| Sample::Float(1.0)), |_, _| Some(1.0))
+            with_ends(|w| over_time::count(w).map(|_| Sample::Float(1.0)), |_, _| Some(1.0))
         }
         "quantile_over_time" => floats(over_time::quantile),
-        "rate" => with_boundaries(true, true, counter(rate::rate, rate::RATE)),
+        "rate" => change(Change::Rate, rate::rate, rate::RATE),
         "resets" => transitions(over_time::resets),
         "stddev_over_time" => floats(|w| over_time::variance(w).map(f64::sqrt).map(Sample::Float)),
         "stdvar_over_time" => floats(|window| over_time::variance(window).map(Sample::Float)),
-        "sum_over_time" => unmixed(over_time::sum),
-        "ts_of_first_over_time" => ends(
+        "sum_over_time" => single_type(over_time::sum),
+        "ts_of_first_over_time" => with_ends(
             |window| over_time::time_of(over_time::first(window)),
             |ends, _| Some(ends.first.0 as f64 / 1000.0),
         ),
-        "ts_of_last_over_time" => ends(
+        "ts_of_last_over_time" => with_ends(
             |window| over_time::time_of(over_time::last(window)),
             |ends, _| Some(ends.last.0 as f64 / 1000.0),
         ),
@@ -155,14 +152,14 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
 
 /// Fails if the function does not support the `anchored` or `smoothed` modifier.
 pub(super) fn check_boundary_modifier(name: &str, boundary: Boundary) -> Result<()> {
-    let boundary_evaluation = named(name).and_then(|function| function.boundary_evaluation);
+    let boundary_evaluation = from_name(name).and_then(|function| function.boundary_evaluation);
     let (is_supported, supported_functions) = match boundary {
         Boundary::Samples => return Ok(()),
         Boundary::Anchored => {
             (boundary_evaluation.is_some(), "changes, delta, increase, rate, resets")
         }
         Boundary::Smoothed => (
-            matches!(boundary_evaluation, Some(BoundaryEvaluation::Change { .. })),
+            matches!(boundary_evaluation, Some(BoundaryEvaluation::Change(_))),
             "delta, increase, rate",
         ),
     };
@@ -179,15 +176,19 @@ pub(super) fn check_boundary_modifier(name: &str, boundary: Boundary) -> Result<
 impl RangeFunction {
     /// Returns the factor by which `rate` or `increase` multiplies a counter's increase, or `None`
     /// for other functions.
-    pub(crate) fn counter_scale(&self, span: Span) -> Option<f64> {
-        let BoundaryEvaluation::Change { is_counter: true, is_rate } = self.boundary_evaluation?
-        else {
-            return None;
-        };
-        Some(if is_rate { 1.0 / span.seconds() } else { 1.0 })
+    pub(crate) fn counter_scale(&self, span: TimeSpan) -> Option<f64> {
+        match self.boundary_evaluation? {
+            BoundaryEvaluation::Change(kind) if kind.is_counter() => Some(kind.scale(span)),
+            _ => None,
+        }
     }
 
-    /// Evaluates the function for one window, and adds any notes.
+    /// Returns `true` for `rate` and `increase`, which must correct for every counter reset.
+    pub(crate) fn needs_resets(&self) -> bool {
+        self.histogram_input == HistogramInput::Increase
+    }
+
+    /// Evaluates the function for one window, and adds any annotations.
     fn evaluate(&self, window: &Window<'_>, boundary: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
         if is_mixed && self.rejects_mixed {
@@ -196,26 +197,29 @@ impl RangeFunction {
         }
         if is_mixed && self.histogram_input == HistogramInput::None {
             let message = "ignored histograms in a range containing both floats and histograms";
-            window.notes.inform_about(window.series.labels(), message);
+            window.annotator.inform_about(window.series.labels(), message);
         }
-        match self.boundary_evaluation.filter(|_| boundary != Boundary::Samples) {
-            Some(BoundaryEvaluation::Change { is_counter, is_rate }) => {
-                ends::boundary_change(window, boundary, is_counter, is_rate)
+        match (boundary, self.boundary_evaluation) {
+            (Boundary::Samples, _) | (_, None) => (self.eval_window)(window),
+            (_, Some(BoundaryEvaluation::Change(kind))) => {
+                boundary::eval_change(window, boundary, kind)
             }
-            Some(BoundaryEvaluation::Transitions) => (self.eval_window)(&ends::anchored(window)?),
-            None => (self.eval_window)(window),
+            (_, Some(BoundaryEvaluation::Transitions)) => {
+                (self.eval_window)(&boundary::anchored(window)?)
+            }
         }
     }
 
-    /// Adds a note if a counter function is applied to a metric that is not named like a counter.
-    fn inform_if_not_counter(&self, notes: NoteWriter<'_>, labels: &Labels) {
+    /// Adds an annotation if a counter function is applied to a metric that is not named like a
+    /// counter.
+    fn inform_if_not_counter(&self, annotator: Annotator<'_>, labels: &Labels) {
         let name = labels.metric().unwrap_or_default();
         let is_counter =
             ["_total", "_sum", "_count", "_bucket"].iter().any(|suffix| name.ends_with(suffix))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
         if self.histogram_input == HistogramInput::Increase && !is_counter && !name.is_empty() {
             let message = "metric might not be a counter, name does not end in";
-            notes.inform(format_args!("{message} _total/_sum/_count/_bucket: {name:?}"));
+            annotator.inform(format_args!("{message} _total/_sum/_count/_bucket: {name:?}"));
         }
     }
 
@@ -230,58 +234,61 @@ impl RangeFunction {
 
 /// Evaluates the call of a range function that is at `position` in the query.
 pub(crate) fn call(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     function: RangeFunction,
     args: &[Node],
     position: Position,
 ) -> Result<Vec<StepSeries>> {
     // If this call is the argument of `histogram_quantile`, only these quantiles of its histograms
     // are needed. Each histogram is then reduced to one bucket below, to save memory.
-    let quantiles = evaluation.quantiles.take();
+    let quantiles = evaluator.quantiles.take();
     let is_range = |arg: &&Node| matches!(arg.bare(), Node::Matrix(..) | Node::Subquery(_));
     let Some(matrix) = args.iter().find(is_range) else {
         return Err(QueryError::invalid("expected a range vector"));
     };
     let scalar_args = args.iter().filter(|arg| !is_range(arg));
-    let parameters = scalar_args.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
-    let notes = evaluation.notes_at(matrix.position().or(Some(position)));
-    // While the series are selected, the scope tells the source whether it may add a counter's
-    // initial zero. That applies only to a range selector, not to the selectors inside a subquery.
+    let parameters = scalar_args.map(|arg| evaluator.scalar(arg)).collect::<Result<Vec<_>>>()?;
+    let annotator = evaluator.annotator(matrix.position().or(Some(position)));
+
+    // The source may add a counter's initial zero to a range selector, but not to the selectors
+    // inside a subquery.
     let counts_from_zero = function.counts_from_zero && matches!(matrix.bare(), Node::Matrix(..));
-    let scope_guard = Scope { counts_from_zero, ..Scope::current() }.enter();
-    if let Some(vector) = eval_from_ends(evaluation, function, matrix, notes)? {
+    let scope_guard = set_counts_from_zero(counts_from_zero);
+    if let Some(vector) = eval_from_ends(evaluator, function, matrix, annotator)? {
         return Ok(vector);
     }
-    let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
+    let range_vector = evaluator.range_vector(matrix)?;
+    let steps = evaluator.steps;
     drop(scope_guard);
-    let mut sliding = SlidingWindow::new(&windows, notes);
-    let vector = evaluation.map_series(&windows.series, |evaluation, series| {
-        sliding.load(evaluation, &**series, function.histogram_input)?;
+
+    let mut sliding = SlidingWindow::new(&range_vector, annotator);
+    let vector = evaluator.map_series(&range_vector.series, |evaluator, series| {
+        sliding.load(evaluator, &**series, function.histogram_input)?;
         let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
             // An omitted parameter is NaN.
             let parameter =
-                |index| parameters.get(index).map_or(f64::NAN, |all: &Vec<_>| all[step]);
+                |index| parameters.get(index).map_or(f64::NAN, |by_step: &Vec<_>| by_step[step]);
             let parameters = [0, 1].map(parameter);
             let window = sliding.window(&**series, time, parameters);
-            evaluation.count_work(window.floats.len() + window.histograms.len())?;
+            evaluator.count_work(window.floats.len() + window.histograms.len())?;
             if !window.floats.is_empty() {
                 (function.check_parameters)(parameters)?;
             }
-            if let Some(mut value) = function.evaluate(&window, windows.boundary) {
+            if let Some(mut value) = function.evaluate(&window, range_vector.boundary) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
                     && let Some(reduced) =
                         histogram.reduce_to_quantile(quantiles[step], window.span.is_prometheus_2)
                 {
                     *histogram = Arc::new(reduced);
                 }
-                evaluation.request.charge(value.bytes())?;
-                evaluation.push_point(&mut points, step, value)?;
+                evaluator.request.charge(value.bytes())?;
+                evaluator.push_point(&mut points, step, value)?;
             }
         }
-        if evaluation.notes.is_collecting() {
+        if evaluator.annotations.is_collecting() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
-                function.inform_if_not_counter(notes, series.labels());
+                function.inform_if_not_counter(annotator, series.labels());
             }
             if points.is_empty() && function.boundary_evaluation.is_some() {
                 sliding.warn_if_range_too_short();
@@ -296,27 +303,23 @@ pub(crate) fn call(
 /// reading every sample. Returns `None` if there are several steps, or if the function, the
 /// selector or the source does not support this.
 fn eval_from_ends(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     function: RangeFunction,
     matrix: &Node,
-    notes: NoteWriter<'_>,
+    annotator: Annotator<'_>,
 ) -> Result<Option<Vec<StepSeries>>> {
-    let (Node::Matrix(selector, range_ms), 1, Some(eval_ends)) =
-        (matrix.bare(), evaluation.steps.count, function.eval_ends)
-    else {
-        return Ok(None);
-    };
-    let Some(span) = evaluation.plain_selector_span(selector, *range_ms) else { return Ok(None) };
-    let summaries = evaluation.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
-    let Some(mut summaries) = summaries else {
-        return Ok(None);
-    };
-    // `rate` and `increase` must correct for counter resets, so the source must have reported them.
-    if function.histogram_input == HistogramInput::Increase
-        && summaries.iter().any(|(_, ends)| ends.lost.is_none())
-    {
+    if evaluator.steps.count != 1 {
         return Ok(None);
     }
+    let Some(eval_ends) = function.eval_ends else { return Ok(None) };
+    let Node::Matrix(selector, range_ms) = matrix.bare() else { return Ok(None) };
+    let Some(span) = evaluator.plain_selector_span(selector, *range_ms) else { return Ok(None) };
+    let summaries = evaluator.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
+    let Some(mut summaries) = summaries else { return Ok(None) };
+    if function.needs_resets() && summaries.iter().any(|(_, ends)| ends.lost.is_none()) {
+        return Ok(None);
+    }
+
     // If the series are strictly ascending and all have the same metric name, dropping that name
     // cannot create duplicates.
     let stays_distinct = summaries.is_sorted_by(|(a, _), (b, _)| a.has_same_metadata(b) && a < b);
@@ -325,14 +328,14 @@ fn eval_from_ends(
     }
     let mut vector = Vec::with_capacity(summaries.len());
     for (labels, ends) in summaries {
-        evaluation.count_samples(ends.samples as usize)?;
+        evaluator.count_samples(ends.samples as usize)?;
         if let Some(value) = eval_ends(&ends, span) {
-            if evaluation.notes.is_collecting() {
-                function.inform_if_not_counter(notes, &labels);
+            if evaluator.annotations.is_collecting() {
+                function.inform_if_not_counter(annotator, &labels);
             }
             let points = Points::from_buf([Point::float(0, value)]);
             let series = StepSeries { labels: function.output_labels(labels), points };
-            evaluation.push_series(&mut vector, series)?;
+            evaluator.push_series(&mut vector, series)?;
         }
     }
     Ok(Some(if stays_distinct { vector } else { merge_duplicates(vector)? }))
@@ -340,64 +343,77 @@ fn eval_from_ends(
 
 /// Evaluates `absent_over_time`.
 pub(crate) fn absent_over_time(
-    evaluation: &mut Evaluation<'_>,
+    evaluator: &mut Evaluator<'_>,
     args: &[Node],
 ) -> Result<Vec<StepSeries>> {
-    let (windows, steps) = (evaluation.windows(&args[0])?, evaluation.steps);
+    let range_vector = evaluator.range_vector(&args[0])?;
+    let steps = evaluator.steps;
     let mut present = vec![false; steps.count];
-    let mut sliding = SlidingWindow::new(&windows, evaluation.notes_at(None));
-    for series in &windows.series {
-        let bytes_before = evaluation.request.bytes();
-        sliding.load(evaluation, &**series, HistogramInput::Each)?;
-        evaluation.count_work(steps.count)?;
+    let mut sliding = SlidingWindow::new(&range_vector, evaluator.annotator(None));
+    for series in &range_vector.series {
+        let bytes_before = evaluator.request.bytes();
+        sliding.load(evaluator, &**series, HistogramInput::Each)?;
+        evaluator.count_work(steps.count)?;
         for (step, time) in steps.times().enumerate() {
             let window = sliding.window(&**series, time, [f64::NAN; 2]);
             present[step] |= !window.floats.is_empty() || !window.histograms.is_empty();
         }
-        evaluation.request.set_bytes_since(bytes_before, 0)?;
+        evaluator.request.set_bytes_since(bytes_before, 0)?;
     }
     Ok(absent_result(&args[0], &present))
 }
 
 /// The samples of one series for all steps, and the position of the current window in them.
 struct SlidingWindow<'a> {
-    windows: &'a Windows,
-    notes: NoteWriter<'a>,
+    range_vector: &'a RangeVector,
+    annotator: Annotator<'a>,
     floats: Vec<(i64, f64)>,
     histograms: Vec<(i64, Arc<Distribution>)>,
-    /// The start and end index of the window in `floats` and in `histograms`.
-    bounds: [(usize, usize); 2],
+    /// The part of `floats` that is in the window.
+    float_range: Range<usize>,
+    /// The part of `histograms` that is in the window.
+    histogram_range: Range<usize>,
 }
 
 impl<'a> SlidingWindow<'a> {
-    fn new(windows: &'a Windows, notes: NoteWriter<'a>) -> Self {
+    fn new(range_vector: &'a RangeVector, annotator: Annotator<'a>) -> Self {
         let (floats, histograms) = (Vec::new(), Vec::new());
-        SlidingWindow { windows, notes, floats, histograms, bounds: [(0, 0); 2] }
+        SlidingWindow {
+            range_vector,
+            annotator,
+            floats,
+            histograms,
+            float_range: 0..0,
+            histogram_range: 0..0,
+        }
     }
 
     /// Reads the samples of `series` for all steps, and moves the window back to the start.
     fn load(
         &mut self,
-        evaluation: &mut Evaluation<'_>,
+        evaluator: &mut Evaluator<'_>,
         series: &dyn Series,
         input: HistogramInput,
     ) -> Result<()> {
-        let (from, to) = self.windows.extent(&evaluation.steps);
+        let (from, to) = self.range_vector.extent(&evaluator.steps);
         self.floats.clear();
         self.histograms.clear();
-        self.bounds = [(0, 0); 2];
-        let bytes_before = evaluation.request.bytes();
+        self.float_range = 0..0;
+        self.histogram_range = 0..0;
+
+        let bytes_before = evaluator.request.bytes();
         let content = series.content();
         if content != Content::Histograms {
             series.floats(from, to, &mut self.floats);
         }
-        // Always read the histograms of a mixed series, so that a note can report that they
+
+        // Always read the histograms of a mixed series, so that an annotation can report that they
         // were ignored. A window with a margin (`anchored` or `smoothed`) also needs each of them.
-        let needs_each = input == HistogramInput::Each || self.windows.margin.0 > 0;
+        let needs_each = input == HistogramInput::Each || self.range_vector.margin.before_ms > 0;
         if content == Content::Mixed || (content == Content::Histograms && needs_each) {
             series.histograms(from, to, &mut self.histograms);
         }
-        evaluation.count_loaded(bytes_before, &self.floats, &self.histograms)?;
+        evaluator.count_loaded(bytes_before, &self.floats, &self.histograms)?;
         self.floats.retain(|(_, value)| !is_stale(*value));
         Ok(())
     }
@@ -409,11 +425,11 @@ impl<'a> SlidingWindow<'a> {
         time_ms: i64,
         parameters: [f64; 2],
     ) -> Window<'w> {
-        let span = self.windows.span(time_ms);
-        let (from, to) = self.windows.with_margins(span);
-        let floats = advance(&self.floats, &mut self.bounds[0], from, to);
-        let histograms = advance(&self.histograms, &mut self.bounds[1], from, to);
-        Window { floats, histograms, series, span, time_ms, parameters, notes: self.notes }
+        let span = self.range_vector.span(time_ms);
+        let (from, to) = self.range_vector.with_margins(span);
+        let floats = advance(&self.floats, &mut self.float_range, from, to);
+        let histograms = advance(&self.histograms, &mut self.histogram_range, from, to);
+        Window { floats, histograms, series, span, time_ms, parameters, annotator: self.annotator }
     }
 
     /// Warns if the range is no longer than the average interval between the loaded samples. Such a
@@ -421,11 +437,11 @@ impl<'a> SlidingWindow<'a> {
     fn warn_if_range_too_short(&self) {
         let [(first, _), _, .., (last, _)] = self.floats[..] else { return };
         let interval = (last - first) / (self.floats.len() as i64 - 1);
-        if interval >= self.windows.range_ms {
-            let [range, interval, suggested] = [self.windows.range_ms, interval, 3 * interval]
+        if interval >= self.range_vector.range_ms {
+            let [range, interval, suggested] = [self.range_vector.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
-            self.notes.collector.warn(|| {
-                self.notes.with_position(format_args!(
+            self.annotator.collector.warn(|| {
+                self.annotator.with_position(format_args!(
                     "the range [{range}] is too short: the function needs two samples, and they \
                      are {interval} apart; use [{suggested}]"
                 ))
@@ -434,15 +450,15 @@ impl<'a> SlidingWindow<'a> {
     }
 }
 
-/// Moves the index range `first..end` forward to the samples in `from..=to`, and returns them.
+/// Moves `range` forward to the samples in `from..=to`, and returns them.
 /// Windows must be visited in ascending time order.
 fn advance<'a, T>(
     samples: &'a [(i64, T)],
-    (first, end): &mut (usize, usize),
+    range: &mut Range<usize>,
     from: i64,
     to: i64,
 ) -> &'a [(i64, T)] {
-    *end += samples[*end..].iter().take_while(|(time, _)| *time <= to).count();
-    *first += samples[*first..*end].iter().take_while(|(time, _)| *time < from).count();
-    &samples[*first..*end]
+    range.end += samples[range.end..].iter().take_while(|(time, _)| *time <= to).count();
+    range.start += samples[range.clone()].iter().take_while(|(time, _)| *time < from).count();
+    &samples[range.clone()]
 }

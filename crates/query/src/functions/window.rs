@@ -1,7 +1,7 @@
 //! The input of a range function: the samples of one series in one window.
 
-use crate::distribution::{Distribution, LayoutFit};
-use crate::notes::NoteWriter;
+use crate::annotations::Annotator;
+use crate::distribution::{Distribution, MergeOutcome};
 use crate::source::Series;
 use crate::value::{Floats, Histograms};
 use std::sync::Arc;
@@ -12,12 +12,12 @@ pub(crate) struct Window<'a> {
     /// Empty unless the function needs the individual histograms.
     pub(crate) histograms: &'a [(i64, Arc<Distribution>)],
     pub(crate) series: &'a dyn Series,
-    pub(crate) span: Span,
+    pub(crate) span: TimeSpan,
     /// The evaluation time.
     pub(crate) time_ms: i64,
     /// The function's scalar arguments, in order. An absent argument is NaN.
     pub(crate) parameters: [f64; 2],
-    pub(crate) notes: NoteWriter<'a>,
+    pub(crate) annotator: Annotator<'a>,
 }
 
 impl<'a> Window<'a> {
@@ -28,7 +28,7 @@ impl<'a> Window<'a> {
 
     /// Adds a warning that names the metric.
     pub(crate) fn warn(&self, message: &str) {
-        self.notes.warn_about(self.series.labels(), message);
+        self.annotator.warn_about(self.series.labels(), message);
     }
 
     /// Warns if any of `histograms` is of the wrong kind. The expected kind is a counter if
@@ -38,7 +38,7 @@ impl<'a> Window<'a> {
             let kind = if is_counter { "counter" } else { "gauge" };
             let metric = self.series.labels().metric().unwrap_or_default();
             let message = "this native histogram metric is not a";
-            self.notes.warn(format_args!("{message} {kind}: {metric:?}"));
+            self.annotator.warn(format_args!("{message} {kind}: {metric:?}"));
         }
     }
 
@@ -49,22 +49,28 @@ impl<'a> Window<'a> {
         earlier: &Distribution,
     ) -> Option<Distribution> {
         let mut difference = later.clone();
-        self.report_layout_fit(difference.merge(earlier, -1.0), "subtraction")?;
+        self.report_merge(difference.merge(earlier, -1.0), "subtraction")?;
         Some(difference)
     }
 
-    /// Adds a note if `operation` merged histograms with different bucket layouts. Returns
+    /// Adds an annotation if `operation` merged histograms with different bucket layouts. Returns
     /// `None` if the layouts were incompatible.
-    pub(crate) fn report_layout_fit(&self, fit: LayoutFit, operation: &str) -> Option<()> {
-        self.notes.report_layout_fit(fit, operation, self.series.labels())
+    pub(crate) fn report_merge(&self, outcome: MergeOutcome, operation: &str) -> Option<()> {
+        match outcome {
+            MergeOutcome::Compatible => {}
+            MergeOutcome::Reconciled => self.annotator.inform_reconciled(operation),
+            MergeOutcome::Incompatible => self.annotator.warn_incompatible(self.series.labels()),
+        }
+        (outcome != MergeOutcome::Incompatible).then_some(())
     }
 
     /// Returns the last `limit` samples, counting floats and histograms together.
     pub(crate) fn latest(&self, limit: usize) -> (&'a Floats, &'a Histograms) {
         let (mut float_start, mut histogram_start) = (self.floats.len(), self.histograms.len());
         for _ in 0..limit {
-            let float_time = float_start.checked_sub(1).map(|at| self.floats[at].0);
-            let histogram_time = histogram_start.checked_sub(1).map(|at| self.histograms[at].0);
+            let float_time = float_start.checked_sub(1).map(|index| self.floats[index].0);
+            let histogram_time =
+                histogram_start.checked_sub(1).map(|index| self.histograms[index].0);
             if float_time.unwrap_or(i64::MIN) > histogram_time.unwrap_or(i64::MIN) {
                 float_start -= 1;
             } else if histogram_time.is_some() {
@@ -75,9 +81,9 @@ impl<'a> Window<'a> {
     }
 }
 
-/// The time range of a window.
+/// The start and end of a window.
 #[derive(Clone, Copy)]
-pub(crate) struct Span {
+pub(crate) struct TimeSpan {
     pub(crate) from_ms: i64,
     pub(crate) to_ms: i64,
     /// Whether to follow Prometheus 2, which includes `from_ms` in the window, and extrapolates and
@@ -85,9 +91,9 @@ pub(crate) struct Span {
     pub(crate) is_prometheus_2: bool,
 }
 
-impl Span {
-    pub(crate) fn ending_at(to_ms: i64, length_ms: i64, is_prometheus_2: bool) -> Span {
-        Span { from_ms: to_ms.saturating_sub(length_ms), to_ms, is_prometheus_2 }
+impl TimeSpan {
+    pub(crate) fn ending_at(to_ms: i64, length_ms: i64, is_prometheus_2: bool) -> TimeSpan {
+        TimeSpan { from_ms: to_ms.saturating_sub(length_ms), to_ms, is_prometheus_2 }
     }
 
     /// Returns the oldest time that belongs to the window. That is `from_ms` in Prometheus 2, and

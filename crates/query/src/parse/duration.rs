@@ -6,9 +6,9 @@
 //! parses the query again with the real values.
 
 use super::token::{Token, TokenKind};
-use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
+use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, QueryDurations, check_depth};
+use crate::ast::Op;
 use crate::error::Result;
-use crate::plan::Op;
 
 impl Parser<'_> {
     /// Parses a duration in brackets, which must be at least a millisecond. `what` names the
@@ -37,7 +37,7 @@ impl Parser<'_> {
     /// Returns `true` if a placeholder has been used for `step()` or `range()`. The checks on
     /// durations are then postponed until the query is parsed with the real values.
     fn has_placeholders(&self) -> bool {
-        self.uses_step_or_range && self.step_and_range.is_none()
+        self.uses_step_or_range && self.durations.is_none()
     }
 
     /// Converts seconds to milliseconds, or reports an error at `start`.
@@ -91,23 +91,21 @@ impl Parser<'_> {
             self.expect(")")?;
             return Ok(value);
         }
-        let (step, range) = self.step_and_range.unwrap_or((1.0, 1.0));
-        for (name, seconds) in [("step", step), ("range", range)] {
+        let placeholders = QueryDurations { step_ms: 1000, range_ms: 1000 };
+        let QueryDurations { step_ms, range_ms } = self.durations.unwrap_or(placeholders);
+        for (name, ms) in [("step", step_ms), ("range", range_ms)] {
             if self.eat_call(name)? {
                 self.uses_step_or_range = true;
-                return Ok(seconds);
+                return Ok(ms as f64 / 1000.0);
             }
         }
-        for (name, function) in [("min_of", f64::min as fn(f64, f64) -> f64), ("max_of", f64::max)]
-        {
-            if self.eat(name) {
-                self.expect("(")?;
-                let first = self.duration_expression(0, depth + 1)?;
-                self.expect(",")?;
-                let second = self.duration_expression(0, depth + 1)?;
-                self.expect(")")?;
-                return Ok(function(first, second));
-            }
+        if self.eat("min_of") || self.eat("max_of") {
+            self.expect("(")?;
+            let first = self.duration_expression(0, depth + 1)?;
+            self.expect(",")?;
+            let second = self.duration_expression(0, depth + 1)?;
+            self.expect(")")?;
+            return Ok(if token.is("min_of") { first.min(second) } else { first.max(second) });
         }
         Err(self.expected("a duration such as 5m or 1h30m"))
     }

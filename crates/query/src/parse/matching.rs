@@ -3,8 +3,8 @@
 
 use super::Parser;
 use super::token::TokenKind;
+use crate::ast::{Grouping, ManySide, Matching};
 use crate::error::Result;
-use crate::plan::{Grouping, ManySide, Matching};
 
 impl Parser<'_> {
     /// Parses an optional `on` or `ignoring` clause, which `group_left` or `group_right` may
@@ -27,6 +27,7 @@ impl Parser<'_> {
                 }
             }
         }
+
         // `sides` is the range of `matching.fill` to set: index 0 is the left side, and 1 the
         // right.
         for (name, sides) in [("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)] {

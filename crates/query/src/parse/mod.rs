@@ -8,11 +8,11 @@ mod matching;
 mod selector;
 mod token;
 
+use super::ast::{Aggregate, AggregateOp, Binary, Boundary, Grouping, ManySide, Node, Op, Type};
 use super::error::{QueryError, Result};
-use super::functions::{EXPERIMENTAL, Function};
+use super::functions::Function;
 use super::language::Language;
 use super::literal;
-use super::plan::{Aggregate, AggregateOp, Binary, Boundary, Grouping, ManySide, Node, Op, Type};
 use super::spelling::suggestion;
 use tachometer_support::limits::MAX_QUERY_DEPTH;
 use token::{Token, TokenKind, tokens};
@@ -26,7 +26,7 @@ const MAX_DURATION_MS: u64 = 32_000_000_000_000;
 const POW_PRECEDENCE: u8 = 6;
 
 /// An expression and the height of its tree.
-type Parsed = Result<(Node, usize)>;
+type ParseResult = Result<(Node, usize)>;
 
 /// The keywords that error messages suggest as corrections.
 const KEYWORDS: [&str; 18] = [
@@ -50,14 +50,19 @@ const KEYWORDS: [&str; 18] = [
     "inf",
 ];
 
-/// Parses a query. Also returns whether any duration uses `step()` or `range()`.
-///
-/// `step_and_range` holds the values of `step()` and `range()`, in seconds. If it is `None`, both
-/// functions return placeholder values.
+/// The values of `step()` and `range()`.
+#[derive(Clone, Copy)]
+pub(crate) struct QueryDurations {
+    pub(crate) step_ms: i64,
+    pub(crate) range_ms: i64,
+}
+
+/// Parses a query. Also returns whether any duration uses `step()` or `range()`, which return
+/// placeholder values if `durations` is `None`.
 pub(crate) fn parse(
     text: &str,
     language: Language,
-    step_and_range: Option<(f64, f64)>,
+    durations: Option<QueryDurations>,
 ) -> Result<(Node, bool)> {
     let tokens = tokens(text)?;
     let mut parser = Parser {
@@ -65,7 +70,7 @@ pub(crate) fn parse(
         next: 0,
         regex_count: 0,
         language,
-        step_and_range,
+        durations,
         uses_step_or_range: false,
         is_in_info: false,
     };
@@ -83,8 +88,8 @@ struct Parser<'a> {
     /// The number of regular expressions parsed so far.
     regex_count: usize,
     language: Language,
-    /// The values of `step()` and `range()` in seconds, if they are known yet.
-    step_and_range: Option<(f64, f64)>,
+    /// `None` until the query is evaluated.
+    durations: Option<QueryDurations>,
     /// Whether any duration so far contains `step()` or `range()`.
     uses_step_or_range: bool,
     /// Whether the parser is in the arguments of `info()`, where a selector may match every series.
@@ -130,7 +135,7 @@ impl<'a> Parser<'a> {
     /// Consumes a binary operator if it has at least `min_precedence`. Returns its token, the
     /// operator, and the minimum precedence of its right operand.
     fn operator(&mut self, min_precedence: u8) -> Option<(Token<'a>, Op, u8)> {
-        let (op, precedence) = Op::named(self.peek().text)?;
+        let (op, precedence) = Op::from_name(self.peek().text)?;
         // Only `^` is right-associative.
         let rhs_precedence = if op == Op::Pow { precedence } else { precedence + 1 };
         (precedence >= min_precedence).then(|| (self.advance(), op, rhs_precedence))
@@ -168,7 +173,7 @@ impl<'a> Parser<'a> {
 
     /// Parses an expression whose operators have at least `min_precedence`. `depth` is its nesting
     /// depth in the query.
-    fn expression(&mut self, min_precedence: u8, depth: usize) -> Parsed {
+    fn expression(&mut self, min_precedence: u8, depth: usize) -> ParseResult {
         let (mut lhs, mut height) = self.signed(depth)?;
         while let Some((start, op, rhs_precedence)) = self.operator(min_precedence) {
             let return_bool = self.eat("bool");
@@ -215,7 +220,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses an operand with an optional sign.
-    fn signed(&mut self, depth: usize) -> Parsed {
+    fn signed(&mut self, depth: usize) -> ParseResult {
         check_depth(depth)?;
         let start = self.peek();
         if !start.is("-") && !start.is("+") {
@@ -233,7 +238,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses an operand with its range, `offset` and `@` modifiers.
-    fn operand(&mut self, depth: usize) -> Parsed {
+    fn operand(&mut self, depth: usize) -> ParseResult {
         let (mut node, mut height) = self.primary(depth)?;
         loop {
             let start = self.peek();
@@ -272,12 +277,12 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let parsed = literal::quoted(token.text).map_err(|reason| token.error(reason));
-        Ok(parsed?.0)
+        let (text, _) = literal::quoted(token.text).map_err(|reason| token.error(reason))?;
+        Ok(text)
     }
 
     /// Parses a literal, selector, call, aggregation or expression in parentheses.
-    fn primary(&mut self, depth: usize) -> Parsed {
+    fn primary(&mut self, depth: usize) -> ParseResult {
         let start = self.peek();
         if let Some(number) = self.number() {
             return Ok((Node::Number(number), 0));
@@ -293,6 +298,7 @@ impl<'a> Parser<'a> {
             self.expect(")")?;
             return Ok((Node::Paren(Box::new(inner)), check_depth(height + 1)?));
         }
+
         // These keywords cannot be metric names. All other keywords can.
         let keywords = ["bool", "on", "ignoring", "group_left", "group_right", "atan2"];
         if start.kind != TokenKind::Word || keywords.iter().any(|keyword| start.is(keyword)) {
@@ -303,7 +309,7 @@ impl<'a> Parser<'a> {
         let is_called = next.is("(");
         if is_called || next.is("by") || next.is("without") {
             let name = start.text.to_ascii_lowercase();
-            if let Some(op) = AggregateOp::named(&name) {
+            if let Some(op) = AggregateOp::from_name(&name) {
                 if op == AggregateOp::LimitRatio {
                     self.require_experimental(start, "limit_ratio")?;
                 }
@@ -320,7 +326,8 @@ impl<'a> Parser<'a> {
     /// Parses a list of expressions in parentheses. Also returns the height of the call's tree.
     fn arguments(&mut self, depth: usize) -> Result<(Vec<Node>, usize)> {
         self.expect("(")?;
-        let (mut arguments, mut height) = (Vec::new(), 0);
+        let mut arguments = Vec::new();
+        let mut height = 0;
         if self.eat(")") {
             return Ok((arguments, height));
         }
@@ -337,14 +344,14 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn call(&mut self, name: Token<'a>, depth: usize) -> Parsed {
-        let Some(mut function) = Function::named(name.text) else {
+    fn call(&mut self, name: Token<'a>, depth: usize) -> ParseResult {
+        let Some(mut function) = Function::from_name(name.text) else {
             let names = Function::names().chain(AggregateOp::names());
             let reason =
                 format!("unknown function {}(){}", name.text, suggestion(name.text, names));
             return Err(name.error(reason));
         };
-        if EXPERIMENTAL.contains(&name.text) {
+        if Function::is_experimental(name.text) {
             self.require_experimental(name, &format!("{}()", name.text))?;
         }
         let was_in_info = std::mem::replace(&mut self.is_in_info, name.text == "info");
@@ -357,17 +364,18 @@ impl<'a> Parser<'a> {
 
     /// Parses an aggregation after its name. The `by` or `without` clause can come before or after
     /// the arguments.
-    fn aggregate(&mut self, start: Token<'_>, op: AggregateOp, depth: usize) -> Parsed {
+    fn aggregate(&mut self, start: Token<'_>, op: AggregateOp, depth: usize) -> ParseResult {
         let mut grouping = self.grouping()?;
         let (mut arguments, height) = self.arguments(depth)?;
         if grouping.is_none() {
             grouping = self.grouping()?;
         }
         let arity = if op.parameter().is_some() { 2 } else { 1 };
-        let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == arity) else {
-            let reason = format!("{}() takes {arity} argument(s)", op.name());
-            return Err(start.error(reason));
-        };
+        if arguments.len() != arity {
+            return Err(start.error(format!("{}() takes {arity} argument(s)", op.name())));
+        }
+
+        let inner = arguments.remove(arity - 1);
         expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
         let param = arguments.pop();
         if let (Some(param), Some(expected_type)) = (&param, op.parameter()) {

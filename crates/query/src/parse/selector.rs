@@ -2,10 +2,10 @@
 
 use super::token::{Token, TokenKind};
 use super::{MAX_DURATION_MS, Parser, add_position, expect_type};
+use crate::ast::{At, Boundary, Node, Selector, Shift, Subquery, Type};
 use crate::error::{QueryError, Result};
 use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
-use crate::plan::{At, Boundary, Node, Selector, Shift, Subquery, Type};
 use std::sync::Arc;
 use tachometer_support::limits::MAX_QUERY_REGEXES;
 

@@ -1,8 +1,8 @@
 //! Splits a query into tokens.
 
+use crate::ast::Position;
 use crate::duration;
 use crate::error::{QueryError, Result};
-use crate::plan::Position;
 use std::fmt::Display;
 use tachometer_engine::declare::scan::{is_of_name, quoted};
 use tachometer_support::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
@@ -130,7 +130,7 @@ impl Token<'_> {
 
     /// Parses a number, or a duration as seconds.
     pub(super) fn seconds(&self) -> Option<f64> {
-        self.number().or_else(|| Some(duration::milliseconds(self.text)? as f64 / 1000.0))
+        self.number().or_else(|| Some(duration::parse_millis(self.text)? as f64 / 1000.0))
     }
 
     /// Parses a number as Go does: `0x1F`, `1e3`, `1_000`, or octal with a leading zero.

@@ -1,24 +1,24 @@
-//! [`Mapping`] groups series by a subset of their labels, and keeps the groups up to date from one
-//! evaluation of a query to the next.
+//! [`SeriesGroups`] groups series by a subset of their labels, and keeps the groups up to date from
+//! one evaluation of a query to the next.
 //!
 //! A series is identified by its index in a [`Shape`], which is a table of label sets.
 
-use super::{LogPosition, Outcome, Shape, Vector};
+use super::{LogPosition, NodeResult, Shape, Vector};
 use crate::error::Result;
 use crate::label_index::LabelIndex;
 use crate::labels::{Labels, SharedLabel, is_metadata};
 use crate::request::Request;
 
-/// The entry of [`Mapping::ids`] for an index at which the input's shape has no series.
+/// The entry of [`SeriesGroups::ids`] for an index at which the input's shape has no series.
 const UNUSED: u32 = u32::MAX;
 /// The memory that a request is charged for each series that is looked up.
 const BYTES_PER_LOOKUP: usize = 48;
 
 /// Assigns an ID to each series of one or two vectors. Two series get the same ID if they agree in
-/// the labels that the `keep` predicate of [`Mapping::update`] accepts. An ID stays the same for as
-/// long as any series has it.
+/// the labels that the `keep` predicate of [`SeriesGroups::update`] accepts. An ID stays the same
+/// for as long as any series has it.
 #[derive(Default)]
-pub(super) struct Mapping {
+pub(super) struct SeriesGroups {
     /// For each input, the position that its shape's change log had at the last update.
     log_positions: [LogPosition; 2],
     /// For each input, the ID of each of its series.
@@ -28,12 +28,12 @@ pub(super) struct Mapping {
     /// Finds the ID of a label set in `shape`.
     index: LabelIndex,
     /// The number of series that have each ID.
-    id_uses: Vec<u32>,
+    ref_counts: Vec<u32>,
     /// The memory of the label sets in `shape`.
     label_bytes: usize,
 }
 
-impl Mapping {
+impl SeriesGroups {
     /// Updates the IDs of the series that have changed since the last call. `keep` must be the same
     /// in every call.
     pub(super) fn update(
@@ -44,7 +44,7 @@ impl Mapping {
     ) -> Result<()> {
         // Start again if most IDs are unused, to free their memory.
         if self.shape.is_sparse() {
-            *self = Mapping::default();
+            *self = SeriesGroups::default();
         }
         for (side, input) in inputs.iter().enumerate() {
             let log = input.shape.changes();
@@ -60,13 +60,16 @@ impl Mapping {
             request.charge(changed.len() * BYTES_PER_LOOKUP)?;
             self.log_positions[side] = log.end();
             grow(&mut self.ids[side], limit, UNUSED);
+
             let keep = |name: &str| keep(name) && !(input.drops_name && is_metadata(name));
             let mut old_ids = Vec::new();
             for index in changed {
                 let labels = input.shape.get(index);
                 let id = labels.map_or(UNUSED, |labels| self.acquire(labels.filtered(keep)));
                 let old = std::mem::replace(&mut self.ids[side][index as usize], id);
-                old_ids.extend((old != UNUSED).then_some(old));
+                if old != UNUSED {
+                    old_ids.push(old);
+                }
             }
             self.ids[side].truncate(limit);
             // The old IDs are released last, so that a series that only moved to another index
@@ -78,23 +81,23 @@ impl Mapping {
         Ok(())
     }
 
-    /// Returns the ID of `labels`, creating it if necessary, and counts one more series with it.
+    /// Returns the ID of `labels`, creating it if necessary, and increments its reference count.
     fn acquire(&mut self, labels: Labels) -> u32 {
         let id = self.index.find(&labels, |id| &self.shape[id]).unwrap_or_else(|| {
             self.label_bytes += label_bytes(&labels);
             let id = self.shape.insert(labels);
             self.index.insert(id, |id| &self.shape[id]);
-            grow(&mut self.id_uses, self.shape.index_limit(), 0);
+            grow(&mut self.ref_counts, self.shape.index_limit(), 0);
             id
         });
-        self.id_uses[id as usize] += 1;
+        self.ref_counts[id as usize] += 1;
         id
     }
 
-    /// Counts one series fewer with `id`, and frees the ID if no series has it any more.
+    /// Decrements the reference count of `id`, and frees the ID at zero.
     fn release(&mut self, id: u32) {
-        self.id_uses[id as usize] -= 1;
-        if self.id_uses[id as usize] == 0 {
+        self.ref_counts[id as usize] -= 1;
+        if self.ref_counts[id as usize] == 0 {
             self.label_bytes -= label_bytes(&self.shape[id]);
             self.index.remove(id, |id| &self.shape[id]);
             self.shape.remove(id);
@@ -109,7 +112,7 @@ impl Mapping {
 
     /// Returns a number that is greater than all IDs.
     pub(super) fn id_limit(&self) -> usize {
-        self.id_uses.len()
+        self.ref_counts.len()
     }
 
     /// Returns the vector of `samples`, whose indices are IDs.
@@ -147,7 +150,7 @@ impl Mapping {
         request: &Request,
         mut vector: Vector,
         keep: impl Fn(&str) -> bool,
-    ) -> Outcome {
+    ) -> NodeResult {
         if vector.samples.is_empty() {
             return Ok(Some(vector));
         }
@@ -163,7 +166,7 @@ impl Mapping {
     }
 
     /// Drops the metric name. Returns `None` if two samples would then have the same labels.
-    pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> Outcome {
+    pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> NodeResult {
         // If no duplicates can arise, set the flag instead of building new label sets.
         if vector.drops_name || vector.shape.has_one_name() {
             return Ok(Some(Vector { drops_name: true, ..vector }));
@@ -172,7 +175,8 @@ impl Mapping {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let u32_count = self.ids[0].capacity() + self.ids[1].capacity() + self.id_uses.capacity();
+        let u32_count =
+            self.ids[0].capacity() + self.ids[1].capacity() + self.ref_counts.capacity();
         u32_count * size_of::<u32>() + self.shape.bytes() + self.index.bytes() + self.label_bytes
     }
 }

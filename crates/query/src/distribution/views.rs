@@ -1,39 +1,41 @@
-//! Distributions that have two views of their values.
+//! Distributions that have both explicit buckets and HDR buckets for the same values.
 //!
-//! The *explicit view* has exact counts at the histogram's configured bounds, and its layout is
-//! [`Layout::Custom`]. The *fine view* (`detail` in the code) has narrower HDR buckets that may
-//! cover only some of the values, and its layout is [`Layout::Free`].
+//! The explicit view has exact counts at the histogram's configured bounds, and its layout is
+//! [`Layout::Custom`]. The HDR view has narrower buckets that may cover only some of the values,
+//! and its layout is [`Layout::Free`].
 //!
-//! Arithmetic applies to both views. The result exposes the fine view if that covers all values,
-//! and otherwise the explicit view. The increase over a time range can therefore have fine buckets
+//! Arithmetic applies to both views. The result exposes the HDR view if that covers all values,
+//! and otherwise the explicit view. The increase over a time range can therefore have HDR buckets
 //! even if the first and last histograms in the range expose their explicit view. A sum that
-//! includes a histogram without fine buckets is exactly the sum of the explicit buckets.
+//! includes a histogram without HDR buckets is exactly the sum of the explicit buckets.
 
-use super::{Bucket, Distribution, Layout, LayoutFit};
+use super::{Bucket, Distribution, Layout, MergeOutcome};
 use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Returns the distribution of a histogram with explicit bounds. `counts` has the count of each
-/// bucket, including the bucket above the last of the `bounds`. `detail` has fine buckets for some
+/// bucket, including the bucket above the last of the `bounds`. `hdr` has HDR buckets for some
 /// or all of the same values.
 pub fn explicit_distribution(
     bounds: &[f64],
     counts: &[u64],
     sum: f64,
-    detail: Vec<Bucket>,
+    hdr: Vec<Bucket>,
 ) -> Distribution {
     let counts = counts.iter().map(|count| *count as f64);
     let explicit = Distribution::custom(counts.clone().sum(), sum, bounds, counts);
-    let detail_count = detail.iter().map(|bucket| bucket.count).sum();
-    Distribution::from_views(explicit, Distribution::new(detail_count, sum, detail))
+    let hdr_count = hdr.iter().map(|bucket| bucket.count).sum();
+    Distribution::from_views(explicit, Distribution::new(hdr_count, sum, hdr))
 }
 
 impl Distribution {
     /// Combines two views. The view that the result does not expose is stored in `hidden_view`.
-    fn from_views(explicit: Distribution, detail: Distribution) -> Distribution {
-        let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
-        let is_complete = count == detail.count && !detail.buckets.is_empty();
-        let (visible, hidden) = if is_complete { (detail, explicit) } else { (explicit, detail) };
+    fn from_views(explicit: Distribution, hdr: Distribution) -> Distribution {
+        let count = explicit.count;
+        let sum = explicit.sum;
+        let is_gauge = explicit.is_gauge;
+        let is_complete = count == hdr.count && !hdr.buckets.is_empty();
+        let (visible, hidden) = if is_complete { (hdr, explicit) } else { (explicit, hdr) };
         let hidden = Some(Box::new(Distribution { sum, ..hidden }));
         Distribution { sum, is_gauge, hidden_view: hidden, ..visible }
     }
@@ -44,8 +46,8 @@ impl Distribution {
         Some(if self.layout == Layout::Free { hidden } else { self })
     }
 
-    /// Returns the view with fine buckets, if there is one.
-    fn detail(&self) -> Option<&Distribution> {
+    /// Returns the view with HDR buckets, if there is one.
+    fn hdr(&self) -> Option<&Distribution> {
         if self.layout == Layout::Free { Some(self) } else { self.hidden_view.as_deref() }
     }
 
@@ -88,36 +90,34 @@ impl Distribution {
         other: &Self,
         sign: f64,
         bounds: &Arc<[f64]>,
-    ) -> LayoutFit {
+    ) -> MergeOutcome {
         let mut visible = std::mem::take(self);
-        let (hidden, is_gauge) =
-            (visible.hidden_view.take().map(|hidden| *hidden), visible.is_gauge);
-        let (mut explicit, mut detail) = match visible.layout {
+        let hidden = visible.hidden_view.take().map(|hidden| *hidden);
+        let is_gauge = visible.is_gauge;
+        let (mut explicit, mut hdr) = match visible.layout {
             Layout::Free => {
                 (hidden.unwrap_or_else(|| visible.at_bounds(bounds).into_owned()), visible)
             }
             _ => (visible, hidden.unwrap_or_default()),
         };
-        let fit = explicit.merge_visible(&other.at_bounds(bounds), sign);
-        if let Some(other_detail) = other.detail() {
-            detail.merge_visible(other_detail, sign);
+        let outcome = explicit.merge_visible(&other.at_bounds(bounds), sign);
+        if let Some(other_hdr) = other.hdr() {
+            hdr.merge_visible(other_hdr, sign);
         }
-        *self = Distribution::from_views(Distribution { is_gauge, ..explicit }, detail);
-        // `fit` describes the explicit views, so it does not apply if the fine view is exposed.
-        if self.layout == Layout::Free { LayoutFit::Compatible } else { fit }
+        *self = Distribution::from_views(Distribution { is_gauge, ..explicit }, hdr);
+        // `outcome` describes the explicit views, so it does not apply if the HDR view is exposed.
+        if self.layout == Layout::Free { MergeOutcome::Compatible } else { outcome }
     }
 
     /// Clamps `rank` to the range that the explicit buckets allow. `rank` is the number of
-    /// observations below `value`, as estimated from the fine buckets.
+    /// observations below `value`, as estimated from the HDR buckets.
     pub(super) fn clamp_to_explicit_rank(&self, value: f64, rank: f64) -> f64 {
-        let Some(explicit) = self.hidden_view.as_deref().filter(|_| self.layout == Layout::Free)
-        else {
-            return rank;
-        };
+        let (Layout::Free, Some(explicit)) = (&self.layout, &self.hidden_view) else { return rank };
         let buckets = explicit.buckets.iter();
-        let least = buckets.clone().filter(|bucket| bucket.upper <= value).map(|b| b.count).sum();
-        let most = buckets.filter(|bucket| bucket.lower < value).map(|b| b.count).sum();
-        rank.max(least).min(most)
+        let min_rank =
+            buckets.clone().filter(|bucket| bucket.upper <= value).map(|b| b.count).sum();
+        let max_rank = buckets.filter(|bucket| bucket.lower < value).map(|b| b.count).sum();
+        rank.max(min_rank).min(max_rank)
     }
 }
 
@@ -128,17 +128,17 @@ mod tests {
 
     const BOUNDS: [f64; 2] = [1.0, 2.0];
 
-    fn fine_bucket(value: f64, count: f64) -> Bucket {
+    fn hdr_bucket(value: f64, count: f64) -> Bucket {
         Bucket { lower: value - 0.001, upper: value + 0.001, count }
     }
 
     #[test]
-    fn a_difference_has_detail_if_the_new_values_do() {
-        // The first five values have no fine buckets, so `after` exposes its explicit view. The
+    fn a_difference_has_hdr_buckets_if_the_new_values_do() {
+        // The first five values have no HDR buckets, so `after` exposes its explicit view. The
         // sixth of its seven values is then estimated as the middle of the bucket from 1 to 2.
         let before = explicit_distribution(&BOUNDS, &[5, 0, 0], -5.0, Vec::new());
         let mut after =
-            explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine_bucket(1.25, 2.0)]);
+            explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![hdr_bucket(1.25, 2.0)]);
         assert_eq!((after.quantile(6.0 / 7.0), after.is_reset_of(&before)), (1.5, false));
         after.sub(&before);
         assert_eq!((after.count(), after.sum(), after.quantile(0.5)), (2.0, 2.5, 1.25));
@@ -146,9 +146,9 @@ mod tests {
 
     #[test]
     fn a_sum_with_a_coarse_histogram_uses_the_explicit_buckets() {
-        let precise = explicit_distribution(&BOUNDS, &[2, 0, 0], 2.0, vec![fine_bucket(1.0, 2.0)]);
+        let precise = explicit_distribution(&BOUNDS, &[2, 0, 0], 2.0, vec![hdr_bucket(1.0, 2.0)]);
         let coarse = explicit_distribution(&BOUNDS, &[0, 4, 0], 6.0, Vec::new());
-        let hdr = Distribution::new(2.0, 6.0, vec![fine_bucket(3.0, 2.0)]);
+        let hdr = Distribution::new(2.0, 6.0, vec![hdr_bucket(3.0, 2.0)]);
         let expected = Distribution::custom(8.0, 14.0, BOUNDS, [2.0, 4.0, 2.0]);
         let mut terms = [precise, coarse, hdr];
         for _ in 0..terms.len() {
@@ -160,7 +160,7 @@ mod tests {
             assert_eq!(added, expected);
             for is_mean in [false, true] {
                 let mut sum = HistogramSum::new(&terms[0], is_mean);
-                assert!(terms[1..].iter().all(|term| sum.add(term) == LayoutFit::Compatible));
+                assert!(terms[1..].iter().all(|term| sum.add(term) == MergeOutcome::Compatible));
                 let mut expected = expected.clone();
                 expected.divide(if is_mean { 3.0 } else { 1.0 });
                 assert_eq!(sum.finish(), expected);
@@ -170,8 +170,8 @@ mod tests {
 
     #[test]
     fn a_fraction_is_exact_at_an_explicit_bound() {
-        let detail = vec![fine_bucket(1.0, 3.0), fine_bucket(1.5, 1.0)];
-        let values = explicit_distribution(&BOUNDS, &[3, 1, 0], 4.5, detail);
+        let hdr = vec![hdr_bucket(1.0, 3.0), hdr_bucket(1.5, 1.0)];
+        let values = explicit_distribution(&BOUNDS, &[3, 1, 0], 4.5, hdr);
         assert_eq!([1.0, 1.25, 1.75].map(|upper| values.fraction(0.0, upper)), [0.75, 0.75, 1.0]);
     }
 }

@@ -21,31 +21,32 @@ impl Distribution {
         if self.count == 0.0 {
             return f64::NAN;
         }
-        let is_free = self.layout == Layout::Free;
+        let is_hdr = self.layout == Layout::Free;
         // A histogram that exposes its explicit buckets (and hides its HDR buckets) must have the
         // same quantiles as the classic `_bucket` series that are exported for it.
-        let is_classic = !is_free && self.hidden_view.is_some();
+        let is_classic = !is_hdr && self.hidden_view.is_some();
         if is_classic && matches!(&self.layout, Layout::Custom(bounds) if bounds.is_empty()) {
             return f64::NAN;
         }
+
         // Search from the end that is nearer to the quantile, to limit rounding error. Three cases
         // always search from below:
         //
-        // - HDR buckets (`is_free`) have gaps between them, and a median that falls in a gap must
+        // - HDR buckets have gaps between them, and a median that falls in a gap must
         //   resolve to the lower bucket.
         // - Classic quantiles are always computed from below.
         // - A NaN sum indicates NaN observations, which are in no bucket and rank highest.
-        let from_below = is_free || is_classic || self.sum.is_nan() || q < 0.5;
+        let from_below = is_hdr || is_classic || self.sum.is_nan() || q < 0.5;
         let target_rank = self.count * if from_below { q } else { 1.0 - q };
         let mut cumulative = 0.0;
-        let mut reached = |bucket: &&Bucket| {
+        let mut reaches_target = |bucket: &&Bucket| {
             cumulative += bucket.count;
             cumulative >= target_rank
         };
         let (found, end) = if from_below {
-            (self.buckets.iter().find(&mut reached), self.buckets.last())
+            (self.buckets.iter().find(&mut reaches_target), self.buckets.last())
         } else {
-            (self.buckets.iter().rev().find(&mut reached), self.buckets.first())
+            (self.buckets.iter().rev().find(&mut reaches_target), self.buckets.first())
         };
         let Some(bucket) = found.or(end).copied() else { return f64::NAN };
         let Some(bucket) = self.interpolation_range(bucket) else {
@@ -56,17 +57,18 @@ impl Distribution {
         if cumulative < target_rank && self.sum.is_nan() && !is_linear && !is_classic {
             return f64::NAN;
         }
+
         let rank = if from_below {
             target_rank - (cumulative - bucket.count)
         } else {
             cumulative - target_rank
         };
-        let share = (rank / bucket.count).min(1.0);
+        let fraction = (rank / bucket.count).min(1.0);
         if is_linear || !self.is_exponential(&bucket) {
-            return bucket.lower + (bucket.upper - bucket.lower) * share;
+            return bucket.lower + (bucket.upper - bucket.lower) * fraction;
         }
         let [lower, upper] = [bucket.lower, bucket.upper].map(|end| end.abs().log2());
-        (lower + (upper - lower) * share).exp2().copysign(bucket.upper + bucket.lower)
+        (lower + (upper - lower) * fraction).exp2().copysign(bucket.upper + bucket.lower)
     }
 
     /// Returns a single-value histogram with the same `q`-quantile, which takes less memory.
@@ -125,13 +127,13 @@ impl Distribution {
             // that bound.
             return if bucket.lower.is_infinite() { bucket.count } else { 0.0 };
         };
-        let share = if self.is_exponential(bucket) {
+        let fraction = if self.is_exponential(bucket) {
             let [lower, upper, value] = [lower, upper, value].map(|end| end.abs().log2());
             (value - lower) / (upper - lower)
         } else {
             (value - lower) / (upper - lower)
         };
-        count * share.clamp(0.0, 1.0)
+        count * fraction.clamp(0.0, 1.0)
     }
 
     /// Returns the population variance, estimated from the buckets.

@@ -4,13 +4,13 @@
 //! `anchored` uses the last sample at or before a boundary. `smoothed` interpolates between the
 //! samples on either side of the boundary.
 
-use super::rate::gauge_sample;
-use super::window::{Span, Window};
+use super::rate::{Change, gauge_sample};
+use super::window::{TimeSpan, Window};
+use crate::annotations::MIXED_SAMPLES;
+use crate::ast::{Boundary, Selector};
 use crate::distribution::Distribution;
-use crate::eval::Evaluation;
+use crate::eval::Evaluator;
 use crate::labels::Labels;
-use crate::notes::MIXED_SAMPLES;
-use crate::plan::{Boundary, Selector};
 use crate::value::{Floats, Histograms, Points, Sample, Steps};
 use std::sync::Arc;
 
@@ -51,15 +51,15 @@ impl SampleValue for Arc<Distribution> {
     }
 }
 
-/// Returns the value at `at_ms`, interpolated linearly between two samples. If a counter was reset
-/// between the samples, the earlier value is taken to be zero.
+/// Returns the value at `time_ms`, interpolated linearly between two samples. If a counter was
+/// reset between the samples, the earlier value is taken to be zero.
 fn interpolate<V: SampleValue>(
     before: &(i64, V),
     after: &(i64, V),
-    at_ms: i64,
+    time_ms: i64,
     is_counter: bool,
 ) -> V {
-    let fraction = (at_ms - before.0) as f64 / (after.0 - before.0) as f64;
+    let fraction = (time_ms - before.0) as f64 / (after.0 - before.0) as f64;
     let mut value = after.1.clone();
     value.scale(fraction);
     if !(is_counter && after.1.is_reset_of(&before.1)) {
@@ -72,11 +72,11 @@ fn interpolate<V: SampleValue>(
 /// set. `samples` includes the samples just outside the window.
 fn change<V: SampleValue>(
     samples: &[(i64, V)],
-    span: Span,
+    span: TimeSpan,
     is_smoothed: bool,
     is_counter: bool,
 ) -> Option<V> {
-    let Span { from_ms, to_ms, .. } = span;
+    let TimeSpan { from_ms, to_ms, .. } = span;
     let max_index = samples.len().checked_sub(1)?;
     // `first` and `last` are the indices of the outermost samples that affect the result.
     let last = if is_smoothed {
@@ -89,29 +89,31 @@ fn change<V: SampleValue>(
     if samples[last].0 <= from_ms || (is_smoothed && samples[first].0 > to_ms) {
         return None;
     }
+
     // Returns the value at a boundary. `previous` is the index of the last sample up to that
     // boundary, or of the first sample if there is no earlier one.
-    let value_at = |at_ms: i64, previous: usize| match samples.get(previous + 1) {
-        Some(after) if is_smoothed && samples[previous].0 < at_ms => {
-            interpolate(&samples[previous], after, at_ms, is_counter)
+    let value_at = |time_ms: i64, previous: usize| match samples.get(previous + 1) {
+        Some(after) if is_smoothed && samples[previous].0 < time_ms => {
+            interpolate(&samples[previous], after, time_ms, is_counter)
         }
         _ => samples[previous].1.clone(),
     };
     let start = value_at(from_ms, first);
     let end_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) };
-    let stop = if samples[end_index].0 >= to_ms {
+    let end = if samples[end_index].0 >= to_ms {
         samples[end_index].1.clone()
     } else {
         value_at(to_ms, end_index)
     };
-    let mut result = stop.clone();
+
+    let mut result = end.clone();
     result.add(&start, -1.0);
     if is_counter {
         // A counter restarts at zero, so add back its value before each reset.
         let within =
             samples[first..=last].iter().filter(|(time, _)| from_ms < *time && *time < to_ms);
         let mut previous = &start;
-        for current in within.map(|(_, value)| value).chain([&stop]) {
+        for current in within.map(|(_, value)| value).chain([&end]) {
             if current.is_reset_of(previous) {
                 result.add(previous, 1.0);
             }
@@ -121,23 +123,18 @@ fn change<V: SampleValue>(
     Some(result)
 }
 
-/// Evaluates `rate`, `increase` or `delta` for an `anchored` or `smoothed` selector. `is_counter`
-/// is set for `rate` and `increase`, and `is_rate` only for `rate`.
-pub(super) fn boundary_change(
-    window: &Window<'_>,
-    boundary: Boundary,
-    is_counter: bool,
-    is_rate: bool,
-) -> Option<Sample> {
+/// Evaluates `rate`, `increase` or `delta` for an `anchored` or `smoothed` selector.
+pub(super) fn eval_change(window: &Window<'_>, boundary: Boundary, kind: Change) -> Option<Sample> {
     let is_smoothed = boundary == Boundary::Smoothed;
-    let scale = if is_rate { 1.0 / window.span.seconds() } else { 1.0 };
+    let is_counter = kind.is_counter();
+    let scale = kind.scale(window.span);
     if window.histograms.is_empty() {
         let change = change(window.floats, window.span, is_smoothed, is_counter)?;
         return Some(Sample::Float(change * scale));
     }
     window.warn_if_wrong_kind(window.histograms, is_counter);
     if !layouts_are_compatible(window.histograms) {
-        window.notes.warn_incompatible(window.series.labels());
+        window.annotator.warn_incompatible(window.series.labels());
         return None;
     }
     let change = change(window.histograms, window.span, is_smoothed, is_counter)?;
@@ -155,8 +152,8 @@ pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
     if first_float == window.floats.len() && first_histogram == window.histograms.len() {
         return None;
     }
-    let float_time = first_float.checked_sub(1).map(|at| window.floats[at].0);
-    let histogram_time = first_histogram.checked_sub(1).map(|at| window.histograms[at].0);
+    let float_time = first_float.checked_sub(1).map(|index| window.floats[index].0);
+    let histogram_time = first_histogram.checked_sub(1).map(|index| window.histograms[index].0);
     let keeps_float = float_time.is_some() && float_time >= histogram_time;
     let keeps_histogram = !keeps_float && histogram_time.is_some();
     Some(Window {
@@ -171,13 +168,13 @@ fn layouts_are_compatible(histograms: &Histograms) -> bool {
     histograms.windows(2).all(|pair| pair[0].1.has_compatible_layout(&pair[1].1))
 }
 
-/// Returns the last sample before `at_ms` and the sample that follows it, if both exist.
-fn neighbors<V>(samples: &[(i64, V)], at_ms: i64) -> Option<&[(i64, V)]> {
-    let next = samples.partition_point(|(time, _)| *time < at_ms);
+/// Returns the last sample before `time_ms` and the sample that follows it, if both exist.
+fn neighbors<V>(samples: &[(i64, V)], time_ms: i64) -> Option<&[(i64, V)]> {
+    let next = samples.partition_point(|(time, _)| *time < time_ms);
     samples.get(next.checked_sub(1)?..=next)
 }
 
-impl Evaluation<'_> {
+impl Evaluator<'_> {
     /// Applies `smoothed` to an instant selector: interpolates each point towards the next sample,
     /// if there is one.
     pub(crate) fn smooth_points(
@@ -189,23 +186,23 @@ impl Evaluation<'_> {
         histograms: &Histograms,
         mut points: Points,
     ) -> Points {
-        let notes = self.notes_at(Some(selector.position));
+        let annotator = self.annotator(Some(selector.position));
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
-            notes.warn_about(labels, MIXED_SAMPLES);
+            annotator.warn_about(labels, MIXED_SAMPLES);
             return Points::new();
         }
         points.retain_mut(|point| {
-            let at_ms = steps.time(point.step as usize).saturating_sub(selector.shift.offset_ms);
-            // The last argument of `interpolate` is `is_counter`. Floats are treated as gauges.
-            if let Some([before, after]) = neighbors(floats, at_ms) {
-                point.value = Sample::Float(interpolate(before, after, at_ms, false));
-            } else if let Some(pair @ [before, after]) = neighbors(histograms, at_ms) {
+            let time_ms = steps.time(point.step as usize).saturating_sub(selector.shift.offset_ms);
+            if let Some([before, after]) = neighbors(floats, time_ms) {
+                point.value =
+                    Sample::Float(interpolate(before, after, time_ms, /* is_counter */ false));
+            } else if let Some(pair @ [before, after]) = neighbors(histograms, time_ms) {
                 if !layouts_are_compatible(pair) {
-                    notes.warn_incompatible(labels);
+                    annotator.warn_incompatible(labels);
                     return false;
                 }
                 point.value =
-                    Sample::Histogram(interpolate(before, after, at_ms, !after.1.is_gauge()));
+                    Sample::Histogram(interpolate(before, after, time_ms, !after.1.is_gauge()));
             }
             true
         });

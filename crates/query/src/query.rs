@@ -1,16 +1,16 @@
 //! [`Query`], which is parsed once and can be evaluated many times, and its [`Answer`].
 
+use super::ast::{Node, Type};
 use super::context::Context;
 use super::current::{self, Scope};
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
-use super::eval::Evaluation;
+use super::eval::Evaluator;
 use super::explain;
 use super::labels::Labels;
 use super::language::Language;
 use super::matcher::Matcher;
 use super::parse;
-use super::plan::{Node, Type};
 use super::settings::Settings;
 use super::source::{Content, Source, Times, is_stale};
 use super::value::{Sample, StepSeries, Steps, Value};
@@ -107,23 +107,22 @@ impl Query {
 
     /// Like [`Query::parse`], with the dialect and the memory limit of `context`.
     pub fn parse_in(text: &str, context: &Context) -> Result<Query, QueryError> {
-        let _entered = current::enter(context);
+        let _scope = current::enter(context);
         Query::parse_as(text, context.language)
     }
 
     fn parse_as(text: &str, language: Language) -> Result<Query, QueryError> {
         let (root, uses_step_or_range) = parse::parse(text, language, None)?;
-        let mut selectors = Vec::new();
-        root.selectors(0, &mut selectors);
-        let matchers = selectors.into_iter().flat_map(|(matchers, _)| matchers);
+        let matchers = root.selectors().into_iter().flat_map(|(matchers, _)| matchers);
         let metric_names = matchers.filter_map(Matcher::metric).map(Box::from).collect();
         Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, metric_names })
     }
 
     /// Makes `context` and this query's metric names available to sources on this thread, until the
     /// returned guard is dropped.
-    pub(crate) fn enter(&self, context: &Context) -> current::Entered {
-        Scope { metric_names: Some(self.metric_names.clone()), ..Scope::of(context) }.enter()
+    pub(crate) fn enter(&self, context: &Context) -> current::ScopeGuard {
+        Scope { metric_names: Some(self.metric_names.clone()), ..Scope::from_context(context) }
+            .enter()
     }
 
     /// Returns the expression with `step()` and `range()` resolved in its durations.
@@ -131,8 +130,8 @@ impl Query {
         if !self.uses_step_or_range {
             return Ok(Cow::Borrowed(&self.root));
         }
-        let seconds = (step_ms as f64 / 1000.0, range_ms as f64 / 1000.0);
-        let (root, _) = parse::parse(&self.text, self.language, Some(seconds))?;
+        let durations = parse::QueryDurations { step_ms, range_ms };
+        let (root, _) = parse::parse(&self.text, self.language, Some(durations))?;
         Ok(Cow::Owned(root))
     }
 
@@ -156,34 +155,35 @@ impl Query {
         self.instant_in(source, time_ms, &Context::implicit(settings))
     }
 
-    /// Like [`Query::instant`], with the settings, limits and notes of `context`.
+    /// Like [`Query::instant`], with the settings, limits and annotations of `context`.
     pub fn instant_in(
         &self,
         source: &dyn Source,
         time_ms: i64,
         context: &Context,
     ) -> Result<Answer, QueryError> {
-        let _entered = self.enter(context);
+        let _scope = self.enter(context);
         if let Some(answer) = source.evaluate(self, Times::Instant(time_ms), &context.settings) {
             return answer;
         }
         if let Node::Text(value) = self.root.bare() {
             return Ok(Answer::Text { time_ms, value: value.clone() });
         }
+
         // In an instant query, `step()` and `range()` are both zero.
         let root = self.resolve(0, 0)?;
         let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
-        let mut evaluation = Evaluation::new(source, context, steps, None);
+        let mut evaluator = Evaluator::new(source, context, steps, None);
         if root.returns() == Type::Matrix {
-            return Ok(Answer::Matrix(raw_samples(&mut evaluation, &root)?));
+            return Ok(Answer::Matrix(raw_samples(&mut evaluator, &root)?));
         }
-        Ok(match evaluation.eval(&root)? {
+        Ok(match evaluator.eval(&root)? {
             Value::Scalar(values) => {
                 Answer::Scalar { time_ms, value: values.first().copied().unwrap_or(f64::NAN) }
             }
             Value::Vector(vector) => {
                 if vector.is_empty() {
-                    explain::add_notes_on_empty_result(&mut evaluation, &root);
+                    explain::add_notes_on_empty_result(&mut evaluator, &root);
                 }
                 let sample = |mut series: StepSeries| {
                     let value = series.points.pop()?.value;
@@ -211,7 +211,7 @@ impl Query {
         self.range_in(source, (start_ms, end_ms), step_ms, &Context::implicit(settings))
     }
 
-    /// Like [`Query::range`], with the settings, limits and notes of `context`.
+    /// Like [`Query::range`], with the settings, limits and annotations of `context`.
     pub fn range_in(
         &self,
         source: &dyn Source,
@@ -240,23 +240,25 @@ impl Query {
                 result_type.name()
             )));
         }
+
         let times = Times::Range { start_ms, end_ms, step_ms };
-        let _entered = self.enter(context);
+        let _scope = self.enter(context);
         if let Some(answer) = source.evaluate(self, times, &context.settings) {
             return answer;
         }
+
         let root = self.resolve(step_ms, range_ms)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
-        let mut evaluation = Evaluation::new(source, context, steps, Some(end_ms));
+        let mut evaluator = Evaluator::new(source, context, steps, Some(end_ms));
         let response_limit = context.request.response_limit();
-        let mut ranges = match evaluation.eval_estimated(&root, response_limit.as_ref())? {
+        let mut ranges = match evaluator.eval_estimated(&root, response_limit.as_ref())? {
             Value::Scalar(values) => {
                 let floats = steps.times().zip(values).collect();
                 vec![SampleRange { labels: Labels::empty(), floats, histograms: Vec::new() }]
             }
             Value::Vector(vector) => {
                 if vector.is_empty() {
-                    explain::add_notes_on_empty_result(&mut evaluation, &root);
+                    explain::add_notes_on_empty_result(&mut evaluator, &root);
                 }
                 vector.into_iter().map(|series| series.into_range(&steps)).collect()
             }
@@ -267,23 +269,23 @@ impl Query {
 }
 
 /// Returns the raw samples of a range selector or subquery.
-fn raw_samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRange>> {
-    let windows = evaluation.windows(node)?;
+fn raw_samples(evaluator: &mut Evaluator<'_>, node: &Node) -> Result<Vec<SampleRange>> {
+    let range_vector = evaluator.range_vector(node)?;
     // Only `anchored` and `smoothed` read a margin of samples outside the range.
-    if windows.margin != (0, 0) {
+    if range_vector.margin.before_ms > 0 {
         return Err(QueryError::invalid(
             "a range selector with anchored or smoothed must be the argument of a function such as rate()",
         ));
     }
-    let (from, to) = windows.extent(&evaluation.steps);
-    let mut ranges = evaluation.map_series(&windows.series, |evaluation, series| {
-        let bytes_before = evaluation.request.bytes();
+    let (from, to) = range_vector.extent(&evaluator.steps);
+    let mut ranges = evaluator.map_series(&range_vector.series, |evaluator, series| {
+        let bytes_before = evaluator.request.bytes();
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(from, to, &mut floats);
         if series.content() != Content::Floats {
             series.histograms(from, to, &mut histograms);
         }
-        evaluation.count_loaded(bytes_before, &floats, &histograms)?;
+        evaluator.count_loaded(bytes_before, &floats, &histograms)?;
         floats.retain(|(_, value)| !is_stale(*value));
         Ok(SampleRange { labels: series.labels().clone(), floats, histograms })
     })?;

@@ -1,21 +1,19 @@
-//! The notes on query results: warnings, and informational messages called infos. Prometheus calls
-//! them annotations.
+//! The annotations on query results: warnings and informational messages.
 
+use super::ast::Position;
 use super::current::Scope;
-use super::distribution::LayoutFit;
 use super::labels::Labels;
 use super::number::number_text;
-use super::plan::Position;
 use std::cell::RefCell;
 use std::fmt::Display;
 use std::rc::Rc;
 
 /// The maximum number of warnings. The same limit applies separately to infos.
-const MAX_NOTES: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
-/// The warnings and infos on query results, without duplicates. Prometheus calls them annotations.
+/// The warnings and infos on query results, without duplicates.
 ///
-/// A note that Prometheus also produces has the same wording as in Prometheus, and ends with
+/// An annotation that Prometheus also produces has the same wording as in Prometheus, and ends with
 /// the position in the query to which it refers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notes {
@@ -25,7 +23,7 @@ pub struct Notes {
     pub infos: Vec<String>,
 }
 
-/// Calls `read` and returns its result, together with the notes of the queries that it
+/// Calls `read` and returns its result, together with the annotations of the queries that it
 /// evaluated on this thread without a [`Context`](crate::Context).
 ///
 /// ```
@@ -43,18 +41,18 @@ pub struct Notes {
 /// # Ok::<(), QueryError>(())
 /// ```
 pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
-    let notes = NoteCollector::collecting();
-    let _entered = Scope { notes: notes.clone(), ..Scope::current() }.enter();
-    (read(), notes.take())
+    let annotations = Annotations::collecting();
+    let _scope = Scope { annotations: annotations.clone(), ..Scope::current() }.enter();
+    (read(), annotations.take())
 }
 
-/// Collects notes. The default value discards them instead. Clones share one collection.
+/// Collects annotations. The default value discards them instead. Clones share one collection.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct NoteCollector(Option<Rc<RefCell<Notes>>>);
+pub(crate) struct Annotations(Option<Rc<RefCell<Notes>>>);
 
-impl NoteCollector {
-    pub(crate) fn collecting() -> NoteCollector {
-        NoteCollector(Some(Rc::default()))
+impl Annotations {
+    pub(crate) fn collecting() -> Annotations {
+        Annotations(Some(Rc::default()))
     }
 
     pub(crate) fn is_collecting(&self) -> bool {
@@ -62,26 +60,27 @@ impl NoteCollector {
     }
 
     pub(crate) fn take(&self) -> Notes {
-        self.0.as_ref().map(|notes| notes.take()).unwrap_or_default()
+        self.0.as_ref().map(|annotations| annotations.take()).unwrap_or_default()
     }
 
     pub(crate) fn warn(&self, text: impl FnOnce() -> String) {
-        self.add(|notes| &mut notes.warnings, text);
+        self.add(|annotations| &mut annotations.warnings, text);
     }
 
     pub(crate) fn inform(&self, text: impl FnOnce() -> String) {
-        self.add(|notes| &mut notes.infos, text);
+        self.add(|annotations| &mut annotations.infos, text);
     }
 
     /// Appends `text` to the list that `list` selects, unless that list is full or already has it.
     fn add(&self, list: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
-        let Some(notes) = &self.0 else { return };
-        if list(&mut notes.borrow_mut()).len() >= MAX_NOTES {
+        let Some(annotations) = &self.0 else { return };
+        if list(&mut annotations.borrow_mut()).len() >= MAX_ANNOTATIONS {
             return;
         }
-        let (text, mut notes) = (text(), notes.borrow_mut());
-        if !list(&mut notes).contains(&text) {
-            list(&mut notes).push(text);
+        let text = text();
+        let mut annotations = annotations.borrow_mut();
+        if !list(&mut annotations).contains(&text) {
+            list(&mut annotations).push(text);
         }
     }
 }
@@ -89,15 +88,15 @@ impl NoteCollector {
 /// The warning for a series that has both types of sample where only one is allowed.
 pub(crate) const MIXED_SAMPLES: &str = "encountered a mix of histograms and floats";
 
-/// Adds notes about one position in a query, in the wording of Prometheus.
+/// Adds annotations about one position in a query, in the wording of Prometheus.
 #[derive(Clone, Copy)]
-pub(crate) struct NoteWriter<'a> {
-    /// Collects the notes of the whole request.
-    pub(crate) collector: &'a NoteCollector,
+pub(crate) struct Annotator<'a> {
+    /// Collects the annotations of the whole request.
+    pub(crate) collector: &'a Annotations,
     pub(crate) position: Option<Position>,
 }
 
-impl NoteWriter<'_> {
+impl Annotator<'_> {
     /// Formats `message`, followed by ` (line:column)` if the position is known.
     pub(crate) fn with_position(&self, message: impl Display) -> String {
         match self.position {
@@ -120,7 +119,7 @@ impl NoteWriter<'_> {
         self.warn(format_args!("{message} for metric name {metric:?}"));
     }
 
-    /// Adds an info note that names the metric of `labels`.
+    /// Adds an info annotation that names the metric of `labels`.
     pub(crate) fn inform_about(&self, labels: &Labels, message: impl Display) {
         let metric = labels.metric().unwrap_or_default();
         self.inform(format_args!("{message} for metric name {metric:?}"));
@@ -132,22 +131,6 @@ impl NoteWriter<'_> {
             let q = number_text(*q);
             self.warn(format_args!("quantile value should be between 0 and 1, got {q}"));
         }
-    }
-
-    /// Adds a note if `operation` merged histograms with different bucket layouts, as
-    /// reported by `fit`. Returns `None` if the layouts were incompatible.
-    pub(crate) fn report_layout_fit(
-        &self,
-        fit: LayoutFit,
-        operation: &str,
-        labels: &Labels,
-    ) -> Option<()> {
-        match fit {
-            LayoutFit::Compatible => {}
-            LayoutFit::Reconciled => self.inform_reconciled(operation),
-            LayoutFit::Incompatible => self.warn_incompatible(labels),
-        }
-        (fit != LayoutFit::Incompatible).then_some(())
     }
 
     /// Reports that `operation` kept only the bounds that two histograms share.

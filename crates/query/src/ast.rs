@@ -78,10 +78,10 @@ pub enum Type {
 }
 
 impl Type {
+    /// Returns the name of the type in error messages.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Type::Scalar => "scalar",
-            Type::Text => "string",
+            Type::Scalar | Type::Text => self.word(),
             Type::Vector => "instant vector",
             Type::Matrix => "range vector",
         }
@@ -162,35 +162,43 @@ impl Node {
         }
     }
 
-    /// Appends the matchers of each selector to `out`, together with the selector's offset plus its
-    /// range in milliseconds. `outer_ms` is added to that distance, and holds the offsets and
-    /// ranges of the enclosing subqueries.
-    pub(crate) fn selectors<'a>(&'a self, outer_ms: i64, out: &mut Vec<(&'a [Matcher], i64)>) {
-        let back_ms = |shift: Shift, range_ms| {
+    /// See [`Inspect::selectors`](crate::syntax::Inspect::selectors).
+    pub(crate) fn selectors(&self) -> Vec<(&[Matcher], i64)> {
+        let mut selectors = Vec::new();
+        self.add_selectors(0, &mut selectors);
+        selectors
+    }
+
+    /// Appends the [`Node::selectors`] to `out`. `outer_ms` is the sum of the offsets and ranges of
+    /// the enclosing subqueries.
+    fn add_selectors<'a>(&'a self, outer_ms: i64, out: &mut Vec<(&'a [Matcher], i64)>) {
+        let total_ms = |shift: Shift, range_ms| {
             outer_ms.saturating_add(shift.offset_ms).saturating_add(range_ms)
         };
         match self {
             Node::Number(_) | Node::Text(_) => {}
             Node::Selector(expr) => {
-                out.extend(expr.alternatives().map(|list| (list, back_ms(expr.shift, 0))));
+                out.extend(expr.alternatives().map(|list| (list, total_ms(expr.shift, 0))));
             }
             Node::Matrix(expr, range_ms) => {
-                out.extend(expr.alternatives().map(|list| (list, back_ms(expr.shift, *range_ms))));
+                out.extend(expr.alternatives().map(|list| (list, total_ms(expr.shift, *range_ms))));
             }
-            Node::Subquery(expr) => expr.inner.selectors(back_ms(expr.shift, expr.range_ms), out),
-            Node::Paren(inner) | Node::Negate(inner) => inner.selectors(outer_ms, out),
+            Node::Subquery(expr) => {
+                expr.inner.add_selectors(total_ms(expr.shift, expr.range_ms), out);
+            }
+            Node::Paren(inner) | Node::Negate(inner) => inner.add_selectors(outer_ms, out),
             Node::Binary(binary) => {
-                binary.lhs.selectors(outer_ms, out);
-                binary.rhs.selectors(outer_ms, out);
+                binary.lhs.add_selectors(outer_ms, out);
+                binary.rhs.add_selectors(outer_ms, out);
             }
             Node::Aggregate(expr) => {
                 for operand in [&expr.inner].into_iter().chain(&expr.param) {
-                    operand.selectors(outer_ms, out);
+                    operand.add_selectors(outer_ms, out);
                 }
             }
             Node::Call(_, _, args) => {
                 for arg in args {
-                    arg.selectors(outer_ms, out);
+                    arg.add_selectors(outer_ms, out);
                 }
             }
         }
@@ -469,7 +477,7 @@ impl AggregateOp {
         AGGREGATE_OPS.iter().map(|(name, _)| *name)
     }
 
-    pub(crate) fn named(name: &str) -> Option<AggregateOp> {
+    pub(crate) fn from_name(name: &str) -> Option<AggregateOp> {
         AGGREGATE_OPS.iter().find(|(candidate, _)| *candidate == name).map(|(_, op)| *op)
     }
 
@@ -480,28 +488,20 @@ impl AggregateOp {
 
     /// Returns how much of each input histogram the aggregation needs.
     pub(crate) fn histogram_needs(self) -> HistogramNeeds {
+        use AggregateOp::{Bottomk, Count, Group, Max, Min, Quantile, Stddev, Stdvar, Topk};
         match self {
-            AggregateOp::Bottomk
-            | AggregateOp::Max
-            | AggregateOp::Min
-            | AggregateOp::Quantile
-            | AggregateOp::Stddev
-            | AggregateOp::Stdvar
-            | AggregateOp::Topk => HistogramNeeds::FloatsOnly,
-            AggregateOp::Count | AggregateOp::Group => HistogramNeeds::Presence,
+            Bottomk | Max | Min | Quantile | Stddev | Stdvar | Topk => HistogramNeeds::FloatsOnly,
+            Count | Group => HistogramNeeds::Presence,
             _ => HistogramNeeds::All,
         }
     }
 
     /// Returns the type of the parameter that precedes the vector, if there is one.
     pub(crate) fn parameter(self) -> Option<Type> {
+        use AggregateOp::{Bottomk, CountValues, LimitRatio, Limitk, Quantile, Topk};
         match self {
-            AggregateOp::Quantile
-            | AggregateOp::Topk
-            | AggregateOp::Bottomk
-            | AggregateOp::Limitk
-            | AggregateOp::LimitRatio => Some(Type::Scalar),
-            AggregateOp::CountValues => Some(Type::Text),
+            Quantile | Topk | Bottomk | Limitk | LimitRatio => Some(Type::Scalar),
+            CountValues => Some(Type::Text),
             _ => None,
         }
     }

@@ -65,7 +65,7 @@ const OPS: [(&str, Op, u8); 18] = [
 
 impl Op {
     /// Looks up an operator and its precedence, ignoring case.
-    pub(crate) fn named(text: &str) -> Option<(Op, u8)> {
+    pub(crate) fn from_name(text: &str) -> Option<(Op, u8)> {
         let found = OPS.iter().find(|(name, ..)| name.eq_ignore_ascii_case(text));
         found.map(|(_, op, precedence)| (*op, *precedence))
     }
