@@ -134,8 +134,8 @@ pub(crate) fn advance(
         }
         match alert.state {
             AlertState::Firing => {
-                let since = *alert.keep_firing_since_ms.get_or_insert(now_ms);
-                if keep_firing_ms > 0 && now_ms.saturating_sub(since) < keep_firing_ms {
+                let since_ms = *alert.keep_firing_since_ms.get_or_insert(now_ms);
+                if keep_firing_ms > 0 && now_ms.saturating_sub(since_ms) < keep_firing_ms {
                     return true;
                 }
                 alert.state = AlertState::Resolved;
@@ -144,8 +144,8 @@ pub(crate) fn advance(
                 true
             }
             AlertState::Resolved => {
-                let resolved = alert.resolved_at_ms.unwrap_or(now_ms);
-                now_ms.saturating_sub(resolved) <= duration_to_ms(RESOLVED_RETENTION)
+                let resolved_at_ms = alert.resolved_at_ms.unwrap_or(now_ms);
+                now_ms.saturating_sub(resolved_at_ms) <= duration_to_ms(RESOLVED_RETENTION)
             }
             AlertState::Pending | AlertState::Inactive => {
                 alert.state = AlertState::Inactive;
@@ -154,6 +154,7 @@ pub(crate) fn advance(
             }
         }
     });
+
     let mut active_count = alerts.values().filter(|alert| alert.is_active()).count();
     let mut omitted = 0;
     for (labels, (annotations, value)) in results {

@@ -1,5 +1,5 @@
-//! Bindings, and the limit on their memory. A rule's bindings cache which series its expression
-//! selects and how they are grouped; see `tachometer_query::bound`.
+//! Limits the memory of the rules' [`Bindings`], which cache the series that each rule selects and
+//! how they are grouped.
 
 use tachometer_engine::resources::{Allowance, within_cgroup};
 use tachometer_query::bound::Bindings;
@@ -39,7 +39,7 @@ impl BindingBudget {
     }
 
     /// Calls `evaluate` with the bindings in `slot`, and then frees them if they exceed the limit.
-    pub(crate) fn lend<R>(
+    pub(crate) fn with_bindings<R>(
         &mut self,
         slot: &mut BindingSlot,
         evaluate: impl FnOnce(&mut Bindings) -> R,

@@ -7,16 +7,16 @@
 //! - An alert with one of the [`ACCUSED_LABELS`], such as `peer="3"`, accuses the node that the
 //!   label names. If the accuser is accused too, whichever of the two is involved in more
 //!   accusations is at fault.
-//! - A consensus or network alert that accuses no node is a complaint. If exactly one node of the
-//!   consensus group is at fault, the complaint is attributed to that node. A complaint alone does
-//!   not put the complaining node at fault.
+//! - A consensus or network alert that accuses no node is a symptom. If exactly one node of the
+//!   consensus group is at fault, the symptom is attributed to that node. A symptom alone does
+//!   not put the reporting node at fault.
 //! - An alert that names a process but no node is about the whole process. The other alerts of that
 //!   process are grouped with it.
 //! - A fleet monitor (`tacho fleet`) scrapes other processes. If the monitor cannot reach a
 //!   process, the alerts of that process are out of date, and accuse no node.
 //! - A pending alert can share a cause with a firing alert, but does not affect which node is
 //!   blamed for the firing alert.
-//! - A node that has lost its quorum and accuses several peers is cut off, and is the cause of its
+//! - A node that has lost its quorum and accuses several peers is isolated, and is the cause of its
 //!   own alerts. A peer is not counted here if another node also accuses it, or if the fleet
 //!   monitor cannot reach it.
 //!
@@ -31,8 +31,8 @@ use tachometer_query::Labels;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
     /// The node responsible, such as `replica 2`. This is `None` if the alerts name no node, or
-    /// implicate several equally. A node that is cut off and has no label of its own is named after
-    /// its `instance`, or else `this node`.
+    /// implicate several equally. A node that is isolated and has no label of its own is named
+    /// after its `instance`, or else `this node`.
     pub node: Option<String>,
     /// The indices of the alerts in the input. Firing alerts come first. Ties are ordered by
     /// descending severity, and then by how directly the alert identifies the cause.
@@ -81,17 +81,21 @@ const CRITICAL_RANK: usize = 1;
 /// is needed to distinguish nodes that have the same name.
 type Cluster<'a> = ([&'a str; CLUSTER_LABELS.len()], &'a str);
 
-/// A consensus group: its cluster and the values of [`GROUP_LABELS`].
-type Group<'a> = (Cluster<'a>, [&'a str; GROUP_LABELS.len()]);
+/// A consensus group.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Group<'a> {
+    cluster: Cluster<'a>,
+    label_values: [&'a str; GROUP_LABELS.len()],
+}
+
+/// A node's cluster and name.
+type Node<'a> = (Cluster<'a>, &'a str);
 
 /// A node as a member of one consensus group: the group and the node's name.
-type Node<'a> = (Group<'a>, &'a str);
+type Member<'a> = (Group<'a>, &'a str);
 
-/// A node across all of its consensus groups: its cluster and its name.
-type Host<'a> = (Cluster<'a>, &'a str);
-
-fn host_of<'a>(((cluster, _), id): Node<'a>) -> Host<'a> {
-    (cluster, id)
+fn node_of<'a>((group, name): Member<'a>) -> Node<'a> {
+    (group.cluster, name)
 }
 
 /// An alert, with the nodes that it concerns.
@@ -100,26 +104,26 @@ struct Report<'a> {
     is_firing: bool,
     group: Group<'a>,
     /// The node named by the alert's node label, which is one of [`REPORTER_LABELS`].
-    reporter: Option<Node<'a>>,
+    reporter: Option<Member<'a>>,
     /// The node that raised the alert: `reporter`, or its process if it has no node label.
-    origin: Node<'a>,
-    accused: Option<Node<'a>>,
+    origin: Member<'a>,
+    accused: Option<Member<'a>>,
 }
 
 impl<'a> Report<'a> {
     /// `by_instance` makes the `instance` label part of a node's identity.
-    fn new((labels, state): (&'a Labels, AlertState), by_instance: bool) -> Report<'a> {
+    fn new(labels: &'a Labels, state: AlertState, by_instance: bool) -> Report<'a> {
         let value = |name: &str| labels.get(name).unwrap_or_default();
-        let process = if by_instance { value(PROCESS_LABELS[0]) } else { "" };
-        let group = ((CLUSTER_LABELS.map(value), process), GROUP_LABELS.map(value));
-        let node = |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
-        let reporter = node(&REPORTER_LABELS);
-        let accused = node(&ACCUSED_LABELS);
+        let cluster = (CLUSTER_LABELS.map(value), if by_instance { value("instance") } else { "" });
+        let group = Group { cluster, label_values: GROUP_LABELS.map(value) };
+        let member =
+            |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
+        let reporter = member(&REPORTER_LABELS);
+        let accused = member(&ACCUSED_LABELS);
         let origin = reporter.unwrap_or((group, process_of(labels).unwrap_or(THIS_NODE)));
         Report { labels, is_firing: state == AlertState::Firing, group, reporter, origin, accused }
     }
 
-    /// The alert's group and name.
     fn group_and_name(&self) -> (Group<'a>, Option<&'a str>) {
         (self.group, self.labels.get("alertname"))
     }
@@ -134,7 +138,7 @@ impl<'a> Report<'a> {
     }
 
     /// Whether the alert reports a symptom without accusing a node.
-    fn is_complaint(&self) -> bool {
+    fn is_symptom(&self) -> bool {
         let component = self.labels.get("component");
         self.accused.is_none()
             && component.is_some_and(|component| SHARED_COMPONENTS.contains(&component))
@@ -143,7 +147,7 @@ impl<'a> Report<'a> {
     /// The alert's process, if the alert is about the whole process rather than a node.
     fn affected_process(&self) -> Option<&'a str> {
         let names_no_node = self.reporter.is_none() && self.accused.is_none();
-        process_of(self.labels).filter(|_| names_no_node && !self.is_complaint())
+        if names_no_node && !self.is_symptom() { process_of(self.labels) } else { None }
     }
 }
 
@@ -165,13 +169,12 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
 /// nodes.
 fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
     let mut processes = BTreeMap::new();
-    alerts.iter().any(|alert| {
-        let (Some(node), Some(instance)) =
-            (Report::new(*alert, false).reporter, process_of(alert.0))
-        else {
+    alerts.iter().any(|&(labels, state)| {
+        let report = Report::new(labels, state, /* by_instance */ false);
+        let Some((member, instance)) = report.reporter.zip(process_of(labels)) else {
             return false;
         };
-        *processes.entry(node).or_insert(instance) != instance
+        *processes.entry(member).or_insert(instance) != instance
     })
 }
 
@@ -179,14 +182,14 @@ fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
 /// node's alerts about its peers do not all fire in the same second.
 fn accusations<'a>(
     reports: &[Report<'a>],
-    accuser: impl Fn(&Report<'a>) -> Option<Node<'a>>,
-) -> BTreeSet<(Node<'a>, Node<'a>)> {
+    accuser: impl Fn(&Report<'a>) -> Option<Member<'a>>,
+) -> BTreeSet<(Member<'a>, Member<'a>)> {
     let pairs = reports.iter().filter_map(|report| accuser(report).zip(report.accused));
     pairs.filter(|(reporter, accused)| reporter != accused).collect()
 }
 
 /// The number of times that each item occurs.
-fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
+fn count_each<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
     let mut counts = BTreeMap::new();
     for item in items {
         *counts.entry(item).or_default() += 1;
@@ -194,91 +197,91 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
     counts
 }
 
-/// The nodes that are cut off from their peers.
+/// The nodes that are isolated from their peers.
 ///
-/// A node is cut off if two conditions hold. First, it has lost its quorum in some group. Second,
+/// A node is isolated if two conditions hold. First, it has lost its quorum in some group. Second,
 /// in most of the groups in which it accuses a peer, it accuses several peers that no other node
 /// accuses. The second condition excludes a node that merely shares a few groups with two dead
 /// peers.
-fn cut_off_hosts<'a>(
+fn isolated_nodes<'a>(
     reports: &[Report<'a>],
-    is_down: impl Fn(Node<'a>) -> bool,
-) -> BTreeSet<Host<'a>> {
+    is_down: impl Fn(Member<'a>) -> bool,
+) -> BTreeSet<Node<'a>> {
     let pairs = accusations(reports, |report| Some(report.origin));
-    let accuser_counts = tally(pairs.iter().map(|(_, accused)| *accused));
+    let accuser_counts = count_each(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
         pairs.iter().filter(|(_, accused)| accuser_counts[accused] == 1 && !is_down(*accused));
     // For each accuser, the number of peers that only it accuses and that are not known to be down.
-    let unconfirmed_counts = tally(unconfirmed.map(|(reporter, _)| *reporter));
-    let isolated_nodes = unconfirmed_counts.into_iter().filter(|(_, peers)| *peers > 1);
-    // For each host, the number of groups in which it has several such peers.
-    let isolated_groups = tally(isolated_nodes.map(|(node, _)| host_of(node)));
-    let accusers = tally(pairs.iter().map(|(reporter, _)| *reporter));
-    // For each host, the number of groups in which it accuses any peer.
-    let accusing_groups = tally(accusers.into_keys().map(host_of));
+    let unconfirmed_counts = count_each(unconfirmed.map(|(reporter, _)| *reporter));
+    let isolated_members = unconfirmed_counts.into_iter().filter(|(_, peers)| *peers > 1);
+    // For each node, the number of groups in which it has several such peers.
+    let isolated_groups = count_each(isolated_members.map(|(member, _)| node_of(member)));
+    let accusers = count_each(pairs.iter().map(|(reporter, _)| *reporter));
+    // For each node, the number of groups in which it accuses any peer.
+    let accusing_groups = count_each(accusers.into_keys().map(node_of));
     let is_isolated =
-        |host: &Host<'a>| isolated_groups.get(host).is_some_and(|n| 2 * n > accusing_groups[host]);
+        |node: &Node<'a>| isolated_groups.get(node).is_some_and(|n| 2 * n > accusing_groups[node]);
     let without_quorum = reports.iter().filter(|report| report.has_lost_quorum());
-    without_quorum.map(|report| host_of(report.origin)).filter(is_isolated).collect()
+    without_quorum.map(|report| node_of(report.origin)).filter(is_isolated).collect()
 }
 
 /// The accused nodes, and the nodes at fault (the culprits) in each group.
 struct Accusations<'a, 'b> {
     /// The number of accusations in which each node takes part.
-    involvement: &'b BTreeMap<Node<'a>, usize>,
-    cut_off: &'b BTreeSet<Host<'a>>,
-    accused: BTreeSet<Node<'a>>,
-    culprits: BTreeMap<Group<'a>, BTreeSet<Node<'a>>>,
+    involvement: &'b BTreeMap<Member<'a>, usize>,
+    isolated: &'b BTreeSet<Node<'a>>,
+    accused: BTreeSet<Member<'a>>,
+    culprits: BTreeMap<Group<'a>, BTreeSet<Member<'a>>>,
 }
 
 impl<'a, 'b> Accusations<'a, 'b> {
-    fn of(
+    fn new(
         reports: impl Iterator<Item = &'b Report<'a>> + Clone,
-        involvement: &'b BTreeMap<Node<'a>, usize>,
-        cut_off: &'b BTreeSet<Host<'a>>,
+        involvement: &'b BTreeMap<Member<'a>, usize>,
+        isolated: &'b BTreeSet<Node<'a>>,
     ) -> Self {
         let by_others = reports.clone().filter(|report| report.reporter != report.accused);
         let accused = by_others.filter_map(|report| report.accused).collect();
-        let mut result = Accusations { involvement, cut_off, accused, culprits: BTreeMap::new() };
+        let mut result = Accusations { involvement, isolated, accused, culprits: BTreeMap::new() };
         for report in reports {
-            if let Some(node) = result.culprit(report) {
-                result.culprits.entry(node.0).or_default().insert(node);
+            if let Some(member) = result.culprit(report) {
+                result.culprits.entry(report.group).or_default().insert(member);
             }
         }
         result
     }
 
-    /// The node at fault, if the alert accuses a node or comes from a node that is cut off.
-    fn culprit(&self, report: &Report<'a>) -> Option<Node<'a>> {
+    /// The node at fault, if the alert accuses a node or comes from a node that is isolated.
+    fn culprit(&self, report: &Report<'a>) -> Option<Member<'a>> {
         // An alert without a node label may come from a part of the process other than the node. It
-        // is only treated as the node's own if it is an accusation or a complaint.
+        // is only treated as the node's own if it is an accusation or a symptom.
         let is_from_origin =
-            report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
-        if is_from_origin && self.cut_off.contains(&host_of(report.origin)) {
+            report.reporter.is_some() || report.accused.is_some() || report.is_symptom();
+        if is_from_origin && self.isolated.contains(&node_of(report.origin)) {
             return Some(report.origin);
         }
         let accused = report.accused?;
         let suspect = report.reporter.filter(|reporter| self.accused.contains(reporter));
         let is_more_involved =
-            |node: &Node<'a>| self.involvement.get(node) > self.involvement.get(&accused);
+            |member: &Member<'a>| self.involvement.get(member) > self.involvement.get(&accused);
         suspect.filter(is_more_involved).or(Some(accused))
     }
 
-    fn is_culprit(&self, node: Node<'a>) -> bool {
-        self.culprits.get(&node.0).is_some_and(|all| all.contains(&node))
+    fn is_culprit(&self, member: Member<'a>) -> bool {
+        let (group, _) = member;
+        self.culprits.get(&group).is_some_and(|culprits| culprits.contains(&member))
     }
 
     /// The node to which an alert is attributed.
-    fn blamed(&self, report: &Report<'a>) -> Option<Node<'a>> {
-        self.culprit(report).or_else(|| {
-            if !report.is_complaint()
-                || report.reporter.is_some_and(|reporter| self.is_culprit(reporter))
-            {
-                return report.reporter;
-            }
-            let culprits_in_group = self.culprits.get(&report.group).filter(|all| all.len() == 1);
-            culprits_in_group.and_then(|all| all.first().copied())
-        })
+    fn blamed(&self, report: &Report<'a>) -> Option<Member<'a>> {
+        if let Some(culprit) = self.culprit(report) {
+            return Some(culprit);
+        }
+        if !report.is_symptom() || report.reporter.is_some_and(|member| self.is_culprit(member)) {
+            return report.reporter;
+        }
+        let culprits = self.culprits.get(&report.group)?;
+        if culprits.len() == 1 { culprits.first().copied() } else { None }
     }
 }
 
@@ -320,35 +323,38 @@ pub fn causes(alerts: &[&Labels]) -> Vec<Cause> {
 pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let by_instance = has_ambiguous_node_names(alerts);
     let mut reports: Vec<Report<'_>> =
-        alerts.iter().map(|alert| Report::new(*alert, by_instance)).collect();
+        alerts.iter().map(|&(labels, state)| Report::new(labels, state, by_instance)).collect();
     let unreachable = unreachable_processes(&reports);
     for report in &mut reports {
         if process_of(report.labels).is_some_and(|process| unreachable.contains(process)) {
             report.accused = None;
         }
     }
-    let directory = NodeDirectory::of(&reports);
+
+    let directory = NodeDirectory::new(&reports);
     let pairs = accusations(&reports, |report| report.reporter);
-    let involvement = tally(pairs.iter().flat_map(|(reporter, accused)| [*reporter, *accused]));
+    let involvement =
+        count_each(pairs.iter().flat_map(|(reporter, accused)| [*reporter, *accused]));
     let is_down =
-        |node| directory.process_of(node).is_some_and(|process| unreachable.contains(process));
-    let cut_off = cut_off_hosts(&reports, is_down);
+        |member| directory.process_of(member).is_some_and(|process| unreachable.contains(process));
+    let isolated = isolated_nodes(&reports, is_down);
     // The blame for a firing alert is based on firing alerts only, and the blame for a pending
     // alert on all alerts.
-    let all = Accusations::of(reports.iter(), &involvement, &cut_off);
+    let all = Accusations::new(reports.iter(), &involvement, &isolated);
     let firing =
-        Accusations::of(reports.iter().filter(|report| report.is_firing), &involvement, &cut_off);
+        Accusations::new(reports.iter().filter(|report| report.is_firing), &involvement, &isolated);
     let accusations_for = |report: &Report<'_>| if report.is_firing { &firing } else { &all };
-    let blamed: Vec<Option<Node<'_>>> =
+    let blamed: Vec<Option<Member<'_>>> =
         reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
     // For each group and alert name, the number of nodes that raise the alert about themselves
     // without being accused.
-    let self_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
-        node.filter(|node| !accusations_for(report).is_culprit(*node))
-            .map(|node| (report.group_and_name(), node))
+    let self_reports = reports.iter().zip(&blamed).filter_map(|(report, member)| {
+        member
+            .filter(|member| !accusations_for(report).is_culprit(*member))
+            .map(|member| (report.group_and_name(), member))
     });
     let reporter_counts =
-        tally(self_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
+        count_each(self_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     // For each process with alerts about it as a whole, whether any of them is firing.
     let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
     for report in &reports {
@@ -356,17 +362,17 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             *is_firing_by_process.entry(process).or_default() |= report.is_firing;
         }
     }
+
     // Alerts with the same key have the same cause.
     let key = |index: usize| {
         let report = &reports[index];
-        let own_process = process_of(report.labels);
+        let alert_process = process_of(report.labels);
+        let is_unreachable = alert_process.is_some_and(|process| unreachable.contains(process));
         let process = match blamed[index] {
-            _ if own_process.is_some_and(|own_process| unreachable.contains(own_process)) => {
-                own_process
-            }
-            Some(node) => directory.process_of(node),
-            None => own_process,
+            Some(member) if !is_unreachable => directory.process_of(member),
+            _ => alert_process,
         };
+
         // A pending alert about the whole process does not become the cause of a firing alert.
         let has_whole_process_alert = |process: &&str| {
             is_firing_by_process
@@ -375,21 +381,22 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         };
         match (process.filter(has_whole_process_alert), blamed[index]) {
             (Some(process), _) => CauseKey::Process(process),
-            (None, Some(node))
-                if accusations_for(report).is_culprit(node)
+            (None, Some(member))
+                if accusations_for(report).is_culprit(member)
                     || reporter_counts[&report.group_and_name()] == 1 =>
             {
-                directory.key_of(node)
+                directory.key_of(member)
             }
             // No single node is at fault if several report the same problem and none is accused.
-            (None, blamed) if blamed.is_some() || report.is_complaint() => {
-                CauseKey::Complaint(report.group.0, report.labels.get("alertname"))
+            (None, blamed) if blamed.is_some() || report.is_symptom() => {
+                CauseKey::Symptom(report.group.cluster, report.labels.get("alertname"))
             }
             (None, _) => CauseKey::Other(
                 report.labels.iter().filter(|(name, _)| !GROUP_LABELS.contains(name)).collect(),
             ),
         }
     };
+
     let mut causes: Vec<Cause> = Vec::new();
     let mut positions = HashMap::new();
     for index in 0..reports.len() {
@@ -399,15 +406,16 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         });
         causes[position].alerts.push(index);
     }
+
     for cause in &mut causes {
         // Within a severity, alerts about the whole process come first, then accusations of the
         // blamed node, then the blamed node's own alerts, then all remaining alerts.
         cause.alerts.sort_by_cached_key(|index| {
-            let (report, node) = (&reports[*index], blamed[*index]);
+            let (report, member) = (&reports[*index], blamed[*index]);
             let rank = match (report.affected_process(), report.accused) {
                 (Some(_), ..) => 0,
-                (_, Some(accused)) if Some(accused) == node => 1,
-                (_, None) if Some(report.origin) == node => 2,
+                (_, Some(accused)) if Some(accused) == member => 1,
+                (_, None) if Some(report.origin) == member => 2,
                 _ => 3,
             };
             (!report.is_firing, severity_rank(report.labels), rank)
@@ -421,9 +429,9 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
 enum CauseKey<'a> {
     Process(&'a str),
     /// A node, with its process if several processes use its name.
-    Node(Host<'a>, Option<&'a str>),
-    /// An alert name, for complaints that are not attributed to any node.
-    Complaint(Cluster<'a>, Option<&'a str>),
+    Node(Node<'a>, Option<&'a str>),
+    /// An alert name, for symptoms that are not attributed to any node.
+    Symptom(Cluster<'a>, Option<&'a str>),
     /// All labels other than [`GROUP_LABELS`], for an alert that fits none of the other variants.
     Other(Vec<(&'a str, &'a str)>),
 }
@@ -432,58 +440,55 @@ enum CauseKey<'a> {
 /// runs in, and the label that holds its name.
 #[derive(Default)]
 struct NodeDirectory<'a> {
-    process_by_node: HashMap<Node<'a>, &'a str>,
+    process_by_member: HashMap<Member<'a>, &'a str>,
     /// The process of each node name, or `None` if the name occurs in several processes.
-    process_by_host: HashMap<Host<'a>, Option<&'a str>>,
+    process_by_node: HashMap<Node<'a>, Option<&'a str>>,
     /// The label by which the nodes of a cluster identify themselves.
     node_label_by_cluster: HashMap<Cluster<'a>, &'static str>,
     /// The origins of alerts without a node label.
-    unlabelled: BTreeSet<Host<'a>>,
+    unlabelled: BTreeSet<Node<'a>>,
 }
 
 impl<'a> NodeDirectory<'a> {
-    fn of(reports: &[Report<'a>]) -> Self {
+    fn new(reports: &[Report<'a>]) -> Self {
         let mut directory = NodeDirectory::default();
         for report in reports {
-            let Some(node) = report.reporter else {
-                directory.unlabelled.insert(host_of(report.origin));
+            let Some(member) = report.reporter else {
+                directory.unlabelled.insert(node_of(report.origin));
                 continue;
             };
-            if let Some(label) =
-                REPORTER_LABELS.into_iter().find(|name| report.labels.get(name).is_some())
-            {
-                directory.node_label_by_cluster.entry(report.group.0).or_insert(label);
+            let has_label = |name: &&str| report.labels.get(name).is_some();
+            if let Some(label) = REPORTER_LABELS.into_iter().find(has_label) {
+                directory.node_label_by_cluster.entry(report.group.cluster).or_insert(label);
             }
             if let Some(process) = process_of(report.labels) {
-                directory.process_by_node.entry(node).or_insert(process);
-                let host_process =
-                    directory.process_by_host.entry(host_of(node)).or_insert(Some(process));
-                *host_process = host_process.filter(|host_process| *host_process == process);
+                directory.process_by_member.entry(member).or_insert(process);
+                let node_process =
+                    directory.process_by_node.entry(node_of(member)).or_insert(Some(process));
+                node_process.take_if(|other| *other != process);
             }
         }
         directory
     }
 
-    fn process_of(&self, node: Node<'a>) -> Option<&'a str> {
-        self.process_by_node
-            .get(&node)
-            .copied()
-            .or_else(|| *self.process_by_host.get(&host_of(node))?)
+    fn process_of(&self, member: Member<'a>) -> Option<&'a str> {
+        let process = self.process_by_member.get(&member).copied();
+        process.or_else(|| *self.process_by_node.get(&node_of(member))?)
     }
 
-    fn key_of(&self, node: Node<'a>) -> CauseKey<'a> {
-        let is_ambiguous = self.process_by_host.get(&host_of(node)) == Some(&None);
-        CauseKey::Node(host_of(node), self.process_of(node).filter(|_| is_ambiguous))
+    fn key_of(&self, member: Member<'a>) -> CauseKey<'a> {
+        let is_ambiguous = self.process_by_node.get(&node_of(member)) == Some(&None);
+        CauseKey::Node(node_of(member), if is_ambiguous { self.process_of(member) } else { None })
     }
 
     fn name(&self, key: &CauseKey<'a>) -> Option<String> {
         match key {
             CauseKey::Process(process) => Some((*process).to_owned()),
-            CauseKey::Node(host, _) if self.unlabelled.contains(host) => Some(host.1.to_owned()),
+            CauseKey::Node(node, _) if self.unlabelled.contains(node) => Some(node.1.to_owned()),
             CauseKey::Node((cluster, id), _) => {
                 Some(format!("{} {id}", self.node_label_by_cluster.get(cluster).unwrap_or(&"node")))
             }
-            CauseKey::Complaint(..) | CauseKey::Other(_) => None,
+            CauseKey::Symptom(..) | CauseKey::Other(_) => None,
         }
     }
 }

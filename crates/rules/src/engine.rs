@@ -4,13 +4,13 @@ use super::alert::{Alert, AlertState, Transition};
 use super::binding::{BindingBudget, BindingSlot};
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
-use super::missing::MetricCheck;
+use super::missing_metrics::MetricCheck;
 use super::output::{OutputLabels, replace_series};
 use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::RemovedRules;
 use super::resolution::reads_any;
 use super::silence::{Silence, Silences};
-use super::tracked::TrackedSource;
+use super::tracked_source::TrackedSource;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -99,7 +99,8 @@ impl Evaluation {
     pub(crate) fn push_transition(
         &mut self,
         time_ms: i64,
-        (group, rule): (String, String),
+        group: String,
+        rule: String,
         from: AlertState,
         alert: Alert,
         silences: &Silences,
@@ -109,12 +110,18 @@ impl Evaluation {
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
-    /// Records `samples`, and a staleness marker for each `ended` series, so that later rules and
-    /// the application can read them.
-    fn record(&mut self, recorded: &Recorded, time_ms: i64, samples: Samples, ended: Vec<Labels>) {
+    /// Records `samples`, and a staleness marker for each `stale_series` series, so that later
+    /// rules and the application can read them.
+    fn record(
+        &mut self,
+        recorded: &Recorded,
+        time_ms: i64,
+        samples: Samples,
+        stale_series: Vec<Labels>,
+    ) {
         let mut table = recorded.write();
-        let ended = ended.into_iter().map(|labels| (labels, Sample::Float(STALE)));
-        self.recorded.extend(samples.into_iter().chain(ended).map(|(labels, sample)| {
+        let stale_series = stale_series.into_iter().map(|labels| (labels, Sample::Float(STALE)));
+        self.recorded.extend(samples.into_iter().chain(stale_series).map(|(labels, sample)| {
             table.append(&labels, time_ms, sample.clone());
             (labels, time_ms, sample)
         }));
@@ -132,9 +139,9 @@ pub trait RuleObserver: Send + Sync {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules);
 
     /// Called after the last evaluation when the process is shutting down. Implementations should
-    /// deliver any pending notifications within about `limit`.
-    fn finish(&self, limit: Duration) {
-        let _ = limit;
+    /// deliver any pending notifications within about `timeout`.
+    fn finish(&self, timeout: Duration) {
+        let _ = timeout;
     }
 }
 
@@ -193,7 +200,7 @@ pub struct GroupState {
 
 impl GroupState {
     /// Creates the initial state for the groups of `files`.
-    pub(crate) fn of(
+    pub(crate) fn from_files(
         files: impl IntoIterator<Item = RuleFile>,
         settings: &RuleSettings,
     ) -> Vec<GroupState> {
@@ -238,7 +245,7 @@ impl Rules {
     /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
         Rules {
-            groups: GroupState::of(files, &settings),
+            groups: GroupState::from_files(files, &settings),
             silences: Silences::default(),
             recorded: Recorded::default(),
             settings,
@@ -276,19 +283,18 @@ impl Rules {
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
-        let is_fresh = true;
-        self.evaluate_due(Duration::ZERO, now_ms, source, None, is_fresh)
+        self.evaluate_due(Duration::ZERO, now_ms, source, None, /* is_fresh */ true)
     }
 
-    /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose
-    /// interval is at most `tick` are always due. No alert resolves unless the source has new data
-    /// (`is_fresh`).
+    /// Like [`Rules::evaluate`], for a caller that evaluates about once per `call_interval`. Groups
+    /// whose interval is at most `call_interval` are always due. No alert resolves unless the
+    /// source has new data (`is_fresh`).
     ///
     /// `bind`, if set, lets each rule cache which series of `source` it selects. These caches (the
     /// bindings) are kept between calls, so `bind` must be the same in every call.
     pub(crate) fn evaluate_due(
         &mut self,
-        tick: Duration,
+        call_interval: Duration,
         now_ms: i64,
         source: &dyn Source,
         bind: Option<&dyn Bind>,
@@ -298,36 +304,30 @@ impl Rules {
         // rule that reads one of these series lacks input, so its alerts must not resolve.
         let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
         let mut failing_outputs: HashSet<Labels> =
-            failing.map(|(_, rule, _)| rule.known_labels()).collect();
-        let Rules {
-            groups,
-            silences,
-            recorded,
-            settings,
-            removed,
-            binding_budget,
-            evaluations,
-            ..
-        } = self;
-        binding_budget
-            .recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.bindings));
+            failing.map(|(_, rule, _)| rule.common_labels()).collect();
+
+        let Rules { groups, silences, recorded, settings, removed, binding_budget, .. } = self;
+        let states = groups.iter().flat_map(|group| &group.rules);
+        binding_budget.recount(states.map(|state| &state.bindings));
         let overlay = Overlay { recorded, base: source };
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
         removed.end_alerts(now_ms, silences, &mut evaluation);
+
         let elapsed = || settings.query.clock.elapsed();
         for group_state in &mut *groups {
             let interval = group_state.interval;
             let interval_number = Some(now_ms.div_euclid(duration_to_ms(interval).max(1)));
             // The group is not due, but failures still propagate through its rules.
-            if group_state.interval_number == interval_number && interval > tick {
+            if group_state.interval_number == interval_number && interval > call_interval {
                 for rule in &group_state.group.rules {
                     if reads_any(&rule.query, &failing_outputs) {
-                        failing_outputs.insert(rule.known_labels());
+                        failing_outputs.insert(rule.common_labels());
                     }
                 }
                 continue;
             }
+
             group_state.interval_number = interval_number;
             evaluation.groups += 1;
             let group_started = elapsed();
@@ -337,10 +337,11 @@ impl Rules {
             for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
                 // Forget the rule's previous failure. It is added again below if it recurs.
                 if !failing_outputs.is_empty() {
-                    failing_outputs.remove(&rule.known_labels());
+                    failing_outputs.remove(&rule.common_labels());
                 }
                 let reads_failing = reads_any(&rule.query, &failing_outputs);
                 let lacks_input = !is_fresh || reads_failing;
+
                 let tracked = TrackedSource::new(&overlay);
                 let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };
                 let on_read = |has_data| tracked.record_read(|| has_data);
@@ -351,28 +352,31 @@ impl Rules {
                 let result = context.evaluate(rule, state, bound, binding_budget);
                 state.has_no_data = rule.is_alert && tracked.found_no_data();
                 if reads_failing || result.is_err() {
-                    failing_outputs.insert(rule.known_labels());
+                    failing_outputs.insert(rule.common_labels());
                 }
+
                 let error = match &result {
                     Ok(output) if output.omitted == 0 => None,
                     Ok(output) => Some(context.limit_error(state, output.omitted)),
                     Err(error) => Some(error.clone()),
                 };
-                *evaluations += 1;
+                self.evaluations += 1;
                 evaluation.failures += u64::from(error.is_some());
                 state.status.record(now_ms, elapsed().saturating_sub(started), error);
+
                 let Ok(RuleOutput { samples, changes, omitted }) = result else { continue };
                 state.left_out = omitted;
                 state.status.series = samples.len();
                 for (from, alert) in changes {
-                    let names = (group.name.clone(), rule.name.clone());
-                    evaluation.push_transition(now_ms, names, from, alert, silences);
+                    let (group, rule) = (group.name.clone(), rule.name.clone());
+                    evaluation.push_transition(now_ms, group, rule, from, alert, silences);
                 }
-                let ended = replace_series(&mut state.last_series, &samples);
-                evaluation.record(recorded, query_time_ms, samples, ended);
+                let stale_series = replace_series(&mut state.last_series, &samples);
+                evaluation.record(recorded, query_time_ms, samples, stale_series);
             }
             group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
+
         evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
         self.check_metrics(now_ms, source);
@@ -424,14 +428,14 @@ impl Rules {
 
     /// Removes the silence with the given ID. Returns `true` if it existed.
     pub fn unsilence(&mut self, id: u64) -> bool {
-        let count_before = self.silences.all.len();
-        self.silences.all.retain(|(silence_id, _)| *silence_id != id);
-        self.silences.all.len() < count_before
+        let count_before = self.silences.entries.len();
+        self.silences.entries.retain(|(silence_id, _)| *silence_id != id);
+        self.silences.entries.len() < count_before
     }
 
     /// Returns the silences with their IDs, including recently expired ones.
     pub fn silences(&self) -> impl Iterator<Item = (u64, &Silence)> {
-        self.silences.all.iter().map(|(id, silence)| (*id, silence))
+        self.silences.entries.iter().map(|(id, silence)| (*id, silence))
     }
 
     /// Returns `true` if a silence covers `alert` at `now_ms`.

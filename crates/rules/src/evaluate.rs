@@ -4,7 +4,6 @@ use super::alert::{self, Alert, StateChanges};
 use super::binding::BindingBudget;
 use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
-use super::resolution::{PresentSeries, restart_grace_ms};
 use super::template::{Template, TemplateInputs};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -66,7 +65,7 @@ impl RuleContext<'_> {
             return Ok(RuleOutput::default());
         }
         let results = match binding_inputs {
-            Some(inputs) => samples_of(budget.lend(&mut state.bindings, |bindings| {
+            Some(inputs) => into_samples(budget.with_bindings(&mut state.bindings, |bindings| {
                 bindings.instant(&rule.query, inputs, self.query_time_ms, &self.settings.query)
             }))?,
             None => self.query_at(&rule.query, self.query_time_ms)?,
@@ -74,6 +73,7 @@ impl RuleContext<'_> {
         if rule.is_alert {
             return self.update_alerts(rule, state, results);
         }
+
         let Some(series) = state.output_labels.series(rule, &results) else {
             return Err(DUPLICATE_LABELS_ERROR.to_owned() + "rule labels");
         };
@@ -91,7 +91,7 @@ impl RuleContext<'_> {
         query: &Query,
         time_ms: i64,
     ) -> Result<Vec<InstantSample>, String> {
-        samples_of(query.instant(self.source, time_ms, &self.settings.query))
+        into_samples(query.instant(self.source, time_ms, &self.settings.query))
     }
 
     /// Updates the alerts of an alerting rule from the `results` of its expression.
@@ -114,23 +114,16 @@ impl RuleContext<'_> {
                 return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
-        let lookback_ms = duration_to_ms(self.settings.query.lookback);
-        // Matches a pending or firing alert that the expression no longer returns.
-        let is_missing =
-            |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
-        // Just after a restart, the expression may return nothing merely because samples are still
-        // missing. For a grace period, a restored alert therefore resolves only if its series are
-        // present. No grace period is needed if the source evaluates queries itself, because it is
-        // then a remote server that still has the data from before the restart.
-        let is_in_restart_grace = !self.source.evaluates()
-            && state.restored_ms.is_some_and(|restored_ms| {
-                self.query_time_ms.saturating_sub(restored_ms).max(0)
-                    < restart_grace_ms(&rule.query, lookback_ms)
-            });
-        let present_series = (is_in_restart_grace && alerts.values().any(is_missing)).then(|| {
-            let time_and_lookback_ms = (self.query_time_ms, lookback_ms);
-            PresentSeries::of(alerts.values(), &rule.query, self.source, time_and_lookback_ms)
-        });
+
+        let has_missing_alert = || {
+            alerts
+                .values()
+                .any(|alert| alert.is_active() && !current_alerts.contains_key(&alert.labels))
+        };
+        let mut present_series = None;
+        if self.is_in_restart_grace(&rule.query, state.restored_ms) && has_missing_alert() {
+            present_series = Some(self.present_series(&rule.query, alerts.values()));
+        }
         let has_cleared = |alert: &Alert| {
             !self.lacks_input
                 && present_series.as_ref().is_none_or(|series| series.could_produce(&alert.labels))
@@ -138,6 +131,7 @@ impl RuleContext<'_> {
         let max_alerts = self.max_alerts();
         let (changes, omitted) =
             alert::advance(alerts, current_alerts, self.now_ms, rule, max_alerts, has_cleared);
+
         let mut samples = Vec::new();
         for alert in alerts.values().filter(|alert| alert.is_active()) {
             let active_at_secs = alert.active_at_ms.div_euclid(1_000) as f64;
@@ -206,8 +200,8 @@ impl RuleContext<'_> {
     }
 }
 
-fn samples_of(answer: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, String> {
-    match answer.map_err(|error| error.to_string())? {
+fn into_samples(result: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, String> {
+    match result.map_err(|error| error.to_string())? {
         Answer::Vector(samples) => Ok(samples),
         Answer::Scalar { time_ms, value } => {
             let value = Sample::Float(value);

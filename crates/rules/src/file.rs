@@ -1,8 +1,8 @@
-//! A rule file, its groups and their rules. `read.rs` parses them from Prometheus's YAML, and
+//! A rule file, its groups and their rules. `parse.rs` parses them from Prometheus's YAML, and
 //! `write.rs` serializes them.
 
 use super::error::RuleErrors;
-use super::stored::StoredAlert;
+use super::stored_alerts::StoredAlert;
 use super::template::Template;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +81,7 @@ impl RuleFile {
     /// Returns every error found, with its file, line, group and rule and what was expected. If the
     /// text is not valid YAML, only the first error is returned.
     pub fn parse(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
-        super::read::parse_file(name, text)
+        super::parse::parse_file(name, text)
     }
 
     /// Returns the name that identifies the file in error messages.
@@ -141,8 +141,8 @@ impl Rule {
         Rule { name, query, formatted, labels, is_alert, hold, keep_firing, annotations, stored }
     }
 
-    /// The labels that all series produced by the rule are known to have.
-    pub(crate) fn known_labels(&self) -> Labels {
+    /// Returns the labels that all series produced by the rule have in common.
+    pub(crate) fn common_labels(&self) -> Labels {
         if self.is_alert {
             Labels::new([(METRIC_NAME, "ALERTS"), ("alertname", &self.name)])
         } else {

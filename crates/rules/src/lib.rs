@@ -27,13 +27,13 @@ mod file;
 #[cfg(all(feature = "history", feature = "rules"))]
 mod manager;
 #[cfg(feature = "rules")]
-mod missing;
+mod max_age;
+#[cfg(feature = "rules")]
+mod missing_metrics;
 #[cfg(feature = "rules")]
 mod output;
 #[cfg(feature = "rules")]
-mod reach;
-#[cfg(feature = "rules")]
-mod read;
+mod parse;
 #[cfg(feature = "rules")]
 pub mod recipes;
 #[cfg(feature = "rules")]
@@ -51,11 +51,11 @@ mod state;
 #[cfg(feature = "rules")]
 pub mod status;
 #[cfg(feature = "rules")]
-mod stored;
+mod stored_alerts;
 #[cfg(feature = "rules")]
 mod template;
 #[cfg(feature = "rules")]
-mod tracked;
+mod tracked_source;
 #[cfg(feature = "rules")]
 mod write;
 #[cfg(feature = "rules")]

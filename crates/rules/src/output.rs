@@ -35,9 +35,9 @@ impl OutputLabels {
             // The cached label sets are distinct, so any duplicate involves a set that was not
             // cached.
             let mut uncached = LabelSet::default();
-            let all = || recorded.iter().zip(&positions);
-            if all().any(|(labels, position)| position.is_none() && !uncached.insert(labels))
-                || all().any(|(labels, position)| position.is_some() && uncached.contains(labels))
+            let pairs = || recorded.iter().zip(&positions);
+            if pairs().any(|(labels, position)| position.is_none() && !uncached.insert(labels))
+                || pairs().any(|(labels, position)| position.is_some() && uncached.contains(labels))
             {
                 return None;
             }
@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn cached_labels_match_a_fresh_evaluation() {
-        let (rule, mut output) = (rule("labels: {team: a}"), OutputLabels::default());
+        let rule = rule("labels: {team: a}");
+        let mut output = OutputLabels::default();
         let rounds: [&[&str]; 7] = [
             &["1", "2"],
             &["1", "2"],
@@ -145,7 +146,8 @@ mod tests {
 
     #[test]
     fn results_with_duplicate_labels_are_rejected_in_every_evaluation() {
-        let (rule, mut output) = (rule("labels: {node: ''}"), OutputLabels::default());
+        let rule = rule("labels: {node: ''}");
+        let mut output = OutputLabels::default();
         assert_eq!(output.series(&rule, &results(&["1"])).unwrap().len(), 1);
         for _ in 0..2 {
             assert!(output.series(&rule, &results(&["1", "2"])).is_none());

@@ -22,7 +22,7 @@ use tachometer_support::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
 
 /// A recorded series, as a query reads it.
-struct QuerySeries {
+struct OverlaySeries {
     recorded: Recorded,
     labels: Labels,
     /// The series with the same labels in the underlying source. It provides the samples before the
@@ -30,7 +30,7 @@ struct QuerySeries {
     base_series: Option<Arc<dyn Series>>,
 }
 
-impl QuerySeries {
+impl OverlaySeries {
     /// Returns `base_series` and the time up to which to read it: `to_ms`, or just before the
     /// first recorded sample if that is earlier. Returns `None` if there is nothing to read.
     fn base_part(&self, from_ms: i64, to_ms: i64) -> Option<(&dyn Series, i64)> {
@@ -51,7 +51,7 @@ impl QuerySeries {
     }
 }
 
-impl Series for QuerySeries {
+impl Series for OverlaySeries {
     fn labels(&self) -> &Labels {
         &self.labels
     }
@@ -129,28 +129,25 @@ where
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let mut all = self.base.select(matchers, from_ms, to_ms)?;
+        let mut merged = self.base.select(matchers, from_ms, to_ms)?;
         let recorded = self.recorded.borrow();
         let table = recorded.read();
         let mut selected: BTreeSet<_> =
             table.select(matchers).map(|position| table.series.labels(position)).collect();
         if selected.is_empty() {
-            return Ok(all);
+            return Ok(merged);
         }
         let with_recorded = |labels: &Labels, base_series| -> Arc<dyn Series> {
-            Arc::new(QuerySeries {
-                recorded: recorded.clone(),
-                labels: labels.clone(),
-                base_series,
-            })
+            let recorded = recorded.clone();
+            Arc::new(OverlaySeries { recorded, labels: labels.clone(), base_series })
         };
-        for series in &mut all {
+        for series in &mut merged {
             if selected.remove(series.labels()) {
                 *series = with_recorded(series.labels(), Some(series.clone()));
             }
         }
-        all.extend(selected.into_iter().map(|labels| with_recorded(labels, None)));
-        Ok(all)
+        merged.extend(selected.into_iter().map(|labels| with_recorded(labels, None)));
+        Ok(merged)
     }
 
     /// Delegates to the underlying source, unless a recorded series is selected.
@@ -161,10 +158,9 @@ where
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         if self.selects_recorded(matchers) {
-            Ok(None)
-        } else {
-            self.base.ends(matchers, from_ms, to_ms)
+            return Ok(None);
         }
+        self.base.ends(matchers, from_ms, to_ms)
     }
 
     fn latest(
@@ -182,6 +178,7 @@ where
         if recorded.is_empty() {
             return Ok(Some(latest));
         }
+
         // If both layers have a series, the recorded sample is the newer one. Replacing the
         // source's sample in place keeps the list sorted.
         latest.retain_mut(|sample| {

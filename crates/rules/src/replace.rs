@@ -23,11 +23,8 @@ pub(crate) struct RemovedRules {
 
 /// Identifies a rule across reloads: whether it is an alerting rule, its name, and its unexpanded
 /// labels.
-type Identity = (bool, String, Vec<(String, String)>);
-
-fn identity(rule: &Rule) -> Identity {
-    let labels = rule.labels().map(|(name, text)| (name.to_owned(), text.to_owned()));
-    (rule.is_alert(), rule.name().to_owned(), labels.collect())
+fn identity(rule: &Rule) -> (bool, &str, Vec<(&str, &str)>) {
+    (rule.is_alert(), rule.name(), rule.labels().collect())
 }
 
 impl RemovedRules {
@@ -47,7 +44,7 @@ impl RemovedRules {
             } else {
                 alert.state = AlertState::Inactive;
             }
-            out.push_transition(now_ms, (group, rule), from, alert, silences);
+            out.push_transition(now_ms, group, rule, from, alert, silences);
         }
     }
 
@@ -86,29 +83,30 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn replace(&mut self, files: impl IntoIterator<Item = RuleFile>) {
-        let old_groups = mem::replace(&mut self.groups, GroupState::of(files, &self.settings));
+        let old_groups =
+            mem::replace(&mut self.groups, GroupState::from_files(files, &self.settings));
         for old in old_groups {
             let is_same_group =
                 |new: &&mut GroupState| new.file == old.file && new.group.name == old.group.name;
-            let mut new = self.groups.iter_mut().find(is_same_group);
-            if let Some(new) = &mut new {
+            let mut indices: HashMap<_, VecDeque<usize>> = HashMap::new();
+            let mut new_states: &mut [RuleState] = &mut [];
+            if let Some(new) = self.groups.iter_mut().find(is_same_group) {
                 new.interval_number = old.interval_number;
                 new.last = old.last;
+                for (index, rule) in new.group.rules.iter().enumerate() {
+                    indices.entry(identity(rule)).or_default().push_back(index);
+                }
+                new_states = &mut new.rules;
             }
-            let mut indices: HashMap<Identity, VecDeque<usize>> = HashMap::new();
-            for (index, rule) in new.iter().flat_map(|new| new.group.rules.iter().enumerate()) {
-                indices.entry(identity(rule)).or_default().push_back(index);
-            }
+
             for (rule, state) in old.group.rules.iter().zip(old.rules) {
-                let index = indices.get_mut(&identity(rule)).and_then(VecDeque::pop_front);
-                match (index, &mut new) {
-                    // Reset the metric check and the bindings, because the expression may have
-                    // changed.
-                    (Some(index), Some(new)) => {
-                        let (metrics, bindings) = Default::default();
-                        new.rules[index] = RuleState { metrics, bindings, ..state };
-                    }
-                    _ => self.removed.add_rule(&old.group.name, &rule.name, state),
+                if let Some(index) = indices.get_mut(&identity(rule)).and_then(VecDeque::pop_front)
+                {
+                    // Reset the state that depends on the expression, which may have changed.
+                    let (metrics, bindings) = Default::default();
+                    new_states[index] = RuleState { metrics, bindings, ..state };
+                } else {
+                    self.removed.add_rule(&old.group.name, &rule.name, state);
                 }
             }
         }

@@ -3,11 +3,11 @@
 //! missing if a recording rule has failed, or if a restarted process still has too few samples.
 
 use super::alert::Alert;
-use super::evaluate::duration_to_ms;
-use super::reach::reach_ms;
+use super::evaluate::{RuleContext, duration_to_ms};
+use super::max_age::max_age_ms;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::syntax::Inspect;
-use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
+use tachometer_query::{Labels, Matcher, Query, Series, is_stale};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// Whether the query may select one of the `candidates`. Only some labels of each candidate series
@@ -21,13 +21,6 @@ pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
             .any_selector(|matchers, _| candidates.iter().any(|series| selects(matchers, series)))
 }
 
-/// Returns the length of the period after a restart during which a rule's alerts resolve only if
-/// their series are present. The period lasts until new samples can fill the ranges that the rule
-/// reads, but no longer than [`RULE_OUTAGE_TOLERANCE`].
-pub(crate) fn restart_grace_ms(query: &Query, lookback_ms: i64) -> i64 {
-    reach_ms(query).saturating_add(lookback_ms).min(duration_to_ms(RULE_OUTAGE_TOLERANCE))
-}
-
 /// The series of one selector, each reduced to the labels that alerts also have. The key lists the
 /// names of the labels that remain.
 type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
@@ -36,40 +29,57 @@ type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 /// selector's range.
 pub(crate) struct PresentSeries(Vec<ByLabelNames>);
 
-impl PresentSeries {
-    /// Finds the series that `query` selects in `source`, and keeps only those of their labels that
-    /// occur in `alerts`.
-    pub(crate) fn of<'a>(
-        alerts: impl Iterator<Item = &'a Alert>,
+impl RuleContext<'_> {
+    /// Whether a restored alert may resolve only if its series are present.
+    ///
+    /// Just after a restart, `query` may return nothing merely because samples are still missing.
+    /// The grace period lasts until new samples can fill the query's ranges, but no longer than
+    /// [`RULE_OUTAGE_TOLERANCE`].
+    pub(crate) fn is_in_restart_grace(&self, query: &Query, restored_ms: Option<i64>) -> bool {
+        let Some(restored_ms) = restored_ms else { return false };
+        // A source that evaluates queries is a remote server, which lost no data in the restart.
+        if self.source.evaluates() {
+            return false;
+        }
+        let refill_ms =
+            max_age_ms(query).saturating_add(duration_to_ms(self.settings.query.lookback));
+        let elapsed_ms = self.query_time_ms.saturating_sub(restored_ms).max(0);
+        elapsed_ms < refill_ms.min(duration_to_ms(RULE_OUTAGE_TOLERANCE))
+    }
+
+    /// Finds the series that `query` selects, reduced to the labels that occur in `alerts`.
+    pub(crate) fn present_series<'a>(
+        &self,
         query: &Query,
-        source: &dyn Source,
-        (now_ms, lookback_ms): (i64, i64),
+        alerts: impl Iterator<Item = &'a Alert>,
     ) -> PresentSeries {
+        let now_ms = self.query_time_ms;
+        let lookback_ms = duration_to_ms(self.settings.query.lookback);
         let names: BTreeSet<&str> =
             alerts.flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
         let mut per_selector = Vec::new();
-        for (matchers, back_ms) in query.selectors() {
+        for (matchers, max_age_ms) in query.selectors() {
             let mut by_label_names = ByLabelNames::new();
-            let from_ms = now_ms.saturating_sub(back_ms).saturating_sub(lookback_ms);
-            let midpoint_ms = now_ms.saturating_sub(back_ms / 2);
+            let from_ms = now_ms.saturating_sub(max_age_ms).saturating_sub(lookback_ms);
+            let midpoint_ms = now_ms.saturating_sub(max_age_ms / 2);
             // If the source cannot be read, no series counts as present.
-            for series in source.select(matchers, from_ms, now_ms).unwrap_or_default() {
+            for series in self.source.select(matchers, from_ms, now_ms).unwrap_or_default() {
                 if is_present(&*series, now_ms.saturating_sub(lookback_ms), now_ms)
                     && is_present(&*series, from_ms, midpoint_ms)
                 {
-                    let shared_labels =
-                        series.labels().iter().filter(|(name, _)| names.contains(name));
-                    let shared_labels = Labels::new(shared_labels);
-                    let label_names =
-                        shared_labels.iter().map(|(name, _)| name.to_owned()).collect();
-                    by_label_names.entry(label_names).or_default().insert(shared_labels);
+                    let labels = series.labels().iter().filter(|(name, _)| names.contains(name));
+                    let labels = Labels::new(labels);
+                    let label_names = labels.iter().map(|(name, _)| name.to_owned()).collect();
+                    by_label_names.entry(label_names).or_default().insert(labels);
                 }
             }
             per_selector.push(by_label_names);
         }
         PresentSeries(per_selector)
     }
+}
 
+impl PresentSeries {
     /// Whether each selector has a series that could produce an alert with these labels.
     pub(crate) fn could_produce(&self, alert: &Labels) -> bool {
         let has_matching_series = |(label_names, series): (&Vec<String>, &HashSet<Labels>)| {

@@ -4,7 +4,7 @@ use crate::evaluate::duration_to_ms;
 use crate::file::{Rule, RuleFile};
 use std::time::Duration;
 use tachometer_query::Query;
-use tachometer_query::syntax::{Inspect, Node, Op, Selector};
+use tachometer_query::syntax::{Inspect, Node, Op};
 
 /// The sampling interval that rules are assumed to be written for.
 const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
@@ -56,7 +56,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
     let min_range_ms = RANGE_INTERVALS * interval_ms;
     let mut root = rule.query.root().clone();
     // `short_ranges` collects the original lengths of the ranges that are extended.
-    let (mut short_ranges, mut measures_age) = (Vec::new(), false);
+    let mut short_ranges = Vec::new();
+    let mut measures_age = false;
     visit(&mut root, &mut |node| match node {
         Node::Matrix(_, range_ms) if *range_ms < min_range_ms => {
             short_ranges.push(std::mem::replace(range_ms, min_range_ms));
@@ -74,16 +75,17 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         Node::Call(name, ..) => measures_age |= name == "time" || name == "timestamp",
         _ => {}
     });
+
     // In `rate(x[1m]) and x offset 1m`, the offset tests whether `x` has existed for the whole
     // range. Such an offset must grow with its range.
     visit(&mut root, &mut |node| {
-        if let Node::Selector(Selector { shift, .. }) | Node::Matrix(Selector { shift, .. }, _) =
-            node
-            && short_ranges.contains(&shift.offset_ms)
+        if let Node::Selector(selector) | Node::Matrix(selector, _) = node
+            && short_ranges.contains(&selector.shift.offset_ms)
         {
-            shift.offset_ms = min_range_ms;
+            selector.shift.offset_ms = min_range_ms;
         }
     });
+
     let text = root.to_string();
     // The text can only fail to parse by exceeding a size limit. The rule then keeps its
     // expression.
@@ -93,6 +95,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         rule.query = query;
         rule.formatted = text;
     }
+
     let extend = |duration: &mut Duration, min_ms: i64| {
         if !duration.is_zero() {
             *duration = Duration::from_millis(min_ms.unsigned_abs()).max(*duration);
@@ -104,6 +107,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
     if short_ranges.iter().any(|range_ms| *range_ms < duration_to_ms(rule.hold)) {
         extend(&mut rule.hold, min_range_ms);
     }
+
     // An expression that measures an age, such as `time() - x`, needs no second sample: one sample
     // already shows how long the condition has held.
     if !measures_age {

@@ -34,24 +34,25 @@ impl Silence {
 /// The silences with their IDs.
 #[derive(Debug, Default)]
 pub(crate) struct Silences {
-    pub(crate) all: Vec<(u64, Silence)>,
+    pub(crate) entries: Vec<(u64, Silence)>,
     /// The last ID that was assigned.
     pub(crate) last_id: u64,
 }
 
 impl Silences {
     pub(crate) fn add(&mut self, silence: Silence, now_ms: i64) -> Result<u64, QueryError> {
-        self.all.retain(|(_, silence)| silence.ends_ms > now_ms);
+        self.entries.retain(|(_, silence)| silence.ends_ms > now_ms);
         if silence.ends_ms <= silence.starts_ms {
             return Err(QueryError::invalid("a silence must end after it starts"));
         }
+
         // As in Alertmanager: a silence that matches every alert is a mistake.
         if silence.matchers.iter().all(|matcher| matcher.matches_value("")) {
             return Err(QueryError::invalid(
                 "a silence needs a matcher that does not match the empty string, or it would cover every alert",
             ));
         }
-        if self.all.len() >= MAX_SILENCES {
+        if self.entries.len() >= MAX_SILENCES {
             return Err(QueryError::TooMany {
                 what: "silences",
                 limit: MAX_SILENCES as u64,
@@ -59,11 +60,11 @@ impl Silences {
             });
         }
         self.last_id += 1;
-        self.all.push((self.last_id, silence));
+        self.entries.push((self.last_id, silence));
         Ok(self.last_id)
     }
 
     pub(crate) fn any_covers(&self, alert: &Alert, now_ms: i64) -> bool {
-        self.all.iter().any(|(_, silence)| silence.covers(&alert.labels, now_ms))
+        self.entries.iter().any(|(_, silence)| silence.covers(&alert.labels, now_ms))
     }
 }

@@ -18,9 +18,8 @@ pub struct RulesState {
     pub saved_at_ms: i64,
     alerts: Vec<SavedAlert>,
     silences: Vec<SavedSilence>,
-    /// The last silence ID that was assigned, despite the name. The field cannot be renamed,
-    /// because its name is part of the stored format.
-    next_silence: u64,
+    #[serde(rename = "next_silence")]
+    last_silence_id: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,7 +27,8 @@ struct SavedAlert {
     file: String,
     group: String,
     /// The rule's index in the group. `rule` and `expr` verify that it is still the same rule.
-    number: usize,
+    #[serde(rename = "number")]
+    index: usize,
     rule: String,
     expr: String,
     labels: BTreeMap<String, String>,
@@ -44,8 +44,8 @@ struct SavedAlert {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct SavedSilence {
-    /// The silence's ID.
-    number: u64,
+    #[serde(rename = "number")]
+    id: u64,
     /// Name, operator and value.
     matchers: Vec<(String, String, String)>,
     starts_ms: i64,
@@ -89,11 +89,11 @@ impl Rules {
     pub fn state(&self, now_ms: i64) -> RulesState {
         let mut alerts = Vec::new();
         for GroupState { file, group, rules, .. } in &self.groups {
-            for (number, (rule, state)) in group.rules.iter().zip(rules).enumerate() {
+            for (index, (rule, state)) in group.rules.iter().zip(rules).enumerate() {
                 alerts.extend(state.alerts.values().map(|alert| SavedAlert {
                     file: file.clone(),
                     group: group.name.clone(),
-                    number,
+                    index,
                     rule: rule.name.clone(),
                     expr: rule.query.text().to_owned(),
                     labels: to_map(&alert.labels),
@@ -107,20 +107,19 @@ impl Rules {
                 }));
             }
         }
-        let silences = self.silences.all.iter().map(|(number, silence)| SavedSilence {
-            number: *number,
-            matchers: silence
-                .matchers
-                .iter()
-                .map(|m| (m.name().to_owned(), m.op().as_str().to_owned(), m.value().to_owned()))
-                .collect(),
+
+        let save_matcher =
+            |m: &Matcher| (m.name().to_owned(), m.op().as_str().to_owned(), m.value().to_owned());
+        let silences = self.silences().map(|(id, silence)| SavedSilence {
+            id,
+            matchers: silence.matchers.iter().map(save_matcher).collect(),
             starts_ms: silence.starts_ms,
             ends_ms: silence.ends_ms,
             created_by: silence.created_by.clone(),
             comment: silence.comment.clone(),
         });
-        let next_silence = self.silences.last_id;
-        RulesState { saved_at_ms: now_ms, alerts, silences: silences.collect(), next_silence }
+        let last_silence_id = self.silences.last_id;
+        RulesState { saved_at_ms: now_ms, alerts, silences: silences.collect(), last_silence_id }
     }
 
     /// Restores a saved state. Call this after a restart, before the first evaluation. Existing
@@ -134,7 +133,8 @@ impl Rules {
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         for saved in state.alerts {
             let is_recent = downtime_ms <= duration_to_ms(RULE_OUTAGE_TOLERANCE);
-            let Some((group, rule)) = self.find_rule(&saved).filter(|_| is_recent) else {
+            let indices = if is_recent { self.find_rule(&saved) } else { None };
+            let Some((group, rule)) = indices else {
                 restored.forgotten += 1;
                 continue;
             };
@@ -154,28 +154,23 @@ impl Rules {
             state.alerts.entry(alert.labels.clone()).or_insert(alert);
             restored.alerts += 1;
         }
-        self.silences.last_id = self.silences.last_id.max(state.next_silence);
-        for saved in state.silences {
+
+        self.silences.last_id = self.silences.last_id.max(state.last_silence_id);
+        for saved in state.silences.into_iter().filter(|saved| saved.ends_ms > now_ms) {
             let matcher = |(name, op, value): &(String, String, String)| {
                 use MatchOp::{Equal, NotEqual, NotRegex, Regex};
                 let ops = [Equal, NotEqual, Regex, NotRegex];
                 let op = ops.into_iter().find(|candidate| candidate.as_str() == op)?;
                 Matcher::new(name, op, value).ok()
             };
-            let matchers: Option<Vec<_>> = saved.matchers.iter().map(matcher).collect();
-            let Some(matchers) = matchers.filter(|_| saved.ends_ms > now_ms) else { continue };
-            let silence = Silence {
-                matchers,
-                starts_ms: saved.starts_ms,
-                ends_ms: saved.ends_ms,
-                created_by: saved.created_by,
-                comment: saved.comment,
-            };
-            // Assign a new ID if an existing silence already has the saved ID.
-            let is_taken = self.silences.all.iter().any(|(number, _)| *number == saved.number);
-            self.silences.last_id += u64::from(is_taken);
-            let number = if is_taken { self.silences.last_id } else { saved.number };
-            self.silences.all.push((number, silence));
+            let SavedSilence { mut id, matchers, starts_ms, ends_ms, created_by, comment } = saved;
+            let Some(matchers) = matchers.iter().map(matcher).collect() else { continue };
+            if self.silences().any(|(existing_id, _)| existing_id == id) {
+                self.silences.last_id += 1;
+                id = self.silences.last_id;
+            }
+            let silence = Silence { matchers, starts_ms, ends_ms, created_by, comment };
+            self.silences.entries.push((id, silence));
             restored.silences += 1;
         }
         restored
@@ -204,11 +199,11 @@ impl Rules {
         let group =
             groups.position(|group| group.file == saved.file && group.group.name == saved.group)?;
         let rules = &self.groups[group].group.rules;
-        let has_same_name = |number: &usize| {
-            rules.get(*number).is_some_and(|rule| rule.is_alert() && rule.name == saved.rule)
+        let has_same_name = |index: &usize| {
+            rules.get(*index).is_some_and(|rule| rule.is_alert() && rule.name == saved.rule)
         };
-        let candidates = || [saved.number].into_iter().chain(0..rules.len()).filter(has_same_name);
-        let exact_match = candidates().find(|number| rules[*number].query.text() == saved.expr);
+        let candidates = || [saved.index].into_iter().chain(0..rules.len()).filter(has_same_name);
+        let exact_match = candidates().find(|index| rules[*index].query.text() == saved.expr);
         Some((group, exact_match.or_else(|| candidates().next())?))
     }
 }

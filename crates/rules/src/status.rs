@@ -2,11 +2,10 @@
 
 pub use crate::engine::{GroupState, RuleState};
 pub use crate::evaluate::duration_to_ms;
-// The evaluator passes each evaluation to its subscribers as a `Round`.
 #[cfg(feature = "history")]
 pub use crate::manager::{EvaluationSubscriber, Evaluator, Round, self_monitoring_declarations};
-pub use crate::reach::beyond_retention;
-pub use crate::stored::{StoredAlert, file_of_stored_alerts, stored_alerts};
+pub use crate::max_age::beyond_retention;
+pub use crate::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
 
 use crate::{Rule, RuleFile, Rules};
 use tachometer_query::syntax::Inspect;

@@ -199,13 +199,12 @@ impl AlertConfig {
         let is_valid =
             prefix.bytes().all(is_name_byte) && !prefix.starts_with(|c: char| c.is_ascii_digit());
         if is_valid && prefix.len() <= tachometer_engine::limits::MAX_NAME_BYTES {
-            Ok(())
-        } else {
-            Err(format!(
-                "{prefix:?} is not a valid metric name prefix: use letters, digits and _, and do \
-                 not start with a digit"
-            ))
+            return Ok(());
         }
+        Err(format!(
+            "{prefix:?} is not a valid metric name prefix: use letters, digits and _, and do not \
+             start with a digit"
+        ))
     }
 }
 

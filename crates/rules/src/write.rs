@@ -50,6 +50,7 @@ fn write_rule(out: &mut String, rule: &Rule, group: &Group) {
     for (key, duration) in [("for", rule.hold), ("keep_firing_for", rule.keep_firing)] {
         write_duration(out, "    ", key, Some(duration).filter(|duration| !duration.is_zero()));
     }
+
     // A rule's labels include those of its group, which have already been written.
     let is_group_label =
         |label: &(&str, &str)| group.labels().any(|group_label| group_label == *label);

@@ -33,13 +33,16 @@ pub(crate) struct Node {
     /// The number of values in this subtree, including the node itself.
     node_count: usize,
     /// The total length of the scalars in this subtree.
-    bytes: usize,
+    text_bytes: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
-    /// The text, and whether it is unquoted and may therefore be a number or null.
-    Scalar(Rc<str>, bool),
+    /// A plain scalar is unquoted, and may therefore be a number or null.
+    Scalar {
+        text: Rc<str>,
+        is_plain: bool,
+    },
     List(Rc<[Node]>),
     Map(Rc<[(Node, Node)]>),
 }
@@ -47,17 +50,18 @@ pub(crate) enum Kind {
 impl Node {
     /// Whether the node is `~`, `null` or empty.
     pub(crate) fn is_null(&self) -> bool {
-        matches!(&self.kind, Kind::Scalar(text, true) if matches!(&**text, "" | "~" | "null" | "Null" | "NULL"))
+        let Kind::Scalar { text, is_plain: true } = &self.kind else { return false };
+        matches!(&**text, "" | "~" | "null" | "Null" | "NULL")
     }
 
     /// The text of a scalar, or the empty string for a list or mapping.
     pub(crate) fn text(&self) -> &str {
-        if let Kind::Scalar(text, _) = &self.kind { text } else { "" }
+        if let Kind::Scalar { text, .. } = &self.kind { text } else { "" }
     }
 
     /// Parses the node as an integer, truncating any fraction.
     pub(crate) fn number(&self) -> Option<i64> {
-        let Kind::Scalar(text, true) = &self.kind else { return None };
+        let Kind::Scalar { text, is_plain: true } = &self.kind else { return None };
         let float = || text.parse::<f64>().ok().filter(|value| value.abs() < i64::MAX as f64);
         text.parse().ok().or_else(|| float().map(|value| value as i64))
     }
@@ -65,7 +69,7 @@ impl Node {
     /// Describes the kind of node, for errors.
     pub(crate) fn kind_name(&self) -> &'static str {
         match self.kind {
-            Kind::Scalar(..) => "a scalar",
+            Kind::Scalar { .. } => "a scalar",
             Kind::List(_) => "a list",
             Kind::Map(_) => "a mapping",
         }
@@ -89,11 +93,12 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
         let start = Position { line: 1, column: 1 };
         return fail(start, format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"));
     }
+
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut open: Vec<OpenCollection> = Vec::new();
     let mut anchors: HashMap<usize, Node> = HashMap::new();
     let mut documents = Vec::new();
-    let (mut total_nodes, mut bytes) = (0, 0);
+    let (mut total_nodes, mut text_bytes) = (0, 0);
     for event in Parser::new_from_str(text) {
         let (event, span) = event
             .map_err(|error| (error.marker().into(), format!("invalid YAML: {}", error.info())))?;
@@ -102,8 +107,9 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
         // An anchor ID of 0 means that the node defines no anchor.
         let (node, anchor) = match event {
             Event::Scalar(text, style, anchor, _) => {
-                let kind = Kind::Scalar(Rc::from(&*text), style == ScalarStyle::Plain);
-                (Node { position, kind, node_count: 1, bytes: text.len() }, anchor)
+                let kind =
+                    Kind::Scalar { text: Rc::from(&*text), is_plain: style == ScalarStyle::Plain };
+                (Node { position, kind, node_count: 1, text_bytes: text.len() }, anchor)
             }
             Event::Alias(anchor) => match anchors.get(&anchor) {
                 Some(node) => (node.clone(), 0),
@@ -130,16 +136,17 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
         if anchor > 0 {
             anchors.insert(anchor, node.clone());
         }
+
         // A list or mapping counts as one node, because its items were counted as they were parsed.
         // An alias counts as the whole subtree that it repeats.
         total_nodes += if is_alias { node.node_count } else { 1 };
         if total_nodes > MAX_RULE_FILE_NODES {
             return fail(position, format!("more than {MAX_RULE_FILE_NODES} values"));
         }
-        if is_alias || matches!(node.kind, Kind::Scalar(..)) {
-            bytes += node.bytes;
+        if is_alias || matches!(node.kind, Kind::Scalar { .. }) {
+            text_bytes += node.text_bytes;
         }
-        if bytes > MAX_RULE_FILE_EXPANDED_BYTES {
+        if text_bytes > MAX_RULE_FILE_EXPANDED_BYTES {
             return fail(position, too_large());
         }
         match open.last_mut() {
@@ -160,17 +167,18 @@ pub(crate) fn too_large() -> String {
 
 fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
     let node_count = 1 + open.items.iter().map(|node| node.node_count).sum::<usize>();
-    let bytes = open.items.iter().map(|node| node.bytes).sum();
+    let text_bytes = open.items.iter().map(|node| node.text_bytes).sum();
     let OpenCollection { position, is_map, items, .. } = open;
     if !is_map {
-        return Ok(Node { position, kind: Kind::List(items.into()), node_count, bytes });
+        return Ok(Node { position, kind: Kind::List(items.into()), node_count, text_bytes });
     }
+
     let mut pairs: Vec<(Node, Node)> = Vec::with_capacity(items.len() / 2);
     let mut first_line_by_key: HashMap<Rc<str>, usize> = HashMap::new();
     let mut merged = None;
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
-        let Kind::Scalar(text, is_plain) = &key.kind else {
+        let Kind::Scalar { text, is_plain } = &key.kind else {
             let reason = format!("a key is {}, but must be a scalar", key.kind_name());
             return Err((key.position, reason));
         };
@@ -179,14 +187,15 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
         }
         if *is_plain && &**text == "<<" { merged = Some(value) } else { pairs.push((key, value)) }
     }
+
     // A mapping's own keys take precedence, followed by the merged mappings in order.
-    let merged = merged.map(|value| match value.kind {
-        Kind::List(mappings) => mappings.to_vec(),
-        _ => vec![value],
-    });
-    for mapping in merged.into_iter().flatten() {
+    let mappings = match &merged {
+        Some(Node { kind: Kind::List(mappings), .. }) => mappings,
+        other => other.as_slice(),
+    };
+    for mapping in mappings {
         let found = mapping.kind_name();
-        let Kind::Map(merged_pairs) = mapping.kind else {
+        let Kind::Map(merged_pairs) = &mapping.kind else {
             let reason = format!("<< is {found}, but must be a mapping or a list of mappings");
             return Err((mapping.position, reason));
         };
@@ -196,5 +205,5 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
             }
         }
     }
-    Ok(Node { position, kind: Kind::Map(pairs.into()), node_count, bytes })
+    Ok(Node { position, kind: Kind::Map(pairs.into()), node_count, text_bytes })
 }

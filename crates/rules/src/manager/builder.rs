@@ -4,8 +4,8 @@ use super::RuleManager;
 use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
-use super::own::Manager as ManagerMetrics;
-use super::state_file::{SavedState, StateFile};
+use super::metrics::Manager as ManagerMetrics;
+use super::state_file::{LoadResult, SavedState, StateFile};
 use crate::evaluate::duration_to_ms;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
@@ -101,7 +101,7 @@ impl RuleManagerBuilder {
     /// - the engine is not running;
     /// - the history belongs to another engine;
     /// - the state file was not written by a rule manager, or was written by a later version;
-    /// - one of the manager's own metrics is already registered with a different definition;
+    /// - one of the manager's metrics is already registered with a different definition;
     /// - the thread cannot be spawned.
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
         // Require a history of this engine. Such a history subscribed to the engine before the
@@ -145,6 +145,7 @@ impl RuleManagerBuilder {
                 "rules would never be evaluated; start an engine, a history, then the rules",
             ));
         }
+
         let handle = engine.handle();
         let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
@@ -154,7 +155,7 @@ impl RuleManagerBuilder {
             None => None,
             Some(path) => {
                 let mut file = StateFile::new(path, &handle);
-                let (state, damaged) = file.acquire()?;
+                let LoadResult { state, damaged } = file.acquire()?;
                 let restored = state.map(|state| rules.restore(state, now_ms)).unwrap_or_default();
                 // Write immediately, so that a problem with the file is detected at startup.
                 let is_written = file.write(&rules.state(now_ms), now_ms);
@@ -167,6 +168,7 @@ impl RuleManagerBuilder {
                 Some(file)
             }
         };
+
         let evaluator = Arc::new(Evaluator {
             source,
             history,
@@ -175,7 +177,7 @@ impl RuleManagerBuilder {
             view: ArcSwap::from_pointee(rules.groups.clone()),
             rules: Mutex::new(rules),
             observers: self.observers,
-            followers: Mutex::default(),
+            subscribers: Mutex::default(),
             mailbox: Mailbox::new(engine.interval()),
             last_snapshot: Mutex::default(),
             metrics,
@@ -183,7 +185,8 @@ impl RuleManagerBuilder {
             priority: Mutex::default(),
             state_file,
         });
-        evaluator.configure_history(&mut evaluator.lock_rules());
+        evaluator.configure_history(&mut evaluator.rules.lock());
+
         let thread = if handle.is_manual() {
             Worker::without_thread()
         } else {

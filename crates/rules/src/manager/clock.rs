@@ -21,7 +21,7 @@ impl EvaluationClock {
     }
 
     /// Returns the time at which to evaluate a snapshot that was taken at `time_ms`.
-    pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
+    pub(super) fn with_snapshot(&mut self, time_ms: i64) -> i64 {
         // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
         let is_late =
             |last: &i64| (0..duration_to_ms(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
@@ -38,9 +38,9 @@ mod tests {
     #[test]
     fn late_snapshots_do_not_move_the_evaluation_time_backwards() {
         let mut clock = EvaluationClock::default();
-        assert_eq!(clock.of_snapshot(1_000), 1_000);
+        assert_eq!(clock.with_snapshot(1_000), 1_000);
         assert_eq!(clock.without_snapshot(5_000), 5_000);
-        let evaluated = [2_000, 4_990, 6_000, 5_900].map(|time| clock.of_snapshot(time));
+        let evaluated = [2_000, 4_990, 6_000, 5_900].map(|time| clock.with_snapshot(time));
         assert_eq!(evaluated, [5_001, 5_002, 6_000, 5_900]);
     }
 
@@ -48,6 +48,6 @@ mod tests {
     fn the_evaluation_time_follows_a_clock_change() {
         let mut clock = EvaluationClock::default();
         clock.without_snapshot(1_000 + duration_to_ms(HISTORY_GAP));
-        assert_eq!([1_000, 2_000].map(|time| clock.of_snapshot(time)), [1_000, 2_000]);
+        assert_eq!([1_000, 2_000].map(|time| clock.with_snapshot(time)), [1_000, 2_000]);
     }
 }

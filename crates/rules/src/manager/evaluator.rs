@@ -3,11 +3,11 @@
 use super::clock::EvaluationClock;
 use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Message};
-use super::own::Manager as ManagerMetrics;
-use super::state_file::StateFile;
+use super::metrics::Manager as ManagerMetrics;
+use super::state_file::{LoadResult, StateFile};
 use crate::engine::GroupState;
 use crate::evaluate::duration_to_ms;
-use crate::reach::beyond_retention;
+use crate::max_age::beyond_retention;
 use crate::recorded::Recorded;
 use crate::{AlertState, Evaluation, RuleObserver, Rules};
 use arc_swap::ArcSwap;
@@ -37,8 +37,8 @@ pub struct Round<'a> {
     pub evaluation: &'a Evaluation,
 }
 
-/// Receives each evaluation for as long as the follower is alive. Unlike a [`RuleObserver`], a
-/// follower can be added to a running manager. It is called with the rules locked, so it must be
+/// Receives each evaluation for as long as the subscriber is alive. Unlike a [`RuleObserver`], a
+/// subscriber can be added to a running manager. It is called with the rules locked, so it must be
 /// quick.
 pub trait EvaluationSubscriber: Send + Sync {
     /// Called after each evaluation.
@@ -59,13 +59,12 @@ pub struct Evaluator {
     /// A copy of the state after the last evaluation, which can be read without locking `rules`.
     pub(super) view: ArcSwap<Vec<GroupState>>,
     pub(super) observers: Vec<Arc<dyn RuleObserver>>,
-    pub(super) followers: Mutex<Vec<Weak<dyn EvaluationSubscriber>>>,
+    pub(super) subscribers: Mutex<Vec<Weak<dyn EvaluationSubscriber>>>,
     pub(super) mailbox: Mailbox,
     /// The time of the last snapshot in milliseconds since the Unix epoch, and the monotonic time
     /// at which it arrived.
     pub(super) last_snapshot: Mutex<Option<(i64, Duration)>>,
-    /// The manager's self-monitoring metrics, or `None` if the engine does not record its own
-    /// metrics.
+    /// The manager's self-monitoring metrics, or `None` if self-monitoring is disabled.
     pub(super) metrics: Option<ManagerMetrics>,
     pub(super) state_file: Option<StateFile>,
     pub(super) conditions: Conditions,
@@ -94,8 +93,8 @@ impl Subscriber for Evaluator {
         if self.engine.current_status() == EngineStatus::Stopped {
             self.mailbox.mark_engine_stopping();
         }
-        let elapsed = snapshot.elapsed();
-        *self.last_snapshot.lock() = Some((now_ms, elapsed));
+
+        *self.last_snapshot.lock() = Some((now_ms, snapshot.elapsed()));
         if self.engine.is_manual() {
             self.evaluate(Some(snapshot.generation()), now_ms);
             return;
@@ -107,14 +106,14 @@ impl Subscriber for Evaluator {
         self.conditions.on_snapshot(now_ms, has_skipped);
     }
 
-    fn finish(&self, limit: Duration) {
+    fn finish(&self, timeout: Duration) {
         let started = Instant::now();
         // Observers must have the result of the final snapshot before they finish.
         self.mailbox.stop();
-        self.mailbox.wait_until_idle(limit);
+        self.mailbox.wait_until_idle(timeout);
         self.save_state();
         for observer in &self.observers {
-            let finish = || observer.finish(limit.saturating_sub(started.elapsed()));
+            let finish = || observer.finish(timeout.saturating_sub(started.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
                 self.increment(|metrics| &metrics.panics);
             }
@@ -158,19 +157,19 @@ impl Evaluator {
         self.conditions.report_panic();
     }
 
-    /// Takes a snapshot and waits at most `limit` for all groups to be evaluated for it. Call this
-    /// just before the engine stops.
+    /// Takes a snapshot and waits at most `timeout` for all groups to be evaluated for it. Call
+    /// this just before the engine stops.
     ///
     /// The history stores the results of an evaluation only when the next snapshot arrives, so the
     /// results for the engine's final snapshot are never stored. This method evaluates the rules
     /// just before the final snapshot, so that the history still receives up-to-date results.
     ///
     /// Does nothing in a forked child process.
-    pub fn flush(&self, limit: Duration) {
+    pub fn flush(&self, timeout: Duration) {
         if !self.engine.is_inherited() {
             self.mailbox.mark_engine_stopping();
             self.engine.refresh();
-            self.mailbox.wait_until_idle(limit);
+            self.mailbox.wait_until_idle(timeout);
         }
     }
 
@@ -186,12 +185,14 @@ impl Evaluator {
             }
         }
         self.conditions.on_rules_loaded(rules);
-        let (mut interest, mut selectors) = (Interest::default(), Vec::new());
+
+        let mut interest = Interest::default();
+        let mut selectors = Vec::new();
         for (group, rule, _) in rules.iter() {
-            for (matchers, back_ms) in rule.query.selectors() {
-                let back_ms = back_ms.saturating_add(duration_to_ms(group.query_offset()));
-                interest.add(matchers, back_ms);
-                selectors.push((matchers, back_ms));
+            for (matchers, max_age_ms) in rule.query.selectors() {
+                let max_age_ms = max_age_ms.saturating_add(duration_to_ms(group.query_offset()));
+                interest.add(matchers, max_age_ms);
+                selectors.push((matchers, max_age_ms));
             }
         }
         let priority = prioritize(history, interest);
@@ -205,7 +206,7 @@ impl Evaluator {
         loop {
             match self.mailbox.receive() {
                 Message::Snapshot(generation, now_ms) => {
-                    self.evaluate(Some(generation), clock.of_snapshot(now_ms));
+                    self.evaluate(Some(generation), clock.with_snapshot(now_ms));
                 }
                 Message::Overdue => {
                     self.increment(|metrics| &metrics.overdue);
@@ -227,27 +228,29 @@ impl Evaluator {
         duration_to_ms(now.unix).max(last.map_or(i64::MIN, advanced_by_elapsed))
     }
 
-    /// Evaluates the groups that are due, and calls observers and followers. `generation` is `None`
-    /// if no snapshot arrived.
+    /// Evaluates the groups that are due, and calls observers and subscribers. `generation` is
+    /// `None` if no snapshot arrived.
     fn evaluate(&self, generation: Option<u64>, now_ms: i64) {
         let started = Instant::now();
         // Counts this evaluation against the CPU budget until the guard is dropped.
-        let _working = self.mailbox.pace.begin();
-        let mut rules = self.lock_rules();
+        let _budget_guard = self.mailbox.pace.begin();
+        let mut rules = self.rules.lock();
         rules.advance_to(now_ms);
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
-        let tick =
+        let call_interval =
             if self.mailbox.is_engine_stopping() { Duration::MAX } else { self.engine.interval() };
         let source = &*self.source;
         let bind = self.source.as_bind();
-        let evaluate = || rules.evaluate_due(tick, now_ms, source, bind, generation.is_some());
+        let evaluate =
+            || rules.evaluate_due(call_interval, now_ms, source, bind, generation.is_some());
         // After a panic, the remaining rules wait for the next snapshot. The payload is discarded,
         // because the panic hook has already printed it.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
             self.report_panic();
             Evaluation::default()
         });
+
         self.view.store(Arc::new(rules.groups.clone()));
         if let Some(history) = &self.history {
             record(history, &evaluation.recorded);
@@ -259,11 +262,12 @@ impl Evaluator {
                 self.report_panic();
             }
         }
-        self.notify_followers(&Round { generation, now_ms, evaluation: &evaluation });
+        self.notify_subscribers(&Round { generation, now_ms, evaluation: &evaluation });
         if let Some(metrics) = &self.metrics {
             let count = rules.evaluations - evaluations_before;
             metrics.record_evaluation(&evaluation, &rules, count, started.elapsed());
         }
+
         let Some(file) = &self.state_file else { return };
         if !evaluation.transitions.is_empty() {
             file.mark_changed();
@@ -278,19 +282,19 @@ impl Evaluator {
         }
     }
 
-    fn notify_followers(&self, round: &Round<'_>) {
-        let mut followers = self.followers.lock();
-        followers.retain(|follower| follower.strong_count() > 0);
-        let alive: Vec<_> = followers.iter().filter_map(Weak::upgrade).collect();
-        drop(followers);
-        for follower in &alive {
-            follower.on_round(round);
+    fn notify_subscribers(&self, round: &Round<'_>) {
+        let mut subscribers = self.subscribers.lock();
+        subscribers.retain(|subscriber| subscriber.strong_count() > 0);
+        let live_subscribers: Vec<_> = subscribers.iter().filter_map(Weak::upgrade).collect();
+        drop(subscribers);
+        for subscriber in &live_subscribers {
+            subscriber.on_round(round);
         }
     }
 
-    /// Adds a follower, from the next evaluation on.
-    pub fn add_follower(&self, follower: Weak<dyn EvaluationSubscriber>) {
-        self.followers.lock().push(follower);
+    /// Adds a subscriber, from the next evaluation on.
+    pub fn add_follower(&self, subscriber: Weak<dyn EvaluationSubscriber>) {
+        self.subscribers.lock().push(subscriber);
     }
 
     /// Returns the state of the rules after the last evaluation, without blocking.
@@ -298,13 +302,9 @@ impl Evaluator {
         self.view.load_full()
     }
 
-    pub(super) fn lock_rules(&self) -> MutexGuard<'_, Rules> {
-        self.rules.lock()
-    }
-
     /// Sets the base URL for links to the rules, unless the settings already have an external URL.
     pub fn set_default_external_url(&self, url: &str) {
-        let mut rules = self.lock_rules();
+        let mut rules = self.rules.lock();
         if rules.settings.external_url.is_empty() {
             url.clone_into(&mut rules.settings.external_url);
         }
@@ -320,7 +320,7 @@ impl Evaluator {
     fn write_state(&self, file: &StateFile, mut rules: MutexGuard<'_, Rules>, now_ms: i64) {
         // If this process has only now acquired the file, restore the state that the previous owner
         // left in it.
-        if let Ok((Some(state), _)) = file.acquire() {
+        if let Ok(LoadResult { state: Some(state), .. }) = file.acquire() {
             rules.restore(state, now_ms);
         }
         let state = rules.state(now_ms);
@@ -340,7 +340,7 @@ impl Evaluator {
         let rules = match self.rules.try_lock() {
             Some(rules) => rules,
             None if self.engine.is_manual() => return,
-            None => self.lock_rules(),
+            None => self.rules.lock(),
         };
         self.write_state(file, rules, self.clock_ms());
     }

@@ -1,4 +1,4 @@
-//! A single-slot mailbox through which the engine announces its newest snapshot to the thread that
+//! A single-slot mailbox through which the engine passes its newest snapshot to the thread that
 //! evaluates rules. Posting never waits for an evaluation.
 
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ struct Inner {
     /// Whether the engine is about to stop. The next evaluation may then be the last, so the CPU
     /// budget does not delay it.
     is_engine_stopping: bool,
-    /// Whether the rule thread has been asked to exit.
+    /// Whether the rule thread must exit.
     is_stopping: bool,
     /// Whether the thread is evaluating the last message.
     is_busy: bool,
@@ -58,14 +58,14 @@ impl Mailbox {
             return false;
         }
         inner.overdue_at = overdue_deadline(self.interval);
-        let skipped = inner.snapshot.replace((generation, time_ms)).is_some();
+        let has_skipped = inner.snapshot.replace((generation, time_ms)).is_some();
         // Unlock first, because the woken thread needs the lock.
         drop(inner);
         self.changed.notify_all();
-        skipped
+        has_skipped
     }
 
-    /// Asks the rule thread to exit. Returns `false` if it had already been asked.
+    /// Signals the rule thread to exit. Returns `false` if it is already stopping.
     pub(super) fn stop(&self) -> bool {
         let was_stopping = std::mem::replace(&mut self.inner.lock().is_stopping, true);
         self.changed.notify_all();
@@ -102,8 +102,11 @@ impl Mailbox {
         loop {
             // The final snapshot is evaluated without delay.
             let is_urgent = inner.is_engine_stopping || inner.is_stopping;
-            let wait = if is_urgent { Duration::ZERO } else { self.pace.time_until_next_run() };
-            if let Some((generation, time_ms)) = inner.snapshot.take_if(|_| wait.is_zero()) {
+            let budget_delay =
+                if is_urgent { Duration::ZERO } else { self.pace.time_until_next_run() };
+            if budget_delay.is_zero()
+                && let Some((generation, time_ms)) = inner.snapshot.take()
+            {
                 inner.is_busy = true;
                 return Message::Snapshot(generation, time_ms);
             }
@@ -112,7 +115,7 @@ impl Mailbox {
             }
             let now = Instant::now();
             let remaining = match inner.snapshot {
-                Some(_) => wait,
+                Some(_) => budget_delay,
                 None => inner.overdue_at.map_or(MAX_WAIT, |at| at.saturating_duration_since(now)),
             };
             if remaining.is_zero() {

@@ -2,20 +2,20 @@
 //! across restarts.
 //!
 //! The engine publishes a snapshot to its subscribers in order: the history, then the manager
-//! ([`evaluator`]). The engine's thread does not evaluate the rules itself. It only announces the
-//! snapshot in a [`mailbox`], which the manager's thread reads.
+//! ([`evaluator`]). The engine's thread does not evaluate the rules itself. It only posts the
+//! snapshot to a [`mailbox`], which the manager's thread reads.
 
 mod builder;
 mod clock;
 mod conditions;
 mod evaluator;
 mod mailbox;
-mod own;
+mod metrics;
 mod state_file;
 
 pub use builder::RuleManagerBuilder;
 pub use evaluator::{EvaluationSubscriber, Evaluator, Round};
-pub use own::declarations as self_monitoring_declarations;
+pub use metrics::declarations as self_monitoring_declarations;
 pub use state_file::SavedState;
 
 use super::recorded::Layers;
@@ -59,7 +59,7 @@ use tachometer_support::worker::Worker;
 ///
 /// # Metrics
 ///
-/// If the engine records its own metrics, the manager adds `tachometer_rule_…` metrics. They cover
+/// If self-monitoring is enabled, the manager adds `tachometer_rule_…` metrics. They cover
 /// evaluations, their failures and duration, skipped and overdue evaluations, alerts by state,
 /// observer panics, dropped samples and failed state writes.
 ///
@@ -108,7 +108,7 @@ impl RuleManager {
     ///
     /// Must not be called from an observer, which receives the rules as an argument.
     pub fn read<R>(&self, read: impl FnOnce(&Rules) -> R) -> R {
-        read(&self.evaluator.lock_rules())
+        read(&self.evaluator.rules.lock())
     }
 
     /// Adds a silence and returns its ID. Blocks like [`RuleManager::read`].
@@ -118,7 +118,7 @@ impl RuleManager {
     /// Returns the same errors as [`Rules::silence`].
     pub fn silence(&self, silence: Silence) -> Result<u64, QueryError> {
         let now_ms = self.evaluator.clock_ms();
-        let id = self.evaluator.lock_rules().silence(silence, now_ms)?;
+        let id = self.evaluator.rules.lock().silence(silence, now_ms)?;
         self.evaluator.mark_state_changed();
         Ok(id)
     }
@@ -126,7 +126,7 @@ impl RuleManager {
     /// Removes the silence with the given ID, and returns `true` if it existed. Blocks like
     /// [`RuleManager::read`].
     pub fn unsilence(&self, id: u64) -> bool {
-        let existed = self.evaluator.lock_rules().unsilence(id);
+        let existed = self.evaluator.rules.lock().unsilence(id);
         self.evaluator.mark_state_changed();
         existed
     }
@@ -136,7 +136,7 @@ impl RuleManager {
     pub fn replace(&self, files: impl IntoIterator<Item = RuleFile>) {
         // Collect before locking, because the iterator may read files.
         let files: Vec<_> = files.into_iter().collect();
-        let mut rules = self.evaluator.lock_rules();
+        let mut rules = self.evaluator.rules.lock();
         rules.replace(files);
         self.evaluator.configure_history(&mut rules);
         drop(rules);

@@ -93,9 +93,13 @@ fn with_advice(error: &io::Error) -> String {
     format!("{error}; {advice}")
 }
 
-/// The stored state and a description of the file's damage. At most one is set, and neither is if
-/// nothing was read.
-type LoadResult = (Option<RulesState>, Option<String>);
+/// The result of reading the file. At most one field is set.
+#[derive(Default)]
+pub(super) struct LoadResult {
+    pub(super) state: Option<RulesState>,
+    /// See [`SavedState::damaged`].
+    pub(super) damaged: Option<String>,
+}
 
 /// Why a file could not be loaded.
 enum LoadError {
@@ -129,27 +133,27 @@ impl StateFile {
     pub(super) fn acquire(&self) -> Result<LoadResult, Error> {
         let mut ownership = self.ownership.lock();
         if ownership.write_lock.is_some() {
-            return Ok((None, None));
+            return Ok(LoadResult::default());
         }
         let write_lock = WriteLock::acquire(&self.path);
         let is_busy =
             write_lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
         // A file that cannot be written may still be readable.
         let loaded = if ownership.was_read || is_busy {
-            Ok((None, None))
+            Ok(LoadResult::default())
         } else {
             StateFile::load(&self.path)
         };
         match (loaded, write_lock) {
             (Ok(loaded), write_lock) => {
                 self.write_status.set(write_lock.as_ref().err().map(with_advice));
-                ownership.was_read |= write_lock.is_ok() || loaded.0.is_some();
+                ownership.was_read |= write_lock.is_ok() || loaded.state.is_some();
                 ownership.write_lock = write_lock.ok();
                 Ok(loaded)
             }
             (Err(LoadError::Io(error)), _) => {
                 self.write_status.set(Some(with_advice(&error)));
-                Ok((None, None))
+                Ok(LoadResult::default())
             }
             (Err(LoadError::Unsupported(problem)), _) => {
                 let path = self.path.display();
@@ -170,12 +174,13 @@ impl StateFile {
     fn load(path: &Path) -> Result<LoadResult, LoadError> {
         // Check the type before opening, because opening a named pipe would block.
         let metadata = match fs::metadata(path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok((None, None)),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(LoadResult::default()),
             metadata => metadata?,
         };
         if !metadata.is_file() {
             return Err(LoadError::Unsupported("is not a regular file"));
         }
+
         let mut bytes = Vec::new();
         File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         let is_too_large = bytes.len() > MAX_RULE_STATE_BYTES;
@@ -189,17 +194,19 @@ impl StateFile {
         if version.is_ok_and(|head| head.version != VERSION) {
             return Err(LoadError::Unsupported("has an unsupported format version"));
         }
+
         let reason = if is_too_large {
             too_large_message()
         } else {
             match serde_json::from_slice::<Content<RulesState>>(&bytes) {
-                Ok(content) => return Ok((Some(content.state), None)),
+                Ok(content) => return Ok(LoadResult { state: Some(content.state), damaged: None }),
                 Err(error) => error.to_string(),
             }
         };
         let damaged_path = with_suffix(path, ".damaged");
         fs::rename(path, &damaged_path)?;
-        Ok((None, Some(format!("{reason}; the file was renamed to {}", damaged_path.display()))))
+        let message = format!("{reason}; the file was renamed to {}", damaged_path.display());
+        Ok(LoadResult { state: None, damaged: Some(message) })
     }
 
     /// Marks the file as out of date.
@@ -223,15 +230,15 @@ impl StateFile {
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
         *self.schedule.lock() = WriteSchedule { has_changed: false, last_attempt_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
-        let is_written = ownership.write_lock.is_some() && {
-            let written = self.replace_file(state);
-            self.write_status.set(written.as_ref().err().map(with_advice));
-            written.is_ok()
-        };
-        if !is_written {
-            self.mark_changed();
+        if ownership.write_lock.is_some() {
+            let result = self.replace_file(state);
+            self.write_status.set(result.as_ref().err().map(with_advice));
+            if result.is_ok() {
+                return true;
+            }
         }
-        is_written
+        self.mark_changed();
+        false
     }
 
     fn replace_file(&self, state: &RulesState) -> io::Result<()> {

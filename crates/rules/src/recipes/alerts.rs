@@ -23,8 +23,8 @@ impl AlertConfig {
     /// // The same rules as YAML, for example for Prometheus.
     /// assert!(file.to_yaml().contains("alert: ConsensusBlockTimeHigh"));
     ///
-    /// let wrong = AlertConfig { cpu: Some(90.0), ..AlertConfig::default() }.rules().unwrap_err();
-    /// assert!(wrong.to_string().contains("cpu: 90 is no threshold"), "{wrong}");
+    /// let error = AlertConfig { cpu: Some(90.0), ..AlertConfig::default() }.rules().unwrap_err();
+    /// assert!(error.to_string().contains("cpu: 90 is no threshold"), "{error}");
     /// # Ok::<(), tachometer::rules::recipes::RecipeError>(())
     /// ```
     ///
@@ -43,7 +43,7 @@ impl AlertConfig {
     /// Returns the same errors as [`AlertConfig::rules`].
     pub fn recipes(&self) -> Result<Vec<Recipe>, RecipeError> {
         use Bound::{Above, Below};
-        self.check().map_err(|error| RecipeError::of("alerts", error))?;
+        self.check().map_err(|error| RecipeError::new("alerts", error))?;
         // Selects the expression for the consensus protocol, and replaces each `$` with the metric
         // name prefix.
         let for_protocol = |hotstuff2: &str, raft: &str| {

@@ -3,7 +3,7 @@
 use super::Severity;
 use super::draft::Draft;
 use super::error::SettingError;
-use super::parts::{self, Subject};
+use super::expr::{self, Subject};
 use std::time::Duration;
 
 /// Detects values that are more than a given number of standard deviations from the mean of a
@@ -93,21 +93,22 @@ impl Anomaly {
 
     pub(super) fn draft(&self) -> Result<Draft, SettingError> {
         let subject = Subject::new("expression", &self.expression)?;
-        let window = parts::format_window("window", self.window)?;
+        let window = expr::format_window("window", self.window)?;
         if !(self.z > 0.0 && self.z.is_finite()) {
             let problem = "the number of standard deviations must be greater than 0";
             return Err(("z", format!("{}: {problem}", self.z)));
         }
+
         let window_start_offset = self.window.saturating_add(self.offset);
         let range = subject.range(self.window, self.offset)?;
         let value_at_start = subject.value_ago(window_start_offset)?;
-        let now = subject.current_value();
+        let value = subject.current_value();
         let mean = format!("avg_over_time({range})");
         let deviation = format!("stddev_over_time({range})");
         let (side, distance) = match self.direction {
-            Direction::Either => ("from", format!("abs({now} - {mean})")),
-            Direction::Above => ("above", format!("({now} - {mean})")),
-            Direction::Below => ("below", format!("({mean} - {now})")),
+            Direction::Either => ("from", format!("abs({value} - {mean})")),
+            Direction::Above => ("above", format!("({value} - {mean})")),
+            Direction::Below => ("below", format!("({mean} - {value})")),
         };
         let deviation = match self.floor {
             // Filter out a deviation of 0, to avoid dividing by it.

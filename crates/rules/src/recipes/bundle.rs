@@ -18,6 +18,7 @@ impl From<&Alert> for Recipe {
         if !alert.component.is_empty() {
             recipe = recipe.component(alert.component);
         }
+
         // Keep the recipe's default where the declaration has no text.
         let texts = [
             ("summary", alert.summary),
@@ -57,7 +58,7 @@ impl RuleFile {
             let mut rules = Vec::new();
             for series in bundle.series() {
                 if let Some(expression) = series.expression() {
-                    let to_error = |error| RecipeError::of(series.full_name(), error);
+                    let to_error = |error| RecipeError::new(series.full_name(), error);
                     let query = parse_query(expression).map_err(to_error)?;
                     rules.push(Rule::recording(series.full_name().to_owned(), query));
                 }
@@ -66,7 +67,7 @@ impl RuleFile {
             for alert in bundle.alerts() {
                 if !names.insert(alert.name) {
                     let reason = "there is already an alert with this name".to_owned();
-                    return Err(RecipeError::of(alert.name, ("name", reason)));
+                    return Err(RecipeError::new(alert.name, ("name", reason)));
                 }
                 rules.extend(Recipe::from(alert).rules()?);
             }

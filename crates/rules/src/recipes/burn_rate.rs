@@ -4,7 +4,7 @@
 use super::Severity;
 use super::draft::{AlertDraft, Draft};
 use super::error::SettingError;
-use super::parts::{self, Subject};
+use super::expr::{self, Subject};
 use std::time::Duration;
 use tachometer_query::is_label_name;
 use tachometer_support::limits::DEFAULT_HISTORY_TIERS;
@@ -27,7 +27,7 @@ use tachometer_support::limits::DEFAULT_HISTORY_TIERS;
 /// use tachometer::rules::recipes::{BurnRate, Recipe};
 /// let errors = BurnRate::of(r#"requests_total{result="error"}"#, "requests_total", 0.999);
 /// let rules = Recipe::burn_rate("RequestErrors", errors).rules()?;
-/// let text = |at: usize| (rules[at].name(), rules[at].query().text());
+/// let text = |index: usize| (rules[index].name(), rules[index].query().text());
 /// assert_eq!(
 ///     text(0),
 ///     (
@@ -134,7 +134,7 @@ impl BurnRate {
     pub(super) fn draft(&self, name: &str) -> Result<Draft, SettingError> {
         let errors = Subject::selector("errors", &self.errors)?;
         let total = Subject::selector("total", &self.total)?;
-        if !(0.0..1.0).contains(&self.objective) || self.objective == 0.0 {
+        if !(self.objective > 0.0 && self.objective < 1.0) {
             let reason = format!(
                 "{}: the objective must be greater than 0 and less than 1, such as 0.999 for 99.9 %",
                 self.objective
@@ -144,6 +144,7 @@ impl BurnRate {
         if let Some(label) = self.by.iter().find(|label| !is_label_name(label)) {
             return Err(("by", format!("{label:?} is not a valid label name")));
         }
+
         let budget = 1.0 - self.objective;
         let sum = if self.by.is_empty() {
             "sum".to_owned()
@@ -155,7 +156,7 @@ impl BurnRate {
         // Adds a recording rule for the error ratio over `window`, unless there already is one, and
         // returns the rule's name.
         let mut record = |window: Duration| -> Result<String, SettingError> {
-            let text = parts::format_window("windows", window)?;
+            let text = expr::format_window("windows", window)?;
             let name = format!("{prefix}:error_ratio:rate{text}");
             if !draft.records.iter().any(|(existing, _)| *existing == name) {
                 let [errors, total] = [&errors, &total].map(|s| s.range(window, Duration::ZERO));
@@ -164,12 +165,12 @@ impl BurnRate {
             }
             Ok(name)
         };
-        let mut alerts = Vec::new();
+
         for pair in self.usable_pairs()? {
             let (long, short) = (record(pair.long)?, record(pair.short)?);
-            let max_ratio = parts::format_number("windows", rounded(pair.factor * budget))?;
-            let window = parts::format_window("windows", pair.long)?;
-            alerts.push(AlertDraft {
+            let max_ratio = expr::format_number("windows", rounded(pair.factor * budget))?;
+            let window = expr::format_window("windows", pair.long)?;
+            draft.alerts.push(AlertDraft {
                 expr: format!("{long} > {max_ratio} and {short} > {max_ratio}"),
                 severity: pair.severity,
                 labels: vec![("burn_rate", pair.factor.to_string()), ("window", window.clone())],
@@ -182,7 +183,6 @@ impl BurnRate {
                 ),
             });
         }
-        draft.alerts = alerts;
         Ok(draft)
     }
 

@@ -2,7 +2,7 @@
 
 use super::draft::AlertDraft;
 use super::error::SettingError;
-use super::{Recipe, RecipeError, parts};
+use super::{Recipe, RecipeError, expr};
 use crate::file::{Group, Rule, RuleFile};
 use crate::template::Template;
 use std::collections::{BTreeMap, HashSet};
@@ -15,7 +15,7 @@ impl Recipe {
     ///
     /// Returns an error that names the first invalid setting and describes the expected value.
     pub fn rules(&self) -> Result<Vec<Rule>, RecipeError> {
-        self.build_rules().map_err(|error| RecipeError::of(&self.name, error))
+        self.build_rules().map_err(|error| RecipeError::new(&self.name, error))
     }
 
     fn build_rules(&self) -> Result<Vec<Rule>, SettingError> {
@@ -26,7 +26,7 @@ impl Recipe {
             duration::format(span).map_err(|reason| (setting, reason))?;
         }
         if let Some(interval) = self.interval {
-            parts::format_window("interval", interval)?;
+            expr::format_window("interval", interval)?;
         }
         let draft = self.draft.clone()?;
         let mut rules = Vec::with_capacity(draft.records.len() + draft.alerts.len());
@@ -123,7 +123,7 @@ impl RuleFile {
         for recipe in recipes {
             if !names.insert(recipe.name.as_str()) {
                 let reason = "there is already a recipe with this name".to_owned();
-                return Err(RecipeError::of(&recipe.name, ("name", reason)));
+                return Err(RecipeError::new(&recipe.name, ("name", reason)));
             }
             let rules = recipe.rules()?;
             let interval = recipe.interval;
@@ -137,7 +137,7 @@ impl RuleFile {
             }
         }
         if group.is_empty() && !groups.is_empty() {
-            return Err(RecipeError::of("", ("group", "a group needs a name".to_owned())));
+            return Err(RecipeError::new("", ("group", "a group needs a name".to_owned())));
         }
         Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })
     }

@@ -30,14 +30,14 @@
 //!     .severity(Severity::Critical)
 //!     .component("network")
 //!     .summary("The queue of {{ $labels.peer }} is long")
-//!     .action("Look whether the peer still answers.");
+//!     .action("Check that the peer still responds.");
 //! let switch = Recipe::dead_mans_switch("AlertsArrive").component("metrics");
 //! let file = RuleFile::of_recipes("alerts.yml", "node", &[queue, switch])?;
 //! assert_eq!(file.groups()[0].rules()[0].query().text(), "queue_length > 1000");
 //! assert!(file.to_yaml().contains("severity: critical"));
 //!
-//! let wrong = Recipe::rate_of_change("Requests", "requests_total", Duration::ZERO, Bound::Below(1.0)).rules();
-//! assert!(wrong.unwrap_err().to_string().starts_with("recipe \"Requests\": window: a length of 0s"));
+//! let result = Recipe::rate_of_change("Requests", "requests_total", Duration::ZERO, Bound::Below(1.0)).rules();
+//! assert!(result.unwrap_err().to_string().starts_with("recipe \"Requests\": window: a length of 0s"));
 //! # Ok::<(), tachometer::rules::recipes::RecipeError>(())
 //! ```
 //!
@@ -49,8 +49,8 @@ mod bundle;
 mod burn_rate;
 mod draft;
 mod error;
+mod expr;
 mod file;
-mod parts;
 mod simple;
 
 pub use crate::span::Span;
@@ -65,8 +65,8 @@ use error::SettingError;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The usual series for [`Recipe::stale_data`]: the engine's snapshot counter. It exists unless the
-/// engine's own metrics are disabled.
+/// The usual series for [`Recipe::stale_data`]: the engine's snapshot counter. It exists unless
+/// self-monitoring is disabled.
 pub const ENGINE_SERIES: &str = "tachometer_generations_total";
 
 /// A builder for the rules of one kind of alert. See the [module documentation](self).
@@ -85,10 +85,10 @@ pub struct Recipe {
 }
 
 impl Recipe {
-    fn new(name: impl Into<String>, draft: Result<Draft, SettingError>) -> Recipe {
+    fn new(name: impl Into<String>, draft: impl FnOnce() -> Result<Draft, SettingError>) -> Recipe {
         Recipe {
             name: name.into(),
-            draft,
+            draft: draft(),
             severity: None,
             hold: Duration::ZERO,
             keep_firing: Duration::ZERO,
@@ -100,7 +100,7 @@ impl Recipe {
 
     /// Alerts on each series that deviates from its recent values. The default severity is warning.
     pub fn anomaly(name: impl Into<String>, anomaly: Anomaly) -> Recipe {
-        Recipe::new(name, anomaly.draft())
+        Recipe::new(name, || anomaly.draft())
     }
 
     /// Alerts when an error budget is consumed too fast, with one alert for each pair of windows.
@@ -111,7 +111,7 @@ impl Recipe {
         let name = name.into();
         let draft = burn_rate.draft(&name);
         // Ratios over hours change slowly and read many samples, so evaluate them less often.
-        Recipe::new(name, draft).interval(Duration::from_secs(15))
+        Recipe::new(name, || draft).interval(Duration::from_secs(15))
     }
 
     /// Sets the `severity` label, overriding the recipe's default.

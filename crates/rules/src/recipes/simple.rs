@@ -2,28 +2,11 @@
 
 use super::draft::Draft;
 use super::error::SettingError;
-use super::parts::{self, Subject};
+use super::expr::{self, Subject};
 use super::{Bound, Recipe, Severity};
 use std::time::Duration;
 
-/// A function that validates a recipe's subject.
-type Validator = for<'a> fn(&'static str, &'a str) -> Result<Subject<'a>, SettingError>;
-/// The name and the validator of a setting that accepts any vector expression.
-const EXPRESSION: (&str, Validator) = ("expression", Subject::new);
-/// The name and the validator of a setting that accepts only a selector.
-const SERIES: (&str, Validator) = ("series", Subject::selector);
-
 impl Recipe {
-    /// Creates a recipe by validating `subject` and passing it to `draft`.
-    fn with_subject(
-        name: impl Into<String>,
-        (setting, validate): (&'static str, Validator),
-        subject: impl Into<String>,
-        draft: impl FnOnce(Subject<'_>) -> Result<Draft, SettingError>,
-    ) -> Recipe {
-        Recipe::new(name, validate(setting, &subject.into()).and_then(draft))
-    }
-
     /// Alerts on each series of `expression` whose value crosses `bound`. The default severity is
     /// warning.
     pub fn threshold(
@@ -31,7 +14,9 @@ impl Recipe {
         expression: impl Into<String>,
         bound: Bound,
     ) -> Recipe {
-        Recipe::with_subject(name, EXPRESSION, expression, |subject| {
+        Recipe::new(name, || {
+            let expression = expression.into();
+            let subject = Subject::new("expression", &expression)?;
             Ok(Draft::alert(
                 Severity::Warning,
                 format!("{} {}", subject.current_value(), comparison(bound)?),
@@ -44,7 +29,9 @@ impl Recipe {
     /// Alerts on each series that `expression` returns, regardless of its value. The default
     /// severity is warning.
     pub fn condition(name: impl Into<String>, expression: impl Into<String>) -> Recipe {
-        Recipe::with_subject(name, EXPRESSION, expression, |subject| {
+        Recipe::new(name, || {
+            let expression = expression.into();
+            let subject = Subject::new("expression", &expression)?;
             Ok(Draft::alert(
                 Severity::Warning,
                 subject.text.to_owned(),
@@ -71,7 +58,9 @@ impl Recipe {
         // trigger an alert for a low rate.
         let needs_full_window = matches!(bound, Bound::Below(_) | Bound::AtMost(_));
         // Require a selector, because a rate of rates would treat every decrease as a reset.
-        Recipe::with_subject(name, SERIES, series, |subject| {
+        Recipe::new(name, || {
+            let series = series.into();
+            let subject = Subject::selector("series", &series)?;
             change_draft("rate", subject, window, bound, needs_full_window)
         })
     }
@@ -92,9 +81,11 @@ impl Recipe {
     ) -> Recipe {
         // Wait for a full window, because the slope of the first few samples is meaningless.
         let needs_full_window = true;
-        let draft =
-            |subject: Subject<'_>| change_draft("deriv", subject, window, bound, needs_full_window);
-        Recipe::with_subject(name, ("series", Subject::new), series, draft)
+        Recipe::new(name, || {
+            let series = series.into();
+            let subject = Subject::new("series", &series)?;
+            change_draft("deriv", subject, window, bound, needs_full_window)
+        })
     }
 
     /// Alerts if no series that matches the selector `series` had a sample within `window`. The
@@ -102,8 +93,10 @@ impl Recipe {
     ///
     /// The alert carries the labels of the selector's `=` matchers.
     pub fn absence(name: impl Into<String>, series: impl Into<String>, window: Duration) -> Recipe {
-        Recipe::with_subject(name, SERIES, series, |subject| {
-            let window_text = parts::format_window("window", window)?;
+        Recipe::new(name, || {
+            let series = series.into();
+            let subject = Subject::selector("series", &series)?;
+            let window_text = expr::format_window("window", window)?;
             Ok(Draft::alert(
                 Severity::Critical,
                 format!("absent_over_time({})", subject.range(window, Duration::ZERO)?),
@@ -125,8 +118,10 @@ impl Recipe {
         series: impl Into<String>,
         window: Duration,
     ) -> Recipe {
-        Recipe::with_subject(name, SERIES, series, |subject| {
-            let window_text = parts::format_window("window", window)?;
+        Recipe::new(name, || {
+            let series = series.into();
+            let subject = Subject::selector("series", &series)?;
+            let window_text = expr::format_window("window", window)?;
             let range = subject.range(window, Duration::ZERO)?;
             Ok(Draft::alert(
                 Severity::Warning,
@@ -143,7 +138,9 @@ impl Recipe {
         let summary = "Alerts are evaluated and sent".to_owned();
         let description = "This alert always fires. If it stops arriving, other alerts are not being delivered either.";
         let expr = "vector(1)".to_owned();
-        Recipe::new(name, Ok(Draft::alert(Severity::None, expr, summary, description.to_owned())))
+        Recipe::new(name, || {
+            Ok(Draft::alert(Severity::None, expr, summary, description.to_owned()))
+        })
     }
 
     /// Alerts if the selector `series` has had no sample for longer than `age`. The default
@@ -156,8 +153,10 @@ impl Recipe {
     /// This alert only works if rules are still evaluated while the engine is stuck; see
     /// [`Rules::evaluate`](crate::Rules::evaluate).
     pub fn stale_data(name: impl Into<String>, series: impl Into<String>, age: Duration) -> Recipe {
-        Recipe::with_subject(name, SERIES, series, |subject| {
-            let age_text = parts::format_window("age", age)?;
+        Recipe::new(name, || {
+            let series = series.into();
+            let subject = Subject::selector("series", &series)?;
+            let age_text = expr::format_window("age", age)?;
             Ok(Draft::alert(
                 Severity::Critical,
                 format!("absent_over_time({})", subject.range(age, Duration::ZERO)?),
@@ -181,7 +180,7 @@ fn change_draft(
     bound: Bound,
     needs_full_window: bool,
 ) -> Result<Draft, SettingError> {
-    let window_text = parts::format_window("window", window)?;
+    let window_text = expr::format_window("window", window)?;
     let range = subject.range(window, Duration::ZERO)?;
     let mut expr = format!("{function}({range}) {}", comparison(bound)?);
     if needs_full_window {
@@ -201,7 +200,7 @@ fn change_draft(
 
 /// Formats the operator and the right operand of a comparison.
 fn comparison(bound: Bound) -> Result<String, SettingError> {
-    Ok(format!("{} {}", bound.operator(), parts::format_number("bound", bound.value())?))
+    Ok(format!("{} {}", bound.operator(), expr::format_number("bound", bound.value())?))
 }
 
 fn describe(bound: Bound) -> &'static str {

@@ -35,13 +35,16 @@ impl OverlaySelection {
     fn update_recorded(&mut self) -> bool {
         let table = self.recorded.read();
         let matchers = &self.matchers;
-        let selected = |position: u32| {
+        let matching_labels = |position: u32| {
             let position = position as usize;
-            let labels = (position < table.series.len()).then(|| table.series.labels(position))?;
+            if position >= table.series.len() {
+                return None;
+            }
+            let labels = table.series.labels(position);
             matchers.iter().all(|matcher| matcher.matches(labels)).then_some(labels)
         };
-        let all = || table.select(matchers).map(|position| position as u32).collect();
-        self.union.update(Layer::Recorded, &table.changes, selected, all);
+        let all_positions = || table.select(matchers).map(|position| position as u32).collect();
+        self.union.update(Layer::Recorded, &table.changes, matching_labels, all_positions);
         !self.union.members.is_empty()
     }
 }
@@ -51,16 +54,22 @@ impl Selection for OverlaySelection {
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, i64, f64),
+        visit: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<Found> {
         if !self.update_recorded() {
-            return self.base.latest(from_ms, to_ms, each);
+            return self.base.latest(from_ms, to_ms, visit);
         }
         let mut base_samples = Vec::with_capacity(self.union.members.len());
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
         let base_shape = self.base.latest(from_ms, to_ms, &mut push)?.shape;
-        let all = || base_shape.iter().map(|(index, _)| index).collect();
-        self.union.update(Layer::Base, base_shape.changes(), |index| base_shape.get(index), all);
+        let all_positions = || base_shape.iter().map(|(index, _)| index).collect();
+        self.union.update(
+            Layer::Base,
+            base_shape.changes(),
+            |index| base_shape.get(index),
+            all_positions,
+        );
+
         let table = self.recorded.read();
         let mut has_data = false;
         // The base's samples and the members are both sorted by labels, so walk them in step.
@@ -80,7 +89,7 @@ impl Selection for OverlaySelection {
                 (None, Some((_, sample))) => sample,
                 _ => continue,
             };
-            each(member.index, time_ms, value);
+            visit(member.index, time_ms, value);
             has_data = true;
         }
         Some(Found { shape: self.union.shape.clone(), has_data })
@@ -90,18 +99,18 @@ impl Selection for OverlaySelection {
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, &Ends),
+        visit: &mut dyn FnMut(u32, &Ends),
     ) -> Option<Found> {
-        if self.update_recorded() { None } else { self.base.ends(from_ms, to_ms, each) }
+        if self.update_recorded() { None } else { self.base.ends(from_ms, to_ms, visit) }
     }
 
     fn increases(
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, Gained<'_>),
+        visit: &mut dyn FnMut(u32, Gained<'_>),
     ) -> Option<Found> {
-        if self.update_recorded() { None } else { self.base.increases(from_ms, to_ms, each) }
+        if self.update_recorded() { None } else { self.base.increases(from_ms, to_ms, visit) }
     }
 
     fn bytes(&self) -> usize {

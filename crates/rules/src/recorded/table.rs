@@ -12,8 +12,8 @@ use tachometer_support::limits::MAX_RECORDED_SERIES;
 #[derive(Debug)]
 pub(super) struct RecordedSeries {
     pub(super) samples: VecDeque<(i64, Sample)>,
-    /// How far back rules read the series, in milliseconds.
-    pub(super) reach_ms: i64,
+    /// The age of the oldest sample that any rule reads.
+    pub(super) max_age_ms: i64,
 }
 
 impl RecordedSeries {
@@ -27,17 +27,17 @@ impl RecordedSeries {
     }
 }
 
-/// How far back rules read each metric, in milliseconds.
+/// The age of the oldest sample that any rule reads, for each metric.
 #[derive(Debug, Default)]
-pub(super) struct Reach {
+pub(super) struct MaxAges {
     pub(super) ms_by_name: HashMap<String, i64>,
-    /// How far back selectors without a metric name read. This applies to every metric.
+    /// The age for selectors without a metric name, which applies to every metric.
     pub(super) any_name_ms: i64,
 }
 
-impl Reach {
+impl MaxAges {
     pub(super) fn for_series(&self, labels: &Labels) -> i64 {
-        self.ms_by_name.get(name_of(labels)).copied().unwrap_or(0).max(self.any_name_ms)
+        self.ms_by_name.get(metric_name(labels)).copied().unwrap_or(0).max(self.any_name_ms)
     }
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct RecordedTable {
     /// The number of times that a series was rejected, or the retention shortened, to stay within a
     /// limit.
     pub(crate) limit_hits: u64,
-    pub(super) reach: Reach,
+    pub(super) max_ages: MaxAges,
     /// Whether a history stores the float samples too.
     pub(super) is_in_history: bool,
     /// Whether the float samples are retained only as far back as rules read them.
@@ -71,13 +71,13 @@ impl RecordedTable {
     /// Returns the positions of the series that satisfy all `matchers`.
     pub(super) fn select(&self, matchers: &[Matcher]) -> impl Iterator<Item = usize> {
         let name = matchers.iter().find_map(Matcher::metric);
-        let named = name.and_then(|name| self.by_name.get(name));
-        let named = named.into_iter().flatten().copied();
+        let indexed = name.and_then(|name| self.by_name.get(name));
+        let indexed = indexed.into_iter().flatten().copied();
         // Without a metric name, the index is of no use, so scan all series.
         let scanned = 0..if name.is_none() { self.series.len() } else { 0 };
         let remaining_matchers =
             matchers.iter().filter(move |matcher| name.is_none() || matcher.metric() != name);
-        named.chain(scanned).filter(move |&position| {
+        indexed.chain(scanned).filter(move |&position| {
             remaining_matchers.clone().all(|matcher| matcher.matches(self.series.labels(position)))
         })
     }
@@ -96,6 +96,7 @@ impl RecordedTable {
             self.dropped += 1;
             return;
         }
+
         // Grow by an eighth. Doubling the capacity could far exceed the memory limit, because all
         // series grow at the same time.
         if samples.len() == samples.capacity() {
@@ -120,8 +121,8 @@ impl RecordedTable {
         if self.is_full || self.series.len() >= MAX_RECORDED_SERIES {
             return None;
         }
-        let reach_ms = self.reach.for_series(labels);
-        let series = RecordedSeries { samples: VecDeque::new(), reach_ms };
+        let max_age_ms = self.max_ages.for_series(labels);
+        let series = RecordedSeries { samples: VecDeque::new(), max_age_ms };
         let position = self.series.push(labels.clone(), series);
         self.add_to_index(position);
         Some(position)
@@ -140,13 +141,13 @@ impl RecordedTable {
 
     fn add_to_index(&mut self, position: usize) {
         self.changes.push(position as u32, self.series.len());
-        let name = name_of(self.series.labels(position));
+        let name = metric_name(self.series.labels(position));
         self.by_name.entry(name.into()).or_default().insert(position);
     }
 
     fn remove_from_index(&mut self, position: usize) {
         self.changes.push(position as u32, self.series.len());
-        let name = name_of(self.series.labels(position));
+        let name = metric_name(self.series.labels(position));
         let Some(positions) = self.by_name.get_mut(name) else { return };
         positions.remove(&position);
         if positions.is_empty() {
@@ -165,6 +166,6 @@ impl RecordedTable {
     }
 }
 
-fn name_of(labels: &Labels) -> &str {
+fn metric_name(labels: &Labels) -> &str {
     labels.metric().unwrap_or_default()
 }

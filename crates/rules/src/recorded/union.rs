@@ -43,46 +43,49 @@ pub(super) struct Union {
 }
 
 impl Union {
-    /// Applies the changes in one layer's `log`. `selected` returns the labels of the series at a
-    /// position in that layer, if the selector matches it. `all` returns the positions of all
-    /// matching series, and is called only if the log does not reach back to the last update.
+    /// Applies the changes in one layer's `log`. `matching_labels` returns the labels of the series
+    /// at a position in that layer, if the selector matches it. `all_positions` returns the
+    /// positions of all matching series, and is called only if the log does not reach back to the
+    /// last update.
     ///
     /// The base must be updated after the recorded series.
     pub(super) fn update<'a>(
         &mut self,
         layer: Layer,
         log: &ChangeLog,
-        selected: impl Fn(u32) -> Option<&'a Labels>,
-        all: impl FnOnce() -> Vec<u32>,
+        matching_labels: impl Fn(u32) -> Option<&'a Labels>,
+        all_positions: impl FnOnce() -> Vec<u32>,
     ) {
         // Rebuild the union if most of the shape's indices are unused. Do so only for the layer
         // that is updated first, so that both layers are added again before the union is read.
         if layer == Layer::Recorded && self.shape.is_sparse() {
             *self = Union::default();
         }
-        let since = std::mem::replace(&mut self.log_positions[layer as usize], log.end());
-        if since == log.end() {
+        let last_position = std::mem::replace(&mut self.log_positions[layer as usize], log.end());
+        if last_position == log.end() {
             return;
         }
+
         // Clear every changed position, then add the series that are at those positions now. If the
         // log does not reach back far enough, `changed` is `None` and all positions are cleared.
-        let changed = log.since(since);
+        let changed = log.since(last_position);
         for member in &mut self.members {
             let position = &mut member.positions[layer as usize];
             if changed.as_ref().is_none_or(|changed| changed.contains(*position)) {
                 *position = ABSENT;
             }
         }
-        let changed = changed.map_or_else(all, |changed| changed.iter().collect());
+        let changed = changed.map_or_else(all_positions, |changed| changed.iter().collect());
         let added =
-            changed.into_iter().filter_map(|position| Some((selected(position)?, position)));
+            changed.into_iter().filter_map(|position| Some((matching_labels(position)?, position)));
         self.insert(layer, added.collect());
+
         self.members.retain(|member| {
-            let is_gone = member.positions == [ABSENT; 2];
-            if is_gone {
+            let is_removed = member.positions == [ABSENT; 2];
+            if is_removed {
                 self.shape.remove(member.index);
             }
-            !is_gone
+            !is_removed
         });
         let has_recorded =
             self.members.iter().any(|member| member.position(Layer::Recorded).is_some());

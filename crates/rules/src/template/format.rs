@@ -68,7 +68,8 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
         ('v' | 's', Value::Text(text)) => truncate(text, verb.precision),
         ('v', other) => other.to_text(),
         ('s', Value::Map(_) | Value::List(_) | Value::Histogram(_)) => arg.to_text(),
-        ('s', Value::Time(_) | Value::Duration(..) | Value::MonthOrWeekday(..)) => arg.to_text(),
+        ('s', Value::Time(_) | Value::MonthOrWeekday(..)) => arg.to_text(),
+        ('s', Value::Duration(_) | Value::DurationPointer(_)) => arg.to_text(),
         ('q', Value::Text(text)) => match truncate(text, verb.precision) {
             text if is_alternate && text.chars().all(is_valid_in_backticks) => format!("`{text}`"),
             text => format!("{text:?}"),
@@ -114,6 +115,7 @@ fn format_float(letter: char, verb: &Verb<'_>, value: f64) -> String {
         'e' if value.is_finite() => with_exponent(value, precision),
         _ => general(value, verb.precision),
     };
+
     // The `#` flag forces a decimal point, and makes `%g` keep its trailing zeros.
     if verb.flags.contains('#') && letter != 'v' && value.is_finite() {
         let (mantissa, exponent) = text.split_at(text.find('e').unwrap_or(text.len()));

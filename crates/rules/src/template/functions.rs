@@ -13,14 +13,14 @@ use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 #[derive(Clone, Debug)]
 pub(crate) struct Function {
     pub(crate) name: String,
-    /// The minimum and maximum number of arguments.
-    pub(crate) arity: (usize, usize),
+    pub(crate) min_args: usize,
+    pub(crate) max_args: usize,
 }
 
 /// Looks up a function by name.
 pub(crate) fn find(name: &str) -> Result<Function, String> {
     const UNLIMITED: usize = usize::MAX;
-    let arity = match name {
+    let (min_args, max_args) = match name {
         "externalURL" | "now" | "pathPrefix" => (0, 0),
         "args" | "html" | "js" | "print" | "println" | "urlquery" => (0, UNLIMITED),
         "first" | "graphLink" | "humanize" | "humanize1024" | "humanizeDuration"
@@ -35,7 +35,7 @@ pub(crate) fn find(name: &str) -> Result<Function, String> {
         "reReplaceAll" => (3, 3),
         _ => return Err(format!("function {name:?} not defined")),
     };
-    Ok(Function { name: name.to_owned(), arity })
+    Ok(Function { name: name.to_owned(), min_args, max_args })
 }
 
 /// Calls a function. The caller has checked the number of arguments.
@@ -104,7 +104,7 @@ pub(crate) fn call(
         "now" => Ok(Value::Float(inputs.now_ms as f64 / 1e3)),
         "toTime" => to_float(&args[0]).and_then(time::from_seconds).map(Value::Time),
         "toDuration" => {
-            to_float(&args[0]).map(|seconds| Value::Duration((seconds * 1e9) as i64, true))
+            to_float(&args[0]).map(|seconds| Value::DurationPointer((seconds * 1e9) as i64))
         }
         "urlQueryEscape" => Ok(Value::Text(escape_url_query(text(0)?))),
         "title" => Ok(Value::Text(title(text(0)?))),
@@ -131,12 +131,13 @@ pub(crate) fn call(
         "pathPrefix" => {
             let url = inputs.external_url;
             let path = url.split_once("://").map_or(url, |(_, rest)| rest);
-            Ok(Value::Text(path.find('/').map_or("", |at| &path[at..]).to_owned()))
+            Ok(Value::Text(path.find('/').map_or("", |position| &path[position..]).to_owned()))
         }
         "graphLink" | "tableLink" => {
             let tab = if name == "graphLink" { 0 } else { 1 };
             Ok(Value::Text(format!("/graph?g0.expr={}&g0.tab={tab}", escape_url_query(text(0)?))))
         }
+
         // The remaining functions are `humanize` and its variants.
         _ => to_float(&args[0]).and_then(|value| humanize(name, value)).map(Value::Text),
     };
@@ -192,7 +193,7 @@ fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
             Value::Int(b) | Value::MonthOrWeekday(b, _),
         ) => Ok(a.partial_cmp(b)),
         (Value::Time(a), Value::Time(b)) if is_equality => Ok(a.partial_cmp(b)),
-        (Value::Duration(a, false), Value::Duration(b, false)) => Ok(a.partial_cmp(b)),
+        (Value::Duration(a), Value::Duration(b)) => Ok(a.partial_cmp(b)),
         (Value::Float(a), Value::Float(b)) => Ok(a.partial_cmp(b)),
         (Value::Text(a), Value::Text(b)) => Ok(a.partial_cmp(b)),
         (Value::Bool(a), Value::Bool(b)) if is_equality => Ok(a.partial_cmp(b)),
@@ -205,11 +206,16 @@ fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
         }
         _ => Err("incompatible types for comparison".to_owned()),
     };
+    if name == "eq" {
+        for other in &args[1..] {
+            if order(&args[0], other)? == Some(Ordering::Equal) {
+                return Ok(true);
+            }
+        }
+        return Ok(false);
+    }
     let first = order(&args[0], &args[1])?;
     Ok(match name {
-        "eq" => args[2..].iter().try_fold(first == Some(Ordering::Equal), |found, other| {
-            Ok::<_, String>(found || order(&args[0], other)? == Some(Ordering::Equal))
-        })?,
         "ne" => first != Some(Ordering::Equal),
         "lt" => first == Some(Ordering::Less),
         "le" => first.is_some_and(Ordering::is_le),
@@ -225,9 +231,9 @@ fn index(value: &Value, key: &Value) -> Result<Value, String> {
         (Value::Args(args), Value::Text(name)) => {
             return Ok(args.get(name).cloned().unwrap_or(Value::Nil));
         }
-        (Value::List(items), Value::Int(at)) => items.get(*at as usize).cloned(),
-        (Value::Text(text), Value::Int(at)) => {
-            text.as_bytes().get(*at as usize).map(|byte| Value::Int(i64::from(*byte)))
+        (Value::List(items), Value::Int(position)) => items.get(*position as usize).cloned(),
+        (Value::Text(text), Value::Int(position)) => {
+            text.as_bytes().get(*position as usize).map(|byte| Value::Int(i64::from(*byte)))
         }
         (Value::Map(_) | Value::Args(_) | Value::List(_) | Value::Text(_), key) => {
             return Err(format!("cannot index with type {}", key.type_name()));
@@ -246,12 +252,13 @@ fn slice(args: &[Value]) -> Result<Value, String> {
     };
     let bound = |index: usize, default: usize| match args.get(index) {
         None => Ok(default),
-        Some(Value::Int(at)) => {
-            let in_range = usize::try_from(*at).ok().filter(|at| *at <= length);
-            in_range.ok_or_else(|| format!("index out of range: {at}"))
+        Some(Value::Int(position)) => {
+            let in_range = usize::try_from(*position).ok().filter(|position| *position <= length);
+            in_range.ok_or_else(|| format!("index out of range: {position}"))
         }
         Some(other) => Err(format!("cannot index slice/array with type {}", other.type_name())),
     };
+
     // The third index sets the capacity of the result, which has no other effect.
     let (from, to, capacity) = (bound(1, 0)?, bound(2, length)?, bound(3, length)?);
     for (lower, upper) in [(from, to), (to, capacity)] {
@@ -278,17 +285,17 @@ fn regex(pattern: &str) -> Result<regex::Regex, String> {
 /// does not end a word.
 fn title(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut is_in_word, mut was_mark) = (false, false);
+    let (mut is_in_word, mut follows_punctuation) = (false, false);
     for c in text.chars() {
-        let is_mark = matches!(c, '.' | ':' | '\'' | '·' | '‘' | '’');
-        is_in_word &= !(was_mark && is_mark);
-        was_mark = is_mark;
+        let is_punctuation = matches!(c, '.' | ':' | '\'' | '·' | '‘' | '’');
+        is_in_word &= !(follows_punctuation && is_punctuation);
+        follows_punctuation = is_punctuation;
         if (c.is_lowercase() || c.is_uppercase()) && !is_in_word {
             out.extend(c.to_uppercase());
             is_in_word = true;
         } else {
             out.push(c);
-            is_in_word &= c.is_alphanumeric() || c == '_' || is_mark;
+            is_in_word &= c.is_alphanumeric() || c == '_' || is_punctuation;
         }
     }
     out
@@ -300,6 +307,7 @@ fn split_host_port(text: &str) -> (&str, &str) {
         Some((host, _)) if host.starts_with('[') && host.ends_with(']') => {
             (&host[1..host.len() - 1], &text[host.len()..])
         }
+
         // Several colons indicate an IPv6 address without a port.
         Some((host, _)) if !host.contains([':', '[', ']']) => (host, &text[host.len()..]),
         _ => (text, ""),
@@ -322,18 +330,13 @@ fn escape_html(text: &str) -> String {
 
 /// Escapes text for a JavaScript string.
 fn escape_js(text: &str) -> String {
+    let needs_code_point = |c| {
+        matches!(c, '<' | '>' | '&' | '=' | '\0'..' ' | '\u{80}'..='\u{a0}' | '\u{ad}')
+            || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202f}' | '\u{feff}')
+    };
     let escaped = text.chars().map(|c| match c {
         '\\' | '\'' | '"' => format!("\\{c}"),
-        '<'
-        | '>'
-        | '&'
-        | '='
-        | '\0'..' '
-        | '\u{80}'..='\u{a0}'
-        | '\u{ad}'
-        | '\u{200b}'..='\u{200f}'
-        | '\u{2028}'..='\u{202f}'
-        | '\u{feff}' => format!("\\u{:04X}", u32::from(c)),
+        c if needs_code_point(c) => format!("\\u{:04X}", u32::from(c)),
         c => c.to_string(),
     });
     escaped.collect()

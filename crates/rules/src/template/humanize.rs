@@ -12,7 +12,7 @@ pub(super) fn to_float(value: &Value) -> Result<f64, String> {
     match value {
         Value::Float(value) => Ok(*value),
         Value::Int(value) => Ok(*value as f64),
-        Value::Duration(ns, false) => Ok(*ns as f64 / 1e9),
+        Value::Duration(ns) => Ok(*ns as f64 / 1e9),
         Value::Text(text) => {
             let parsed = text.parse::<f64>();
             parsed.map_err(|_| format!("strconv.ParseFloat: parsing {text:?}: invalid syntax"))
@@ -29,7 +29,6 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
         _ if !value.is_finite() => unscaled(),
         "humanize" if value == 0.0 => unscaled(),
         "humanize" => with_si_prefix(value),
-        "humanize1024" if value.abs() <= 1.0 => unscaled(),
         "humanize1024" => {
             scale_down(value, 1024.0, ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"])
         }
@@ -49,6 +48,7 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
                 _ => format!("{sign}{days}d {hours}h {minutes}m {seconds}s"),
             }
         }
+
         // The only remaining function is `humanizeTimestamp`.
         _ => time::format_default(time::from_seconds(value)?),
     })

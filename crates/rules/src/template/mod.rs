@@ -27,7 +27,7 @@ pub(crate) struct Template {
     text: Arc<str>,
     items: Arc<[Item]>,
     /// The templates declared with `define` and `block`.
-    defined: Arc<BTreeMap<String, Vec<Item>>>,
+    definitions: Arc<BTreeMap<String, Vec<Item>>>,
 }
 
 /// The inputs for expanding a template.
@@ -50,14 +50,14 @@ pub(crate) struct TemplateInputs<'a> {
 
 impl Template {
     pub(crate) fn parse(text: &str) -> Result<Template, String> {
-        let (items, defined) = parse::parse(text)?;
-        Ok(Template { text: text.into(), items: items.into(), defined: Arc::new(defined) })
+        let (items, definitions) = parse::parse(text)?;
+        Ok(Template { text: text.into(), items: items.into(), definitions: Arc::new(definitions) })
     }
 
     /// Creates a template that expands to `text` unchanged.
     pub(crate) fn plain(text: &str) -> Template {
         let items = Arc::from([Item::Text(text.to_owned())]);
-        Template { text: text.into(), items, defined: Arc::default() }
+        Template { text: text.into(), items, definitions: Arc::default() }
     }
 
     /// Returns the source text.

@@ -1,7 +1,7 @@
 //! Parses Go templates: text with actions in double braces, such as `{{ $value | humanize }}`.
 
 use super::functions;
-use super::tree::{Arg, ArgKind, Command, Item, Pipe};
+use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::Value;
 use std::collections::BTreeMap;
 use std::mem;
@@ -19,16 +19,16 @@ enum Terminator {
 }
 
 /// The templates declared with `define` and `block`, by name.
-type Defined = BTreeMap<String, Vec<Item>>;
+type Definitions = BTreeMap<String, Vec<Item>>;
 
-pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Defined), String> {
+pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Definitions), String> {
     // Variable names omit the `$`, so the empty name is `$` itself.
     let variables = ["", "labels", "externalLabels", "externalURL", "value"].map(str::to_owned);
     let variables = variables.to_vec();
-    let defined = Defined::new();
-    let mut parser = Parser { text, offset: 0, variables, open_actions: Vec::new(), defined };
+    let definitions = Definitions::new();
+    let mut parser = Parser { text, offset: 0, variables, open_actions: Vec::new(), definitions };
     match parser.items(/* trims_start */ false)? {
-        (items, Terminator::EndOfText) => Ok((items, parser.defined)),
+        (items, Terminator::EndOfText) => Ok((items, parser.definitions)),
         (_, Terminator::Else) => parser.fail("unexpected {{else}}"),
         (_, Terminator::End) => parser.fail("unexpected {{end}}"),
     }
@@ -42,7 +42,7 @@ struct Parser<'a> {
     variables: Vec<String>,
     /// The keywords of the enclosing actions, such as `range`, with the innermost last.
     open_actions: Vec<&'a str>,
-    defined: Defined,
+    definitions: Definitions,
 }
 
 impl<'a> Parser<'a> {
@@ -98,6 +98,7 @@ impl<'a> Parser<'a> {
             if !text.is_empty() {
                 items.push(Item::Text(text.to_owned()));
             }
+
             if !self.eat("{{") {
                 return Ok((items, Terminator::EndOfText));
             }
@@ -192,7 +193,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a quoted template name and an optional pipeline.
-    fn name_and_pipe(&mut self) -> Result<(String, Pipe), String> {
+    fn name_and_pipe(&mut self) -> Result<(String, Pipeline), String> {
         self.skip_spaces();
         let start = self.offset;
         let (name, length) = match quoted(self.rest()) {
@@ -201,8 +202,8 @@ impl<'a> Parser<'a> {
         };
         self.offset += length;
         self.skip_spaces();
-        let pipe = if self.is_at_close() { Pipe::default() } else { self.pipe(0)? };
-        Ok((name, Pipe { start, ..pipe }))
+        let pipe = if self.is_at_close() { Pipeline::default() } else { self.pipe(0)? };
+        Ok((name, Pipeline { start, ..pipe }))
     }
 
     /// Parses `define` or `block`. A `block` also calls the template that it defines.
@@ -215,12 +216,13 @@ impl<'a> Parser<'a> {
         if (word == "block") == pipe.commands.is_empty() {
             return self.fail("define takes only a name, and block takes a name and a value");
         }
+
         // Only `$` is in scope within a defined template.
         let outer_variables = mem::replace(&mut self.variables, vec![String::new()]);
         let (items, _) = self.body(/* allows_else */ false)?;
         self.variables = outer_variables;
         self.open_actions.pop();
-        let existing = self.defined.entry(name.clone()).or_default();
+        let existing = self.definitions.entry(name.clone()).or_default();
         if existing.is_empty() {
             *existing = items;
         } else if !items.is_empty() {
@@ -241,6 +243,7 @@ impl<'a> Parser<'a> {
         if pipe.variables.len() > 1 && word != "range" {
             return self.fail(format!("too many declarations in {word}"));
         }
+
         let branch_variable_count = self.variables.len();
         let (then, terminator) = self.body(/* allows_else */ true)?;
         let mut otherwise = Vec::new();
@@ -265,10 +268,10 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a pipeline that is enclosed in `depth` pairs of parentheses.
-    fn pipe(&mut self, depth: usize) -> Result<Pipe, String> {
+    fn pipe(&mut self, depth: usize) -> Result<Pipeline, String> {
         self.skip_spaces();
         let start = self.offset;
-        let (variables, declares) = self.declarations()?;
+        let (variables, is_declaration) = self.declarations()?;
         let mut commands = Vec::new();
         loop {
             self.skip_spaces();
@@ -282,10 +285,10 @@ impl<'a> Parser<'a> {
                 break;
             }
         }
-        if declares {
+        if is_declaration {
             self.variables.extend(variables.iter().cloned());
         }
-        Ok(Pipe { variables, declares, commands, start })
+        Ok(Pipeline { variables, is_declaration, commands, start })
     }
 
     /// Parses `$x :=`, `$i, $x :=` or `$x =`. Returns the names, and whether they are newly
@@ -300,7 +303,9 @@ impl<'a> Parser<'a> {
                 return Ok((names, true));
             }
             if self.eat("=") {
-                names.iter().try_for_each(|name| self.check_declared(name))?;
+                for name in &names {
+                    self.check_declared(name)?;
+                }
                 return Ok((names, false));
             }
             if !self.eat(",") {
@@ -314,15 +319,16 @@ impl<'a> Parser<'a> {
 
     fn check_declared(&self, name: &str) -> Result<(), String> {
         if self.variables.iter().any(|existing| existing == name) {
-            Ok(())
-        } else {
-            self.fail(format!("undefined variable \"${name}\""))
+            return Ok(());
         }
+        self.fail(format!("undefined variable \"${name}\""))
     }
 
     /// Parses a command, which has at least one argument.
     fn command(&mut self, depth: usize) -> Result<Command, String> {
-        let (start, mut end, mut args) = (self.offset, self.offset, Vec::new());
+        let start = self.offset;
+        let mut end = self.offset;
+        let mut args = Vec::new();
         loop {
             let before_spaces = self.offset;
             self.skip_spaces();
@@ -337,10 +343,9 @@ impl<'a> Parser<'a> {
             end = self.offset;
         }
         if args.is_empty() {
-            self.fail("a value was expected")
-        } else {
-            Ok(Command { args, start, end })
+            return self.fail("a value was expected");
         }
+        Ok(Command { args, start, end })
     }
 
     fn arg(&mut self, depth: usize) -> Result<Arg, String> {
@@ -380,23 +385,26 @@ impl<'a> Parser<'a> {
                 if !self.eat(")") {
                     return self.fail("unclosed left parenthesis");
                 }
-                ArgKind::Pipe(Box::new(pipe))
+                ArgKind::Pipeline(Box::new(pipe))
             }
             '+' | '-' | '.' | '0'..='9' => ArgKind::Constant(self.number()?),
             c if is_name_start(c) => match self.word() {
                 "true" => ArgKind::Constant(Value::Bool(true)),
                 "false" => ArgKind::Constant(Value::Bool(false)),
                 "nil" => ArgKind::Constant(Value::Nil),
-                word => ArgKind::Function(functions::find(word).or_else(|why| self.fail(why))?),
+                word => {
+                    ArgKind::Function(functions::find(word).or_else(|reason| self.fail(reason))?)
+                }
             },
             c => return self.fail(format!("unexpected {c:?} in an action")),
         };
+
         let mut fields = Vec::new();
         // Go reports errors at the second part of an argument, such as `.y` in `$x.y` or `.x.y`.
-        let mut report_at = start;
+        let mut error_offset = start;
         while self.rest().strip_prefix('.').is_some_and(|after| after.starts_with(is_name_start)) {
-            if self.offset > start && report_at == start {
-                report_at = self.offset;
+            if self.offset > start && error_offset == start {
+                error_offset = self.offset;
             }
             self.offset += 1;
             fields.push(self.word().to_owned());
@@ -404,7 +412,7 @@ impl<'a> Parser<'a> {
         if matches!(kind, ArgKind::Constant(_)) && !fields.is_empty() {
             return self.fail("a constant has no fields");
         }
-        Ok(Arg { kind, fields, start, end: self.offset, report_at })
+        Ok(Arg { kind, fields, start, end: self.offset, error_offset })
     }
 
     /// Parses a Go number literal.
@@ -421,6 +429,7 @@ impl<'a> Parser<'a> {
         });
         let digits = &digits[..end.unwrap_or(digits.len())];
         self.offset += sign.len() + digits.len();
+
         let number = format!("{sign}{}", digits.replace('_', ""));
         let value = if is_hex {
             i64::from_str_radix(&number.replacen(['x', 'X'], "", 1), 16).ok().map(Value::Int)

@@ -1,6 +1,7 @@
 //! Evaluates a template's syntax tree.
 
-use super::tree::{Arg, ArgKind, Command, Item, Pipe};
+use super::functions::Function;
+use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::Value;
 use super::{Template, TemplateInputs, functions, time};
 use std::mem;
@@ -19,9 +20,9 @@ enum Flow {
 }
 
 /// An error and its position.
-pub(crate) struct Failure {
+pub(crate) struct ExecError {
     /// The byte offset for the reported line and column.
-    report_at: usize,
+    error_offset: usize,
     /// `start..end` is the byte range of the template text that the error quotes.
     start: usize,
     end: usize,
@@ -33,20 +34,27 @@ pub(crate) struct Failure {
     is_call: bool,
 }
 
-impl Failure {
+impl ExecError {
     /// Creates an error that is reported at the start of its span.
-    fn new(start: usize, end: usize, reason: String) -> Failure {
-        Failure { report_at: start, start, end, reason, defined_template: None, is_call: false }
+    fn new(start: usize, end: usize, reason: String) -> ExecError {
+        ExecError {
+            error_offset: start,
+            start,
+            end,
+            reason,
+            defined_template: None,
+            is_call: false,
+        }
     }
 
     /// Creates an error at an argument or, for a parenthesized pipeline, at its last argument.
-    fn at_arg(arg: &Arg, reason: String) -> Failure {
-        if let ArgKind::Pipe(pipe) = &arg.kind
+    fn at_arg(arg: &Arg, reason: String) -> ExecError {
+        if let ArgKind::Pipeline(pipe) = &arg.kind
             && let Some(last) = pipe.commands.last().and_then(|command| command.args.last())
         {
-            return Failure::at_arg(last, reason);
+            return ExecError::at_arg(last, reason);
         }
-        Failure { report_at: arg.report_at, ..Failure::new(arg.start, arg.end, reason) }
+        ExecError { error_offset: arg.error_offset, ..ExecError::new(arg.start, arg.end, reason) }
     }
 }
 
@@ -77,19 +85,19 @@ pub(crate) fn run(template: &Template, inputs: &TemplateInputs<'_>) -> Result<St
     let mut run = Expansion { template, inputs, depth: 0, variables, out: String::new(), steps: 0 };
     match run.run_nested(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
-        Err(Failure { report_at, start, end, reason, defined_template, is_call }) => {
-            let before = template.text.get(..report_at).unwrap_or_default();
+        Err(ExecError { error_offset, start, end, reason, defined_template, is_call }) => {
+            let before = template.text.get(..error_offset).unwrap_or_default();
             let line = before.matches('\n').count() + 1;
             let column = match before.rfind('\n') {
-                Some(newline) => report_at - newline - 1,
-                None => report_at + PREFIX.len(),
+                Some(newline) => error_offset - newline - 1,
+                None => error_offset + PREFIX.len(),
             };
             let name = inputs.name;
             let node = template.text.get(start..end).unwrap_or_default();
             let node = if is_call { format!("{{{{template {node}}}}}") } else { node.to_owned() };
-            let within = defined_template.as_deref().unwrap_or(name);
+            let template_name = defined_template.as_deref().unwrap_or(name);
             Err(format!(
-                "error executing template {name}: template: {name}:{line}:{column}: executing {within:?} at <{node}>: {reason}"
+                "error executing template {name}: template: {name}:{line}:{column}: executing {template_name:?} at <{node}>: {reason}"
             ))
         }
     }
@@ -97,35 +105,35 @@ pub(crate) fn run(template: &Template, inputs: &TemplateInputs<'_>) -> Result<St
 
 impl Expansion<'_> {
     /// Counts one step of work for the text in `start..end`, and fails if there are too many.
-    fn count_step(&mut self, start: usize, end: usize) -> Result<(), Failure> {
+    fn count_step(&mut self, start: usize, end: usize) -> Result<(), ExecError> {
         self.steps += 1;
         if self.steps > MAX_TEMPLATE_STEPS {
             let reason = format!("the template takes more than {MAX_TEMPLATE_STEPS} steps");
-            return Err(Failure::new(start, end, reason));
+            return Err(ExecError::new(start, end, reason));
         }
         Ok(())
     }
 
     /// Appends `text` to the output. If the output becomes too long, the error is reported at the
     /// byte offset `start` of the template.
-    fn print(&mut self, text: &str, start: usize) -> Result<Flow, Failure> {
+    fn print(&mut self, text: &str, start: usize) -> Result<Flow, ExecError> {
         if self.out.len() + text.len() > MAX_TEMPLATE_BYTES {
             let reason = format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes");
-            return Err(Failure::new(start, start, reason));
+            return Err(ExecError::new(start, start, reason));
         }
         self.out.push_str(text);
         Ok(Flow::Next)
     }
 
     /// Runs `items` one nesting level deeper.
-    fn run_nested(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
+    fn run_nested(&mut self, items: &[Item], dot: &Value) -> Result<Flow, ExecError> {
         self.depth += 1;
         let flow = self.run_items(items, dot);
         self.depth -= 1;
         flow
     }
 
-    fn run_items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
+    fn run_items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, ExecError> {
         for item in items {
             let outer_variable_count = self.variables.len();
             let flow = match item {
@@ -133,8 +141,9 @@ impl Expansion<'_> {
                 Item::Print(pipe) => {
                     let value = self.pipe(pipe, dot)?;
                     if pipe.variables.is_empty() {
-                        let placeholder = (value == Value::Nil).then(|| "<no value>".to_owned());
-                        self.print(&placeholder.unwrap_or_else(|| value.to_text()), pipe.start)?;
+                        let text =
+                            if value == Value::Nil { "<no value>" } else { &value.to_text() };
+                        self.print(text, pipe.start)?;
                     }
                     // Variables that the pipeline declares stay in scope.
                     continue;
@@ -166,20 +175,22 @@ impl Expansion<'_> {
 
     /// Expands another template. It sees only the value of `pipe`, as `.`, and none of the caller's
     /// variables.
-    fn call(&mut self, name: &str, pipe: &Pipe, dot: &Value) -> Result<(), Failure> {
+    fn call(&mut self, name: &str, pipe: &Pipeline, dot: &Value) -> Result<(), ExecError> {
         let template = self.template;
         let name_end = || {
-            let written = template.text.get(pipe.start..).unwrap_or_default();
-            pipe.start + quoted(written).map_or(0, |(_, length)| length)
+            let rest = template.text.get(pipe.start..).unwrap_or_default();
+            pipe.start + quoted(rest).map_or(0, |(_, length)| length)
         };
         let end = pipe.commands.last().map_or_else(name_end, |command| command.end);
-        let fail = |reason| Err(Failure { is_call: true, ..Failure::new(pipe.start, end, reason) });
-        let Some(items) = template.defined.get(name) else {
+        let fail =
+            |reason| Err(ExecError { is_call: true, ..ExecError::new(pipe.start, end, reason) });
+        let Some(items) = template.definitions.get(name) else {
             return fail(format!("template {name:?} not defined"));
         };
         if self.depth >= MAX_TEMPLATE_LEVELS {
             return fail(format!("exceeded maximum template depth ({MAX_TEMPLATE_LEVELS})"));
         }
+
         // Any other call is counted through the commands of its pipeline.
         if pipe.commands.is_empty() {
             self.count_step(pipe.start, end)?;
@@ -189,22 +200,20 @@ impl Expansion<'_> {
         let result = self.run_nested(items, &dot);
         self.variables = outer;
         // An error names the innermost template, so keep any name that a nested call has set.
-        let add_template_name = |failure: Failure| {
-            let defined_template = failure.defined_template.or_else(|| Some(name.to_owned()));
-            Failure { defined_template, ..failure }
-        };
-        result.map(drop).map_err(add_template_name)
+        let Err(mut error) = result else { return Ok(()) };
+        error.defined_template.get_or_insert_with(|| name.to_owned());
+        Err(error)
     }
 
     fn range(
         &mut self,
-        pipe: &Pipe,
+        pipe: &Pipeline,
         body: &[Item],
         otherwise: &[Item],
         dot: &Value,
-    ) -> Result<Flow, Failure> {
+    ) -> Result<Flow, ExecError> {
         let end = pipe.commands.last().map_or(pipe.start, |command| command.end);
-        let fail = |reason| Err(Failure::new(pipe.start, end, reason));
+        let fail = |reason| Err(ExecError::new(pipe.start, end, reason));
         let pairs: Vec<(Value, Value)> = match self.run_commands(pipe, dot)? {
             Value::List(items) => (0..).map(Value::Int).zip(items).collect(),
             Value::Map(labels) => {
@@ -225,6 +234,7 @@ impl Expansion<'_> {
             }
             other => return fail(format!("range can't iterate over {}", other.to_text())),
         };
+
         if pairs.is_empty() {
             return self.run_nested(otherwise, dot);
         }
@@ -233,7 +243,7 @@ impl Expansion<'_> {
             self.count_step(pipe.start, pipe.start)?;
             // The last variable gets the item, and a preceding one gets the key.
             for (name, value) in pipe.variables.iter().rev().zip([item.clone(), key]) {
-                self.set_variable(name, value, pipe.declares);
+                self.set_variable(name, value, pipe.is_declaration);
             }
             let flow = self.run_nested(body, &item)?;
             self.variables.truncate(outer_variable_count);
@@ -244,26 +254,26 @@ impl Expansion<'_> {
         Ok(Flow::Next)
     }
 
-    /// Declares a new variable if `declares` is set, and otherwise assigns to the innermost
+    /// Declares a new variable if `is_declaration` is set, and otherwise assigns to the innermost
     /// variable named `name`.
-    fn set_variable(&mut self, name: &str, value: Value, declares: bool) {
+    fn set_variable(&mut self, name: &str, value: Value, is_declaration: bool) {
         match self.variables.iter_mut().rev().find(|(existing, _)| existing == name) {
-            Some((_, existing)) if !declares => *existing = value,
+            Some((_, existing)) if !is_declaration => *existing = value,
             _ => self.variables.push((name.to_owned(), value)),
         }
     }
 
     /// Evaluates a pipeline, and assigns its value to the pipeline's variables.
-    fn pipe(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
+    fn pipe(&mut self, pipe: &Pipeline, dot: &Value) -> Result<Value, ExecError> {
         let value = self.run_commands(pipe, dot)?;
         for name in &pipe.variables {
-            self.set_variable(name, value.clone(), pipe.declares);
+            self.set_variable(name, value.clone(), pipe.is_declaration);
         }
         Ok(value)
     }
 
     /// Evaluates a pipeline without assigning to its variables.
-    fn run_commands(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
+    fn run_commands(&mut self, pipe: &Pipeline, dot: &Value) -> Result<Value, ExecError> {
         let mut piped = None;
         for command in &pipe.commands {
             piped = Some(self.command(command, piped, dot)?);
@@ -278,10 +288,10 @@ impl Expansion<'_> {
         command: &Command,
         piped: Option<Value>,
         dot: &Value,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ExecError> {
         self.count_step(command.start, command.end)?;
         let Some((first, rest)) = command.args.split_first() else { return Ok(Value::Nil) };
-        let fail = |reason| Err(Failure::at_arg(first, reason));
+        let fail = |reason| Err(ExecError::at_arg(first, reason));
         let function = match &first.kind {
             ArgKind::Function(function) => function,
             _ if !rest.is_empty() || piped.is_some() => {
@@ -290,6 +300,7 @@ impl Expansion<'_> {
             ArgKind::Constant(Value::Nil) => return fail("nil is not a command".to_owned()),
             _ => return self.arg(first, dot),
         };
+
         // `and` stops at the first false argument, and `or` at the first true one.
         let short_circuit_on = match function.name.as_str() {
             "and" => Some(false),
@@ -305,10 +316,12 @@ impl Expansion<'_> {
             args.push(value);
         }
         args.extend(piped);
-        let (min_args, max_args) = function.arity;
+
+        let Function { min_args, max_args, .. } = *function;
         if args.len() < min_args || args.len() > max_args {
             let at_least = if min_args == max_args { "" } else { "at least " };
-            let (name, got) = (&function.name, args.len());
+            let name = &function.name;
+            let got = args.len();
             return fail(format!(
                 "wrong number of args for {name}: want {at_least}{min_args} got {got}"
             ));
@@ -317,7 +330,7 @@ impl Expansion<'_> {
         let value = value.and_then(|value| {
             first.fields.iter().try_fold(value, |value, name| self.field(&value, name))
         });
-        value.map_err(|reason| Failure::new(command.start, command.end, reason))
+        value.map_err(|reason| ExecError::new(command.start, command.end, reason))
     }
 
     /// Calls the last field of `first` as a method, with the arguments `rest` followed by `piped`.
@@ -327,8 +340,8 @@ impl Expansion<'_> {
         rest: &[Arg],
         piped: Option<Value>,
         dot: &Value,
-    ) -> Result<Value, Failure> {
-        let fail = |reason| Err(Failure::at_arg(first, reason));
+    ) -> Result<Value, ExecError> {
+        let fail = |reason| Err(ExecError::at_arg(first, reason));
         let Some((name, fields)) = first.fields.split_last() else {
             return fail("can't give argument to non-function".to_owned());
         };
@@ -338,12 +351,12 @@ impl Expansion<'_> {
         match time::call_method(&receiver, name, &args) {
             Some(Ok(value)) => Ok(value),
             Some(Err(reason)) if reason.starts_with("wrong number") => fail(reason),
-            Some(Err(reason)) => Err(Failure::at_arg(rest.last().unwrap_or(first), reason)),
+            Some(Err(reason)) => Err(ExecError::at_arg(rest.last().unwrap_or(first), reason)),
             None => fail(format!("{name} has arguments but cannot be invoked as function")),
         }
     }
 
-    fn arg(&mut self, arg: &Arg, dot: &Value) -> Result<Value, Failure> {
+    fn arg(&mut self, arg: &Arg, dot: &Value) -> Result<Value, ExecError> {
         self.count_step(arg.start, arg.end)?;
         let value = match &arg.kind {
             ArgKind::Dot => dot.clone(),
@@ -356,7 +369,7 @@ impl Expansion<'_> {
                 let args = vec![Arg { fields: Vec::new(), ..arg.clone() }];
                 self.command(&Command { args, start: arg.start, end: arg.end }, None, dot)?
             }
-            ArgKind::Pipe(pipe) => {
+            ArgKind::Pipeline(pipe) => {
                 let outer_variable_count = self.variables.len();
                 let value = self.pipe(pipe, dot);
                 self.variables.truncate(outer_variable_count);
@@ -364,7 +377,7 @@ impl Expansion<'_> {
             }
         };
         let value = arg.fields.iter().try_fold(value, |value, name| self.field(&value, name));
-        value.map_err(|reason| Failure::at_arg(arg, reason))
+        value.map_err(|reason| ExecError::at_arg(arg, reason))
     }
 
     fn field(&self, value: &Value, name: &str) -> Result<Value, String> {

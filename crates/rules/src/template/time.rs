@@ -140,14 +140,14 @@ pub(crate) fn format_duration(ns: i64) -> String {
 /// Prometheus.
 pub(crate) fn from_seconds(seconds: f64) -> Result<i64, String> {
     let ns = seconds * 1e9;
-    match ns {
-        _ if !ns.is_finite() => Err("value is NaN or Inf".to_owned()),
-        _ if ns.abs() >= i64::MAX as f64 => Err(format!(
-            "{} cannot be represented as a nanoseconds timestamp since it overflows int64",
-            general(seconds, None)
-        )),
-        _ => Ok(ns as i64 / 1_000_000 * 1_000_000),
+    if !ns.is_finite() {
+        return Err("value is NaN or Inf".to_owned());
     }
+    if ns.abs() >= i64::MAX as f64 {
+        let problem = "cannot be represented as a nanoseconds timestamp since it overflows int64";
+        return Err(format!("{} {problem}", general(seconds, None)));
+    }
+    Ok(ns as i64 / 1_000_000 * 1_000_000)
 }
 
 /// Calls a method of a time or a duration. Returns `None` if there is no such method.
@@ -176,11 +176,11 @@ pub(crate) fn call_method(
     Some(result)
 }
 
-fn check_arity(name: &str, args: &[Value], want: usize) -> Result<(), String> {
-    if args.len() == want {
+fn check_arity(name: &str, args: &[Value], expected: usize) -> Result<(), String> {
+    if args.len() == expected {
         return Ok(());
     }
-    Err(format!("wrong number of args for {name}: want {want} got {}", args.len()))
+    Err(format!("wrong number of args for {name}: want {expected} got {}", args.len()))
 }
 
 /// Calls a method of a time that takes one argument.
@@ -188,12 +188,16 @@ fn unary_method(ns: i64, name: &str, arg: &Value) -> Result<Value, String> {
     match (name, arg) {
         ("Format", Value::Text(layout)) => Ok(Value::Text(format(ns, layout))),
         ("Format", other) => Err(format!("expected string; found {}", other.to_text())),
-        ("Add", Value::Duration(span, _) | Value::Int(span)) => match ns.checked_add(*span) {
-            Some(sum) => Ok(Value::Time(sum)),
-            None => Err("error calling Add: the result is not between 1677 and 2262".to_owned()),
-        },
+        ("Add", Value::Duration(span) | Value::DurationPointer(span) | Value::Int(span)) => {
+            match ns.checked_add(*span) {
+                Some(sum) => Ok(Value::Time(sum)),
+                None => {
+                    Err("error calling Add: the result is not between 1677 and 2262".to_owned())
+                }
+            }
+        }
         ("Add", other) => Err(wrong_type("time.Duration", other)),
-        ("Sub", Value::Time(other)) => Ok(Value::Duration(ns.saturating_sub(*other), false)),
+        ("Sub", Value::Time(other)) => Ok(Value::Duration(ns.saturating_sub(*other))),
         ("After", Value::Time(other)) => Ok(Value::Bool(ns > *other)),
         ("Before", Value::Time(other)) => Ok(Value::Bool(ns < *other)),
         ("Equal", Value::Time(other)) => Ok(Value::Bool(ns == *other)),
@@ -227,14 +231,14 @@ fn nullary_method(value: &Value, name: &str) -> Option<Value> {
                 _ => return None,
             }
         }
-        Value::Duration(ns, _) => match name {
+        Value::Duration(ns) | Value::DurationPointer(ns) => match name {
             "Hours" => Value::Float(*ns as f64 / 3.6e12),
             "Minutes" => Value::Float(*ns as f64 / 6e10),
             "Seconds" => Value::Float(*ns as f64 / 1e9),
             "Milliseconds" => Value::Int(ns / 1_000_000),
             "Microseconds" => Value::Int(ns / 1_000),
             "Nanoseconds" => Value::Int(*ns),
-            "Abs" => Value::Duration(ns.saturating_abs(), false),
+            "Abs" => Value::Duration(ns.saturating_abs()),
             "String" => Value::Text(format_duration(*ns)),
             _ => return None,
         },

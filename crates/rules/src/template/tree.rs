@@ -8,14 +8,14 @@ use super::value::Value;
 pub(crate) enum Item {
     Text(String),
     /// `{{ pipeline }}`, which prints the pipeline's value unless it is assigned to a variable.
-    Print(Pipe),
+    Print(Pipeline),
     /// The condition, the body and the `else` branch. `With` and `Range` have the same fields.
-    If(Pipe, Vec<Item>, Vec<Item>),
-    With(Pipe, Vec<Item>, Vec<Item>),
-    Range(Pipe, Vec<Item>, Vec<Item>),
+    If(Pipeline, Vec<Item>, Vec<Item>),
+    With(Pipeline, Vec<Item>, Vec<Item>),
+    Range(Pipeline, Vec<Item>, Vec<Item>),
     /// `{{ template "name" pipeline }}`. The pipeline may be empty. Its value becomes `.` in the
     /// called template.
-    Call(String, Pipe),
+    Call(String, Pipeline),
     Break,
     Continue,
 }
@@ -23,11 +23,11 @@ pub(crate) enum Item {
 /// A possibly empty pipeline. Each command receives the result of the previous one, and the final
 /// result is assigned to `variables`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pipe {
+pub(crate) struct Pipeline {
     /// The names of the variables, without `$`.
     pub(crate) variables: Vec<String>,
     /// Whether the variables are declared (`:=`) rather than assigned (`=`).
-    pub(crate) declares: bool,
+    pub(crate) is_declaration: bool,
     pub(crate) commands: Vec<Command>,
     /// The byte offset in the template at which the pipeline starts, for errors.
     pub(crate) start: usize,
@@ -53,7 +53,7 @@ pub(crate) struct Arg {
     pub(crate) end: usize,
     /// The byte offset that Go reports in errors. This is the offset of the argument's second part,
     /// such as `.y` in `$x.y` or `.x.y`, or `start` if there is only one part.
-    pub(crate) report_at: usize,
+    pub(crate) error_offset: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -64,5 +64,5 @@ pub(crate) enum ArgKind {
     Constant(Value),
     Variable(String),
     Function(Function),
-    Pipe(Box<Pipe>),
+    Pipeline(Box<Pipeline>),
 }

@@ -26,9 +26,11 @@ pub(crate) enum Value {
     Sample(Labels, Sample),
     /// Nanoseconds since the Unix epoch.
     Time(i64),
-    /// A duration in nanoseconds. The flag is `true` for a result of `toDuration`, which in Go is a
-    /// pointer to a duration and so behaves differently in comparisons and conditions.
-    Duration(i64, bool),
+    /// A duration in nanoseconds.
+    Duration(i64),
+    /// The result of `toDuration`. In Go it is a pointer, so it is always true in a condition and
+    /// cannot be compared.
+    DurationPointer(i64),
     /// A month or a weekday: its number and its name, such as 1 and `January`.
     MonthOrWeekday(i64, String),
     /// The initial `.`, with `.Labels`, `.Value` and so on.
@@ -59,7 +61,7 @@ impl Value {
             Value::Histogram(_) => "*histogram.FloatHistogram",
             Value::Sample(..) => "*template.sample",
             Value::Time(_) => "*time.Time",
-            Value::Duration(_, true) => "*time.Duration",
+            Value::DurationPointer(_) => "*time.Duration",
             Value::Duration(..) => "time.Duration",
             Value::MonthOrWeekday(..) => "int",
             Value::Root => "struct",
@@ -71,7 +73,7 @@ impl Value {
         match self {
             Value::Nil => false,
             Value::Bool(value) => *value,
-            Value::Int(value) | Value::MonthOrWeekday(value, _) | Value::Duration(value, false) => {
+            Value::Int(value) | Value::MonthOrWeekday(value, _) | Value::Duration(value) => {
                 *value != 0
             }
             Value::Float(value) => *value != 0.0,
@@ -79,10 +81,8 @@ impl Value {
             Value::Map(labels) => !labels.is_empty(),
             Value::Args(args) => !args.is_empty(),
             Value::List(items) => !items.is_empty(),
-            Value::Histogram(_) | Value::Sample(..) | Value::Time(_) | Value::Duration(_, true) => {
-                true
-            }
-            Value::Root => true,
+            Value::Histogram(_) | Value::Sample(..) | Value::Time(_) | Value::Root => true,
+            Value::DurationPointer(_) => true,
         }
     }
 
@@ -104,7 +104,7 @@ impl Value {
                 format!("&{{{} {}}}", format_map(labels.iter()), Value::from(value).to_text())
             }
             Value::Time(ns) => time::format_default(*ns),
-            Value::Duration(ns, _) => time::format_duration(*ns),
+            Value::Duration(ns) | Value::DurationPointer(ns) => time::format_duration(*ns),
             Value::MonthOrWeekday(_, name) => name.clone(),
             Value::Root => "{}".to_owned(),
         }

@@ -79,21 +79,23 @@ pub fn file_of_stored_alerts(
         Rule { stored: Some(rule_alerts.cloned().collect::<Arc<[_]>>()), ..rule.clone() }
     });
     let rules: Vec<Rule> = rules.collect();
-    let groups = (!rules.is_empty()).then(|| Group::new(name.to_owned(), rules));
-    RuleFile { name: name.to_owned(), groups: Vec::from_iter(groups), expanded_bytes: 0 }
+    let groups =
+        if rules.is_empty() { Vec::new() } else { vec![Group::new(name.to_owned(), rules)] };
+    RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 }
 }
 
 impl RuleContext<'_> {
-    /// On the first evaluation of `rule`, fills `active` with the `stored` alerts.
+    /// On the first evaluation of `rule`, fills `alerts` with the `stored` alerts.
     pub(crate) fn load_stored(
         &self,
         rule: &Rule,
         stored: &[StoredAlert],
-        active: &mut BTreeMap<Labels, Alert>,
+        alerts: &mut BTreeMap<Labels, Alert>,
     ) {
-        if !active.is_empty() {
+        if !alerts.is_empty() {
             return;
         }
+
         // The results of the rule's expression, by query time and then by alert labels.
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
         for &StoredAlert { ref labels, state, active_at_ms, time_ms } in stored {
@@ -105,20 +107,20 @@ impl RuleContext<'_> {
             });
             // The other process may have used a different expression, so this rule may have no
             // result for the alert. The value is then NaN, and annotations that use it are omitted.
-            let unknown =
+            let placeholder =
                 InstantSample { labels: labels.clone(), time_ms, value: Sample::Float(f64::NAN) };
             let result = results.get(labels);
             let needs_value = |text: &str| text.contains("$value") || text.contains(".Value");
             let templates = rule.annotations.iter();
             let templates =
                 templates.filter(|(_, template)| result.is_some() || !needs_value(template.text()));
-            let sample = result.unwrap_or(&unknown);
+            let sample = result.unwrap_or(&placeholder);
             let annotations = templates
                 .map(|(name, template)| (name.as_str(), context.expand(template, rule, sample)));
             let mut alert = Alert::new(labels.clone(), state, active_at_ms);
             alert.annotations = Labels::new(annotations);
             alert.value = sample.value.as_float().unwrap_or(0.0);
-            active.insert(labels.clone(), alert);
+            alerts.insert(labels.clone(), alert);
         }
     }
 }

@@ -15,30 +15,26 @@ pub(crate) struct TrackedSource<'a> {
     // The flags are atomic only because a `Source` must be `Sync`. One thread uses them, so relaxed
     // ordering is enough.
     has_read: AtomicBool,
-    has_found: AtomicBool,
+    has_data: AtomicBool,
 }
 
 impl<'a> TrackedSource<'a> {
     pub(crate) fn new(source: &'a dyn Source) -> TrackedSource<'a> {
-        TrackedSource {
-            source,
-            has_read: AtomicBool::new(false),
-            has_found: AtomicBool::new(false),
-        }
+        TrackedSource { source, has_read: AtomicBool::new(false), has_data: AtomicBool::new(false) }
     }
 
     /// Whether at least one selector was read, and every selector found either no series or only
     /// series that have ended.
     pub(crate) fn found_no_data(&self) -> bool {
-        self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
+        self.has_read.load(Ordering::Relaxed) && !self.has_data.load(Ordering::Relaxed)
     }
 
-    /// Records that a selector was read, and whether it found data. `has_found` is not called if an
+    /// Records that a selector was read, and whether it found data. `has_data` is not called if an
     /// earlier read has already found data.
-    pub(crate) fn record_read(&self, has_found: impl FnOnce() -> bool) {
+    pub(crate) fn record_read(&self, has_data: impl FnOnce() -> bool) {
         self.has_read.store(true, Ordering::Relaxed);
-        if !self.has_found.load(Ordering::Relaxed) && has_found() {
-            self.has_found.store(true, Ordering::Relaxed);
+        if !self.has_data.load(Ordering::Relaxed) && has_data() {
+            self.has_data.store(true, Ordering::Relaxed);
         }
     }
 }
@@ -50,9 +46,9 @@ impl Source for TrackedSource<'_> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let all = self.source.select(matchers, from_ms, to_ms)?;
-        self.record_read(|| all.iter().any(|series| is_present(&**series, from_ms, to_ms)));
-        Ok(all)
+        let selected = self.source.select(matchers, from_ms, to_ms)?;
+        self.record_read(|| selected.iter().any(|series| is_present(&**series, from_ms, to_ms)));
+        Ok(selected)
     }
 
     fn latest(
@@ -61,8 +57,8 @@ impl Source for TrackedSource<'_> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        let all = self.source.latest(matchers, from_ms, to_ms)?;
-        Ok(all.inspect(|all| self.record_read(|| !all.is_empty())))
+        let selected = self.source.latest(matchers, from_ms, to_ms)?;
+        Ok(selected.inspect(|selected| self.record_read(|| !selected.is_empty())))
     }
 
     fn ends(
@@ -71,8 +67,8 @@ impl Source for TrackedSource<'_> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        let all = self.source.ends(matchers, from_ms, to_ms)?;
-        Ok(all.inspect(|all| self.record_read(|| !all.is_empty())))
+        let selected = self.source.ends(matchers, from_ms, to_ms)?;
+        Ok(selected.inspect(|selected| self.record_read(|| !selected.is_empty())))
     }
 
     fn evaluate(

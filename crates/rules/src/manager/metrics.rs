@@ -44,7 +44,7 @@ tachometer_engine::bundle! {
     }
 }
 
-/// Returns the declarations of this crate's own metrics.
+/// Returns the declarations of this crate's self-monitoring metrics.
 pub fn declarations() -> Vec<Bundle> {
     vec![Manager::declaration()]
 }

@@ -22,7 +22,7 @@ const RULE_KEYS: &str = "record or alert, expr, for, keep_firing_for, labels and
 
 /// See [`RuleFile::parse`].
 pub(crate) fn parse_file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
-    let mut reader = Reader {
+    let mut parser = Parser {
         file: name,
         group: None,
         rule: None,
@@ -32,24 +32,24 @@ pub(crate) fn parse_file(name: &str, text: &str) -> Result<RuleFile, RuleErrors>
         templates: HashMap::new(),
     };
     let groups = match yaml::read(text) {
-        Ok(documents) => reader.groups(&documents),
+        Ok(documents) => parser.groups(&documents),
         Err((position, reason)) => {
-            reader.fail(position, reason);
+            parser.fail(position, reason);
             Vec::new()
         }
     };
-    let expanded_bytes = reader.text_allowance.used() + reader.regex_allowance.used();
-    if reader.errors.is_empty() {
+    let expanded_bytes = parser.text_allowance.used() + parser.regex_allowance.used();
+    if parser.errors.is_empty() {
         Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes })
     } else {
-        Err(RuleErrors(reader.errors))
+        Err(RuleErrors(parser.errors))
     }
 }
 
 /// Converts YAML nodes to groups and rules, and collects all errors.
 ///
 /// A `what` parameter names the node in error messages, such as `a group` or `interval`.
-struct Reader<'a> {
+struct Parser<'a> {
     file: &'a str,
     /// The name of the current group, for errors.
     group: Option<String>,
@@ -73,23 +73,23 @@ struct RawEntry {
     value: String,
 }
 
-impl Reader<'_> {
+impl Parser<'_> {
     /// Whether a limit was exceeded. If so, no further errors are reported and the remaining rules
     /// are skipped.
-    fn has_stopped(&self) -> bool {
+    fn is_over_limit(&self) -> bool {
         self.text_allowance.is_exceeded() || self.regex_allowance.is_exceeded()
     }
 
     /// Counts `bytes` towards the limit on text. Returns `None` if any limit has been exceeded.
     fn count_text(&mut self, position: Position, bytes: usize) -> Option<()> {
-        if !self.has_stopped() && self.text_allowance.take(bytes).is_err() {
+        if !self.is_over_limit() && self.text_allowance.take(bytes).is_err() {
             self.push_error(position, yaml::too_large());
         }
-        (!self.has_stopped()).then_some(())
+        (!self.is_over_limit()).then_some(())
     }
 
     fn count_regexes(&mut self, position: Position, query: &Query) {
-        if !self.has_stopped() && self.regex_allowance.take(query.regex_bytes()).is_err() {
+        if !self.is_over_limit() && self.regex_allowance.take(query.regex_bytes()).is_err() {
             let reason = format!(
                 "the file's regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes; \
                  split the file, or simplify them"
@@ -156,7 +156,7 @@ impl Reader<'_> {
 
     fn text(&mut self, node: &Node, what: &str) -> String {
         let text =
-            if let Kind::Scalar(text, _) = &node.kind { Some(text.to_string()) } else { None };
+            if let Kind::Scalar { text, .. } = &node.kind { Some(text.to_string()) } else { None };
         self.expect(node, text, what, "a text")
     }
 
@@ -178,7 +178,8 @@ impl Reader<'_> {
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
-        let (mut groups, mut names) = (Vec::new(), HashSet::new());
+        let mut groups = Vec::new();
+        let mut names = HashSet::new();
         let mut pairs = Vec::new();
         for root in documents {
             self.collect_entries(root, "the file", &mut pairs);
@@ -285,15 +286,14 @@ impl Reader<'_> {
         let expr = text("expr");
         let name = if record.is_empty() { alert.clone() } else { record.clone() };
         self.rule = Some((number, name.clone()));
-        self.count_text(
-            node.position,
-            self.current_names_bytes() + EXPRESSION_WEIGHT * expr.len(),
-        )?;
+        let text_bytes = self.current_names_bytes() + EXPRESSION_WEIGHT * expr.len();
+        self.count_text(node.position, text_bytes)?;
         match (record.is_empty(), alert.is_empty()) {
             (true, true) => self.fail(node.position, "one of record and alert must be set"),
             (false, false) => self.fail(node.position, "only one of record and alert may be set"),
             _ => {}
         }
+
         let is_alert = !alert.is_empty();
         let (mut hold, mut keep_firing) = (Duration::ZERO, Duration::ZERO);
         let (mut labels, mut annotations) = (Vec::new(), Vec::new());
@@ -309,6 +309,7 @@ impl Reader<'_> {
                 _ => self.fail_unknown_key(key, "a rule", RULE_KEYS),
             }
         }
+
         let position_of = |name: &str| value(name).map_or(node.position, |node| node.position);
         let query = Query::parse(&expr);
         match &query {
@@ -316,6 +317,7 @@ impl Reader<'_> {
             Ok(query) => self.count_regexes(position_of("expr"), query),
             Err(error) => self.fail(position_of("expr"), format!("expr: {error}")),
         }
+
         if !is_alert && !record.is_empty() {
             // A metric name may be any string, but braces are rejected because they usually mean
             // that an expression was put here by mistake.
@@ -336,17 +338,19 @@ impl Reader<'_> {
                 }
             }
         }
+
         let texts = labels.iter().chain(&annotations).chain(group_labels);
         let bytes = |text: &RawEntry| size_of::<RawEntry>() + text.name.len() + text.value.len();
         self.count_text(node.position, texts.map(bytes).sum())?;
         // Add the group's labels, except those that the rule sets itself.
-        let own_names: HashSet<String> = labels.iter().map(|label| label.name.clone()).collect();
-        labels
-            .extend(group_labels.iter().filter(|label| !own_names.contains(&label.name)).cloned());
+        let names: HashSet<String> = labels.iter().map(|label| label.name.clone()).collect();
+        labels.extend(group_labels.iter().filter(|label| !names.contains(&label.name)).cloned());
         let labels = self.templates(labels, "label", is_alert);
         let annotations = self.templates(annotations, "annotation", is_alert);
-        let query = query.ok().filter(|_| self.errors.len() == errors_before)?;
-        let rule = Rule::recording(name, query);
+        if self.errors.len() > errors_before {
+            return None;
+        }
+        let rule = Rule::recording(name, query.ok()?);
         Some(Rule { labels, is_alert, hold, keep_firing, annotations, ..rule })
     }
 

@@ -26,21 +26,19 @@ pub struct MetricCheck {
     checked_ms: Option<(i64, i64)>,
     /// A message that names the missing metrics and the closest existing names.
     pub note: Option<Arc<str>>,
-    /// The missing names, and the number of existing names, when `note` was written. The note is
+    /// The missing names, and the number of existing names, when `note` was written. The warning is
     /// rewritten only if either changes.
-    note_key: (String, usize),
+    warning_key: (String, usize),
 }
 
 impl MetricCheck {
     /// Whether a check is due. The time between checks doubles up to [`RULE_METRICS_PERIOD`],
     /// because most metrics appear at startup.
     fn is_check_due(&self, now_ms: i64) -> bool {
-        let is_due = |(first, last): (i64, i64)| {
-            let elapsed_ms = now_ms.saturating_sub(last);
-            elapsed_ms < 0
-                || elapsed_ms >= last.saturating_sub(first).min(duration_to_ms(RULE_METRICS_PERIOD))
-        };
-        !self.all_exist && self.checked_ms.is_none_or(is_due)
+        let Some((first_ms, last_ms)) = self.checked_ms else { return !self.all_exist };
+        let delay_ms = last_ms.saturating_sub(first_ms).min(duration_to_ms(RULE_METRICS_PERIOD));
+        // A check is also due if the clock has stepped back.
+        !self.all_exist && !(0..delay_ms).contains(&now_ms.saturating_sub(last_ms))
     }
 }
 
@@ -119,6 +117,7 @@ impl Rules {
         if !is_any_due {
             return;
         }
+
         let registry = self.registry.as_ref().and_then(WeakRegistry::upgrade);
         // The names of the metrics that are known to exist without reading the source.
         let mut names: BTreeSet<String> = registry.iter().flat_map(registered_names).collect();
@@ -130,6 +129,7 @@ impl Rules {
                 set.insert(rule.name.clone());
             }
         }
+
         let from_ms = now_ms.saturating_sub(duration_to_ms(self.settings.query.lookback));
         let stored_names =
             |matchers: &[Matcher]| source.label_values(METRIC_NAME, matchers, from_ms, now_ms).ok();
@@ -138,6 +138,7 @@ impl Rules {
             let matcher = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
             Some(names.contains(name) || !stored_names(&[matcher])?.is_empty())
         };
+
         let mut exists_by_name: HashMap<String, Option<bool>> = HashMap::new();
         let mut failed_checks = Vec::new();
         for group_state in &mut self.groups {
@@ -164,16 +165,17 @@ impl Rules {
                 }
             }
         }
+
         // Without a registry, take the candidates for the closest name from the source.
         if registry.is_none() && !failed_checks.is_empty() {
             names.extend(stored_names(&[]).unwrap_or_default());
         }
         for (missing, metrics) in failed_checks {
-            // Reuse the note if possible, because comparing with all names is slow.
-            let note_key = (missing.join(" "), names.len());
-            if metrics.note.is_none() || metrics.note_key != note_key {
+            // Reuse the warning if possible, because comparing with all names is slow.
+            let warning_key = (missing.join(" "), names.len());
+            if metrics.note.is_none() || metrics.warning_key != warning_key {
                 metrics.note = Some(describe(&missing, &names));
-                metrics.note_key = note_key;
+                metrics.warning_key = warning_key;
             }
         }
     }

@@ -10,7 +10,7 @@ use tachometer_query::syntax::Inspect;
 /// a slope.
 const SUBQUERY_STEPS: u32 = 60;
 /// The minimum step, which is the default evaluation interval.
-const SHORTEST_STEP: Duration = Duration::from_secs(1);
+const MIN_STEP: Duration = Duration::from_secs(1);
 
 /// The input of a recipe: a selector, or an expression that returns a vector.
 #[derive(Clone, Copy, Debug)]
@@ -23,12 +23,9 @@ pub(super) struct Subject<'a> {
     is_operand: bool,
 }
 
-impl Subject<'_> {
+impl<'a> Subject<'a> {
     /// Validates an expression. `setting` names the recipe's setting in errors.
-    pub(super) fn new<'a>(
-        setting: &'static str,
-        text: &'a str,
-    ) -> Result<Subject<'a>, SettingError> {
+    pub(super) fn new(setting: &'static str, text: &'a str) -> Result<Self, SettingError> {
         let text = text.trim();
         let query = Query::parse(text).map_err(|error| (setting, format!("{text:?}: {error}")))?;
         if !query.is_vector() {
@@ -38,24 +35,23 @@ impl Subject<'_> {
             );
             return Err((setting, reason));
         }
+
         // Reject a trailing comment, because the rest of the rule would become part of it. Such a
         // comment swallows the closing parenthesis here, so parsing fails.
         if Query::parse(&format!("({text})")).is_err() {
             return Err((setting, format!("{text:?} ends with a comment: remove it")));
         }
+
         // A selector in parentheses cannot be followed by a range or an offset, so it is treated as
         // a general expression.
-        let matchers = query.matchers().filter(|_| !text.starts_with('('));
+        let matchers = if text.starts_with('(') { None } else { query.matchers() };
         let is_selector = matchers.is_some();
         let names_metric = matchers.unwrap_or_default().iter().any(|m| m.metric().is_some());
         Ok(Subject { text, is_selector, names_metric, is_operand: query.is_operand() })
     }
 
     /// Validates a selector, which must name a metric and have no `offset` or `@`.
-    pub(super) fn selector<'a>(
-        setting: &'static str,
-        text: &'a str,
-    ) -> Result<Subject<'a>, SettingError> {
+    pub(super) fn selector(setting: &'static str, text: &'a str) -> Result<Self, SettingError> {
         let subject = Subject::new(setting, text)?;
         if subject.names_metric {
             return Ok(subject);
@@ -78,7 +74,7 @@ impl Subject<'_> {
             return Ok(format!("{}[{window_text}]{offset}", self.text));
         }
         let step = Duration::from_millis((window / SUBQUERY_STEPS).as_millis() as u64);
-        let step = format_duration(step.max(SHORTEST_STEP).min(window))?;
+        let step = format_duration(step.max(MIN_STEP).min(window))?;
         Ok(format!("({})[{window_text}:{step}]{offset}", self.text))
     }
 
@@ -87,8 +83,9 @@ impl Subject<'_> {
         if self.is_selector {
             return Ok(format!("{}{}", self.text, offset_clause(offset)?));
         }
+
         // Only selectors and subqueries take an offset, so use a subquery with one step.
-        let step = format_duration(SHORTEST_STEP)?;
+        let step = format_duration(MIN_STEP)?;
         Ok(format!("last_over_time(({})[{step}:{step}]{})", self.text, offset_clause(offset)?))
     }
 
