@@ -125,11 +125,8 @@ pub(crate) enum Accumulator {
         mean: Mean,
         histograms: Option<HistogramSum>,
     },
-    /// Used by `min`, for which `is_min` is set, and by `max`.
-    Extreme {
-        value: Option<f64>,
-        is_min: bool,
-    },
+    Min(Option<f64>),
+    Max(Option<f64>),
     Count(f64),
     /// Used by `stddev` and `stdvar`.
     Variance {
@@ -146,8 +143,8 @@ impl Accumulator {
         match op {
             AggregateOp::Sum => Accumulator::Sum { floats: None, histograms: None },
             AggregateOp::Avg => Accumulator::Avg { mean: Mean::default(), histograms: None },
-            AggregateOp::Min => Accumulator::Extreme { value: None, is_min: true },
-            AggregateOp::Max => Accumulator::Extreme { value: None, is_min: false },
+            AggregateOp::Min => Accumulator::Min(None),
+            AggregateOp::Max => Accumulator::Max(None),
             AggregateOp::Stddev | AggregateOp::Stdvar => {
                 Accumulator::Variance { count: 0.0, mean: 0.0, squares: 0.0 }
             }
@@ -172,9 +169,8 @@ impl Accumulator {
             (Accumulator::Quantile(values), Sample::Float(value)) => {
                 let old_capacity = values.capacity();
                 values.push(*value);
-                return AddOutcome::Allocated(
-                    (values.capacity() - old_capacity) * size_of::<f64>(),
-                );
+                let added_capacity = values.capacity() - old_capacity;
+                return AddOutcome::Allocated(added_capacity * size_of::<f64>());
             }
             (Accumulator::Incompatible, _) => {}
             (Accumulator::Count(count), _) => *count += 1.0,
@@ -196,12 +192,12 @@ impl Accumulator {
                 }
                 return AddOutcome::Merged(outcome);
             }
-            (Accumulator::Extreme { value, is_min }, Sample::Float(next)) => {
-                let replaces = |value: f64| {
-                    value.is_nan() || if *is_min { value > *next } else { value < *next }
-                };
-                if value.is_none_or(replaces) {
-                    *value = Some(*next);
+            (Accumulator::Min(Some(min)), Sample::Float(value)) if *min <= *value => {}
+            (Accumulator::Max(Some(max)), Sample::Float(value)) if *max >= *value => {}
+            (Accumulator::Min(extreme) | Accumulator::Max(extreme), Sample::Float(value)) => {
+                // NaN never replaces a number.
+                if !value.is_nan() || extreme.is_none_or(f64::is_nan) {
+                    *extreme = Some(*value);
                 }
             }
             (Accumulator::Variance { count, mean, squares }, Sample::Float(value)) => {
@@ -229,7 +225,7 @@ impl Accumulator {
             }
             Accumulator::Sum { floats, .. } => floats?.total(),
             Accumulator::Avg { mean, .. } => mean.mean(),
-            Accumulator::Extreme { value, .. } => value?,
+            Accumulator::Min(value) | Accumulator::Max(value) => value?,
             Accumulator::Count(_) if op == AggregateOp::Group => 1.0,
             Accumulator::Count(count) => count,
             Accumulator::Variance { count: 0.0, .. } => return None,

@@ -10,8 +10,9 @@ use super::matcher::Matcher;
 use std::fmt;
 use std::sync::Arc;
 
-/// A position in the text of a query. Lines and columns start at 1, and columns count characters.
-#[derive(Clone, Copy, Debug)]
+/// A position in the text of a query. Columns count characters. Both fields start at 0, but are
+/// displayed from 1.
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Position {
     line: u32,
     column: u32,
@@ -21,21 +22,15 @@ impl Position {
     /// Returns the position that follows `text`, which starts at `self`.
     pub(crate) fn after(self, text: &str) -> Position {
         text.chars().fold(self, |Position { line, column }, character| match character {
-            '\n' => Position { line: line + 1, column: 1 },
+            '\n' => Position { line: line + 1, column: 0 },
             _ => Position { line, column: column + 1 },
         })
     }
 }
 
-impl Default for Position {
-    fn default() -> Position {
-        Position { line: 1, column: 1 }
-    }
-}
-
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.line, self.column)
+        write!(f, "{}:{}", self.line + 1, self.column + 1)
     }
 }
 

@@ -90,12 +90,8 @@ impl Context {
     #[must_use]
     pub fn with_settings(&self, settings: Settings) -> Context {
         let Context { language, request, annotations, .. } = self;
-        Context {
-            settings,
-            language: *language,
-            request: request.clone(),
-            annotations: annotations.clone(),
-        }
+        let (request, annotations) = (request.clone(), annotations.clone());
+        Context { settings, language: *language, request, annotations }
     }
 
     /// Returns the settings of this context's queries.

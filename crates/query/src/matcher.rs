@@ -52,7 +52,7 @@ pub struct Matcher {
     value: String,
     regex: Option<Regex>,
     /// The size limit within which `regex` was compiled, or 0 if there is no `regex`.
-    regex_bytes: usize,
+    pub(crate) regex_bytes: usize,
 }
 
 impl Matcher {
@@ -71,10 +71,6 @@ impl Matcher {
             }
         };
         Ok(Matcher { name: name.to_owned(), op, value: value.to_owned(), regex, regex_bytes })
-    }
-
-    pub(crate) fn regex_bytes(&self) -> usize {
-        self.regex_bytes
     }
 
     /// Returns the label name.

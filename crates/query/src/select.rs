@@ -6,7 +6,7 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluator;
 use super::functions::over_time::pick_sample;
-use super::functions::window::TimeSpan;
+use super::functions::window::Span;
 use super::labels::Labels;
 use super::query::{InstantSample, SampleRange};
 use super::source::{Content, Series, is_stale};
@@ -238,17 +238,13 @@ impl Evaluator<'_> {
     /// Returns the window of `length_ms` that a selector reads at the first step, for use with
     /// shortcuts such as `Source::ends`. Returns `None` if the selector has `or` alternatives,
     /// `anchored` or `smoothed`, because those shortcuts do not support them.
-    pub(crate) fn plain_selector_span(
-        &self,
-        selector: &Selector,
-        length_ms: i64,
-    ) -> Option<TimeSpan> {
+    pub(crate) fn plain_selector_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
         if selector.boundary != Boundary::Samples || !selector.or_matchers.is_empty() {
             return None;
         }
         let time = self.fixed_time_ms(&selector.shift).unwrap_or(self.steps.start_ms);
         let to_ms = time.saturating_sub(selector.shift.offset_ms);
-        Some(TimeSpan::ending_at(to_ms, length_ms, self.settings.is_prometheus_2()))
+        Some(Span::ending_at(to_ms, length_ms, self.settings.is_prometheus_2()))
     }
 
     fn margin(&self, boundary: Boundary) -> Margin {
@@ -289,13 +285,13 @@ pub(crate) struct RangeVector {
 
 impl RangeVector {
     /// Returns the window for an evaluation at `time_ms`.
-    pub(crate) fn span(&self, time_ms: i64) -> TimeSpan {
+    pub(crate) fn span(&self, time_ms: i64) -> Span {
         let to_ms = self.fixed_time_ms.unwrap_or(time_ms).saturating_sub(self.offset_ms);
-        TimeSpan::ending_at(to_ms, self.range_ms, self.is_prometheus_2)
+        Span::ending_at(to_ms, self.range_ms, self.is_prometheus_2)
     }
 
     /// Returns the oldest and the newest time that `span` reads, including the margins.
-    pub(crate) fn with_margins(&self, span: TimeSpan) -> (i64, i64) {
+    pub(crate) fn with_margins(&self, span: Span) -> (i64, i64) {
         let Margin { before_ms, after_ms } = self.margin;
         (span.oldest_ms().saturating_sub(before_ms), span.to_ms.saturating_add(after_ms))
     }

@@ -12,7 +12,7 @@ pub trait Inspect {
 
     /// Estimates the size of the compiled regular expressions in the selectors.
     fn regex_bytes(&self) -> usize {
-        self.selectors().iter().flat_map(|(matchers, _)| *matchers).map(Matcher::regex_bytes).sum()
+        self.selectors().iter().flat_map(|(matchers, _)| *matchers).map(|m| m.regex_bytes).sum()
     }
 
     /// Returns `true` if the result is an instant vector.

@@ -110,18 +110,12 @@ impl Evaluation {
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
-    /// Records `samples`, and a staleness marker for each `stale_series` series, so that later
+    /// Records `samples`, and a staleness marker for each `stale` series, so that later
     /// rules and the application can read them.
-    fn record(
-        &mut self,
-        recorded: &Recorded,
-        time_ms: i64,
-        samples: Samples,
-        stale_series: Vec<Labels>,
-    ) {
+    fn record(&mut self, recorded: &Recorded, time_ms: i64, samples: Samples, stale: Vec<Labels>) {
         let mut table = recorded.write();
-        let stale_series = stale_series.into_iter().map(|labels| (labels, Sample::Float(STALE)));
-        self.recorded.extend(samples.into_iter().chain(stale_series).map(|(labels, sample)| {
+        let stale = stale.into_iter().map(|labels| (labels, Sample::Float(STALE)));
+        self.recorded.extend(samples.into_iter().chain(stale).map(|(labels, sample)| {
             table.append(&labels, time_ms, sample.clone());
             (labels, time_ms, sample)
         }));
@@ -371,8 +365,8 @@ impl Rules {
                     let (group, rule) = (group.name.clone(), rule.name.clone());
                     evaluation.push_transition(now_ms, group, rule, from, alert, silences);
                 }
-                let stale_series = replace_series(&mut state.last_series, &samples);
-                evaluation.record(recorded, query_time_ms, samples, stale_series);
+                let stale = replace_series(&mut state.last_series, &samples);
+                evaluation.record(recorded, query_time_ms, samples, stale);
             }
             group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
         }

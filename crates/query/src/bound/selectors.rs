@@ -10,7 +10,7 @@ use crate::current::set_counts_from_zero;
 use crate::functions::Body;
 use crate::functions::range::RangeFunction;
 use crate::functions::rate::SampledPeriod;
-use crate::functions::window::{TimeSpan, Window};
+use crate::functions::window::{Span, Window};
 use crate::select::SampleField;
 use crate::source::is_stale;
 
@@ -22,7 +22,7 @@ impl BoundEvaluator<'_> {
         state: &'s mut NodeState,
         selector: &Selector,
         length_ms: i64,
-    ) -> Option<(&'s mut dyn Selection, TimeSpan)> {
+    ) -> Option<(&'s mut dyn Selection, Span)> {
         let span = self.stateless.plain_selector_span(selector, length_ms)?;
         let bind = || self.inputs.bind.bind(&selector.matchers);
         Some((&mut **state.selection.get_or_insert_with(bind), span))
@@ -33,7 +33,7 @@ impl BoundEvaluator<'_> {
         &self,
         state: &'s mut NodeState,
         matrix: &Node,
-    ) -> Option<(&'s mut dyn Selection, TimeSpan)> {
+    ) -> Option<(&'s mut dyn Selection, Span)> {
         let Node::Matrix(selector, range_ms) = matrix.bare() else { return None };
         self.selection(state, selector, *range_ms)
     }
@@ -102,7 +102,7 @@ impl BoundEvaluator<'_> {
             has_reset_data &= ends.lost.is_some();
             samples.extend(eval_ends(ends, span).map(|value| (index, value)));
         });
-        if function.needs_resets() && !has_reset_data {
+        if function.is_rate_or_increase() && !has_reset_data {
             return Ok(None);
         }
         self.build_result(state, found, samples, read_count, function.keeps_name)

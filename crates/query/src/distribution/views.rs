@@ -31,9 +31,7 @@ pub fn explicit_distribution(
 impl Distribution {
     /// Combines two views. The view that the result does not expose is stored in `hidden_view`.
     fn from_views(explicit: Distribution, hdr: Distribution) -> Distribution {
-        let count = explicit.count;
-        let sum = explicit.sum;
-        let is_gauge = explicit.is_gauge;
+        let Distribution { count, sum, is_gauge, .. } = explicit;
         let is_complete = count == hdr.count && !hdr.buckets.is_empty();
         let (visible, hidden) = if is_complete { (hdr, explicit) } else { (explicit, hdr) };
         let hidden = Some(Box::new(Distribution { sum, ..hidden }));

@@ -5,7 +5,7 @@
 //! samples on either side of the boundary.
 
 use super::rate::{Change, gauge_sample};
-use super::window::{TimeSpan, Window};
+use super::window::{Span, Window};
 use crate::annotations::MIXED_SAMPLES;
 use crate::ast::{Boundary, Selector};
 use crate::distribution::Distribution;
@@ -72,11 +72,11 @@ fn interpolate<V: SampleValue>(
 /// set. `samples` includes the samples just outside the window.
 fn change<V: SampleValue>(
     samples: &[(i64, V)],
-    span: TimeSpan,
+    span: Span,
     is_smoothed: bool,
     is_counter: bool,
 ) -> Option<V> {
-    let TimeSpan { from_ms, to_ms, .. } = span;
+    let Span { from_ms, to_ms, .. } = span;
     let max_index = samples.len().checked_sub(1)?;
     // `first` and `last` are the indices of the outermost samples that affect the result.
     let last = if is_smoothed {

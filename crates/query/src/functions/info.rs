@@ -7,7 +7,7 @@ use crate::eval::Evaluator;
 use crate::labels::{Labels, METRIC_NAME};
 use crate::matcher::{MatchOp, Matcher};
 use crate::select::SampleField;
-use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates, sort_points};
+use crate::value::{Point, Points, Sample, StepSeries, sort_points};
 use std::collections::HashMap;
 
 /// The labels that identify a target.
@@ -64,7 +64,7 @@ pub(crate) fn info(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<S
     for series in &mut vector {
         sort_points(&mut series.points)?;
     }
-    merge_duplicates(vector)
+    Ok(vector)
 }
 
 /// Adds a default to the matchers on the info metric's name. If there are no matchers, the name
@@ -99,9 +99,8 @@ fn load_infos(evaluator: &mut Evaluator<'_>, selector: &Selector) -> Result<Info
     }
 
     let mut infos = Infos::new();
-    for StepSeries { labels, points } in
-        evaluator.instant_selector(selector, SampleField::Timestamp)?
-    {
+    let timestamps = evaluator.instant_selector(selector, SampleField::Timestamp)?;
+    for StepSeries { labels, points } in timestamps {
         let target = target(&labels);
         for Point { step, value } in points {
             let Sample::Float(time) = value else { continue };

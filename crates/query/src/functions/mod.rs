@@ -61,7 +61,7 @@ pub(crate) enum Body {
     Math(math::MathFunction),
     /// Maps each histogram sample to a float.
     Histogram(fn(&Distribution) -> f64),
-    /// Combines two scalars.
+    /// Combines two scalars, as `max_of` does.
     Pair(fn(f64, f64) -> f64),
     /// Maps each Unix timestamp, in seconds, to a calendar field. If the call has no argument, the
     /// evaluation time is used.

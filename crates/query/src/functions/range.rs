@@ -3,7 +3,7 @@
 
 use super::label::absent_result;
 use super::rate::{Change, EndsFunction};
-use super::window::{TimeSpan, Window};
+use super::window::{Span, Window};
 use super::{boundary, over_time, rate};
 use crate::annotations::{Annotator, MIXED_SAMPLES};
 use crate::ast::{Boundary, Node, Position};
@@ -25,100 +25,69 @@ pub(crate) struct RangeFunction {
     /// A faster implementation, for functions that only need the window's
     /// [`Ends`](crate::source::Ends): its first and last sample, sample count and resets.
     pub(crate) eval_ends: Option<EndsFunction>,
-    histogram_input: HistogramInput,
-    /// Whether a window that mixes floats and histograms has no result.
-    rejects_mixed: bool,
+    kind: Kind,
     /// Whether the result keeps the metric name.
     pub(crate) keeps_name: bool,
     /// Whether the function measures a counter's increase, so that the counter's initial zero
     /// counts as a sample.
     pub(crate) counts_from_zero: bool,
-    /// How the function is evaluated with `anchored` or `smoothed`, if it supports them.
-    boundary_evaluation: Option<BoundaryEvaluation>,
     /// Validates the function's scalar arguments. It is only called for windows that have floats.
     check_parameters: fn([f64; 2]) -> Result<()>,
 }
 
-/// What a function computes from a window that is `anchored` or `smoothed`.
-#[derive(Clone, Copy, Debug)]
-enum BoundaryEvaluation {
-    /// The change from the start of the window to its end.
-    Change(Change),
-    /// Counts transitions between consecutive samples.
-    Transitions,
-}
-
-/// The histogram data that a function needs from a window.
+/// Determines which samples and modifiers a function accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum HistogramInput {
-    None,
-    /// Only the increase over the window, as for `rate`.
-    Increase,
-    /// Every histogram in the window.
-    Each,
+enum Kind {
+    /// Ignores histograms.
+    Floats,
+    /// Accepts any mix of floats and histograms.
+    AnyType,
+    /// Has no result for a window that mixes floats and histograms.
+    SingleType,
+    /// Like `AnyType`, but also supports `anchored`.
+    Transitions,
+    /// Like `SingleType`, but also supports `anchored` and `smoothed`.
+    Change(Change),
 }
 
 /// Looks up a range function by name.
 pub(crate) fn from_name(name: &str) -> Option<RangeFunction> {
-    let floats = |eval_window| RangeFunction {
+    let new = |kind, eval_window| RangeFunction {
         eval_window,
         eval_ends: None,
-        histogram_input: HistogramInput::None,
-        rejects_mixed: false,
-        keeps_name: false,
-        counts_from_zero: false,
-        boundary_evaluation: None,
+        kind,
+        keeps_name: matches!(name, "first_over_time" | "last_over_time"),
+        counts_from_zero: matches!(name, "rate" | "increase" | "irate"),
         check_parameters: |_| Ok(()),
     };
-    let any_type = |eval_window| RangeFunction {
-        histogram_input: HistogramInput::Each,
-        ..floats(eval_window)
-    };
-    let single_type = |eval_window| RangeFunction { rejects_mixed: true, ..any_type(eval_window) };
-    let transitions = |eval_window| RangeFunction {
-        boundary_evaluation: Some(BoundaryEvaluation::Transitions),
-        ..any_type(eval_window)
-    };
+    let floats = |eval_window| new(Kind::Floats, eval_window);
     let with_ends = |eval_window, eval_ends| RangeFunction {
         eval_ends: Some(eval_ends),
-        ..any_type(eval_window)
+        ..new(Kind::AnyType, eval_window)
     };
-    let keeping_name = |function| RangeFunction { keeps_name: true, ..function };
-    let change = |kind: Change, eval_window, eval_ends| RangeFunction {
-        histogram_input: if kind.is_counter() {
-            HistogramInput::Increase
-        } else {
-            HistogramInput::Each
-        },
-        counts_from_zero: kind.is_counter(),
-        boundary_evaluation: Some(BoundaryEvaluation::Change(kind)),
-        eval_ends: Some(eval_ends),
-        ..single_type(eval_window)
+    let change = |change, eval_window, eval_ends| RangeFunction {
+        kind: Kind::Change(change),
+        ..with_ends(eval_window, eval_ends)
     };
 
     Some(match name {
-        "avg_over_time" => single_type(over_time::avg),
-        "changes" => transitions(over_time::changes),
+        "avg_over_time" => new(Kind::SingleType, over_time::avg),
+        "changes" => new(Kind::Transitions, over_time::changes),
         "count_over_time" => with_ends(over_time::count, |ends, _| Some(ends.samples as f64)),
         "delta" => change(Change::Delta, rate::delta, rate::DELTA),
         "deriv" => floats(rate::deriv),
         "first_over_time" => {
-            keeping_name(with_ends(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1)))
+            with_ends(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1))
         }
         "holt_winters" | "double_exponential_smoothing" => RangeFunction {
             check_parameters: over_time::check_factors,
             ..floats(over_time::holt_winters)
         },
-        "idelta" => any_type(|window| rate::between_last_two(window, Change::Delta)),
+        "idelta" => new(Kind::AnyType, |window| rate::between_last_two(window, Change::Delta)),
         "increase" => change(Change::Increase, rate::increase, rate::INCREASE),
         "integral" => floats(over_time::integral),
-        "irate" => RangeFunction {
-            counts_from_zero: true,
-            ..any_type(|window| rate::between_last_two(window, Change::Rate))
-        },
-        "last_over_time" => {
-            keeping_name(with_ends(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)))
-        }
+        "irate" => new(Kind::AnyType, |window| rate::between_last_two(window, Change::Rate)),
+        "last_over_time" => with_ends(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
         "mad_over_time" => floats(over_time::median_deviation),
         "max_over_time" => floats(|window| over_time::extreme(window, |value, max| value > max)),
         "min_over_time" => floats(|window| over_time::extreme(window, |value, min| value < min)),
@@ -128,10 +97,10 @@ pub(crate) fn from_name(name: &str) -> Option<RangeFunction> {
         }
         "quantile_over_time" => floats(over_time::quantile),
         "rate" => change(Change::Rate, rate::rate, rate::RATE),
-        "resets" => transitions(over_time::resets),
+        "resets" => new(Kind::Transitions, over_time::resets),
         "stddev_over_time" => floats(|w| over_time::variance(w).map(f64::sqrt).map(Sample::Float)),
         "stdvar_over_time" => floats(|window| over_time::variance(window).map(Sample::Float)),
-        "sum_over_time" => single_type(over_time::sum),
+        "sum_over_time" => new(Kind::SingleType, over_time::sum),
         "ts_of_first_over_time" => with_ends(
             |window| over_time::time_of(over_time::first(window)),
             |ends, _| Some(ends.first.0 as f64 / 1000.0),
@@ -152,20 +121,12 @@ pub(crate) fn from_name(name: &str) -> Option<RangeFunction> {
 
 /// Fails if the function does not support the `anchored` or `smoothed` modifier.
 pub(super) fn check_boundary_modifier(name: &str, boundary: Boundary) -> Result<()> {
-    let boundary_evaluation = from_name(name).and_then(|function| function.boundary_evaluation);
-    let (is_supported, supported_functions) = match boundary {
-        Boundary::Samples => return Ok(()),
-        Boundary::Anchored => {
-            (boundary_evaluation.is_some(), "changes, delta, increase, rate, resets")
-        }
-        Boundary::Smoothed => (
-            matches!(boundary_evaluation, Some(BoundaryEvaluation::Change(_))),
-            "delta, increase, rate",
-        ),
+    let supported_functions = match (boundary, from_name(name).map(|function| function.kind)) {
+        (Boundary::Samples, _) | (_, Some(Kind::Change(_))) => return Ok(()),
+        (Boundary::Anchored, Some(Kind::Transitions)) => return Ok(()),
+        (Boundary::Anchored, _) => "changes, delta, increase, rate, resets",
+        (Boundary::Smoothed, _) => "delta, increase, rate",
     };
-    if is_supported {
-        return Ok(());
-    }
     let reason = format!(
         "{} modifier can only be used with: {supported_functions} - not with {name}",
         boundary.name()
@@ -176,37 +137,34 @@ pub(super) fn check_boundary_modifier(name: &str, boundary: Boundary) -> Result<
 impl RangeFunction {
     /// Returns the factor by which `rate` or `increase` multiplies a counter's increase, or `None`
     /// for other functions.
-    pub(crate) fn counter_scale(&self, span: TimeSpan) -> Option<f64> {
-        match self.boundary_evaluation? {
-            BoundaryEvaluation::Change(kind) if kind.is_counter() => Some(kind.scale(span)),
+    pub(crate) fn counter_scale(&self, span: Span) -> Option<f64> {
+        match self.kind {
+            Kind::Change(change) if change.is_counter() => Some(change.scale(span)),
             _ => None,
         }
     }
 
-    /// Returns `true` for `rate` and `increase`, which must correct for every counter reset.
-    pub(crate) fn needs_resets(&self) -> bool {
-        self.histogram_input == HistogramInput::Increase
+    /// These two functions must correct for every counter reset in the window.
+    pub(crate) fn is_rate_or_increase(&self) -> bool {
+        matches!(self.kind, Kind::Change(change) if change.is_counter())
     }
 
     /// Evaluates the function for one window, and adds any annotations.
     fn evaluate(&self, window: &Window<'_>, boundary: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
-        if is_mixed && self.rejects_mixed {
+        if is_mixed && matches!(self.kind, Kind::SingleType | Kind::Change(_)) {
             window.warn(MIXED_SAMPLES);
             return None;
         }
-        if is_mixed && self.histogram_input == HistogramInput::None {
+        if is_mixed && self.kind == Kind::Floats {
             let message = "ignored histograms in a range containing both floats and histograms";
             window.annotator.inform_about(window.series.labels(), message);
         }
-        match (boundary, self.boundary_evaluation) {
-            (Boundary::Samples, _) | (_, None) => (self.eval_window)(window),
-            (_, Some(BoundaryEvaluation::Change(kind))) => {
-                boundary::eval_change(window, boundary, kind)
-            }
-            (_, Some(BoundaryEvaluation::Transitions)) => {
-                (self.eval_window)(&boundary::anchored(window)?)
-            }
+        match self.kind {
+            _ if boundary == Boundary::Samples => (self.eval_window)(window),
+            Kind::Change(change) => boundary::eval_change(window, boundary, change),
+            // The parser has rejected the modifier for all other kinds except `Transitions`.
+            _ => (self.eval_window)(&boundary::anchored(window)?),
         }
     }
 
@@ -217,7 +175,7 @@ impl RangeFunction {
         let is_counter =
             ["_total", "_sum", "_count", "_bucket"].iter().any(|suffix| name.ends_with(suffix))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
-        if self.histogram_input == HistogramInput::Increase && !is_counter && !name.is_empty() {
+        if self.is_rate_or_increase() && !is_counter && !name.is_empty() {
             let message = "metric might not be a counter, name does not end in";
             annotator.inform(format_args!("{message} _total/_sum/_count/_bucket: {name:?}"));
         }
@@ -261,9 +219,11 @@ pub(crate) fn call(
     let steps = evaluator.steps;
     drop(scope_guard);
 
+    // `rate` and `increase` let the source compute the increase of histograms instead.
+    let needs_histograms = function.kind != Kind::Floats && !function.is_rate_or_increase();
     let mut sliding = SlidingWindow::new(&range_vector, annotator);
     let vector = evaluator.map_series(&range_vector.series, |evaluator, series| {
-        sliding.load(evaluator, &**series, function.histogram_input)?;
+        sliding.load(evaluator, &**series, needs_histograms)?;
         let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
             // An omitted parameter is NaN.
@@ -290,7 +250,7 @@ pub(crate) fn call(
             if points.iter().any(|point| point.value.as_float().is_some()) {
                 function.inform_if_not_counter(annotator, series.labels());
             }
-            if points.is_empty() && function.boundary_evaluation.is_some() {
+            if points.is_empty() && matches!(function.kind, Kind::Change(_) | Kind::Transitions) {
                 sliding.warn_if_range_too_short();
             }
         }
@@ -316,7 +276,7 @@ fn eval_from_ends(
     let Some(span) = evaluator.plain_selector_span(selector, *range_ms) else { return Ok(None) };
     let summaries = evaluator.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
     let Some(mut summaries) = summaries else { return Ok(None) };
-    if function.needs_resets() && summaries.iter().any(|(_, ends)| ends.lost.is_none()) {
+    if function.is_rate_or_increase() && summaries.iter().any(|(_, ends)| ends.lost.is_none()) {
         return Ok(None);
     }
 
@@ -352,7 +312,7 @@ pub(crate) fn absent_over_time(
     let mut sliding = SlidingWindow::new(&range_vector, evaluator.annotator(None));
     for series in &range_vector.series {
         let bytes_before = evaluator.request.bytes();
-        sliding.load(evaluator, &**series, HistogramInput::Each)?;
+        sliding.load(evaluator, &**series, /* needs_histograms */ true)?;
         evaluator.count_work(steps.count)?;
         for (step, time) in steps.times().enumerate() {
             let window = sliding.window(&**series, time, [f64::NAN; 2]);
@@ -377,12 +337,11 @@ struct SlidingWindow<'a> {
 
 impl<'a> SlidingWindow<'a> {
     fn new(range_vector: &'a RangeVector, annotator: Annotator<'a>) -> Self {
-        let (floats, histograms) = (Vec::new(), Vec::new());
         SlidingWindow {
             range_vector,
             annotator,
-            floats,
-            histograms,
+            floats: Vec::new(),
+            histograms: Vec::new(),
             float_range: 0..0,
             histogram_range: 0..0,
         }
@@ -393,7 +352,7 @@ impl<'a> SlidingWindow<'a> {
         &mut self,
         evaluator: &mut Evaluator<'_>,
         series: &dyn Series,
-        input: HistogramInput,
+        needs_histograms: bool,
     ) -> Result<()> {
         let (from, to) = self.range_vector.extent(&evaluator.steps);
         self.floats.clear();
@@ -409,7 +368,7 @@ impl<'a> SlidingWindow<'a> {
 
         // Always read the histograms of a mixed series, so that an annotation can report that they
         // were ignored. A window with a margin (`anchored` or `smoothed`) also needs each of them.
-        let needs_each = input == HistogramInput::Each || self.range_vector.margin.before_ms > 0;
+        let needs_each = needs_histograms || self.range_vector.margin.before_ms > 0;
         if content == Content::Mixed || (content == Content::Histograms && needs_each) {
             series.histograms(from, to, &mut self.histograms);
         }

@@ -1,7 +1,7 @@
 //! Functions of the change in a series, such as `rate`, `increase`, `delta` and `deriv`.
 
 use super::number::Sum;
-use super::window::{TimeSpan, Window};
+use super::window::{Span, Window};
 use crate::annotations::MIXED_SAMPLES;
 use crate::distribution::Distribution;
 use crate::source::{Content, Ends, Increase};
@@ -9,7 +9,7 @@ use crate::value::{Histograms, Sample};
 use std::sync::Arc;
 
 /// A function that needs only the first sample, last sample, count and resets of a window's floats.
-pub(crate) type EndsFunction = fn(&Ends, TimeSpan) -> Option<f64>;
+pub(crate) type EndsFunction = fn(&Ends, Span) -> Option<f64>;
 
 pub(crate) const RATE: EndsFunction = |ends, span| float_change(ends, span, Change::Rate);
 pub(crate) const INCREASE: EndsFunction = |ends, span| float_change(ends, span, Change::Increase);
@@ -32,7 +32,7 @@ impl Change {
     }
 
     /// Returns the factor that converts the total change in `span` to this measure.
-    pub(super) fn scale(self, span: TimeSpan) -> f64 {
+    pub(super) fn scale(self, span: Span) -> f64 {
         if self == Change::Rate { 1.0 / span.seconds() } else { 1.0 }
     }
 }
@@ -114,7 +114,7 @@ fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
 
 /// Returns the change extrapolated to the whole window.
 #[inline]
-fn float_change(ends: &Ends, span: TimeSpan, kind: Change) -> Option<f64> {
+fn float_change(ends: &Ends, span: Span, kind: Change) -> Option<f64> {
     let is_counter = kind.is_counter();
     if ends.samples < 2 {
         return None;
@@ -154,7 +154,7 @@ impl SampledPeriod {
 
     /// Returns the extrapolation factor for a histogram whose count starts at `initial` and grows
     /// by `increase`.
-    pub(crate) fn histogram_factor(self, span: TimeSpan, initial: f64, increase: f64) -> f64 {
+    pub(crate) fn histogram_factor(self, span: Span, initial: f64, increase: f64) -> f64 {
         let stops_at_zero = increase > 0.0 && !span.is_prometheus_2;
         self.extrapolation_factor(span, stops_at_zero.then_some(initial / increase))
     }
@@ -167,7 +167,7 @@ impl SampledPeriod {
     /// The start is not extended past the time at which a counter would have been zero.
     /// `periods_since_zero` is the distance from that time to the first sample, as a multiple of
     /// this period.
-    fn extrapolation_factor(self, span: TimeSpan, periods_since_zero: Option<f64>) -> f64 {
+    fn extrapolation_factor(self, span: Span, periods_since_zero: Option<f64>) -> f64 {
         let SampledPeriod { first_ms, last_ms, samples } = self;
         let seconds = |ms: i64| ms as f64 / 1000.0;
         let sampled = seconds(last_ms - first_ms);

@@ -12,7 +12,7 @@ pub(crate) struct Window<'a> {
     /// Empty unless the function needs the individual histograms.
     pub(crate) histograms: &'a [(i64, Arc<Distribution>)],
     pub(crate) series: &'a dyn Series,
-    pub(crate) span: TimeSpan,
+    pub(crate) span: Span,
     /// The evaluation time.
     pub(crate) time_ms: i64,
     /// The function's scalar arguments, in order. An absent argument is NaN.
@@ -83,7 +83,7 @@ impl<'a> Window<'a> {
 
 /// The start and end of a window.
 #[derive(Clone, Copy)]
-pub(crate) struct TimeSpan {
+pub(crate) struct Span {
     pub(crate) from_ms: i64,
     pub(crate) to_ms: i64,
     /// Whether to follow Prometheus 2, which includes `from_ms` in the window, and extrapolates and
@@ -91,9 +91,9 @@ pub(crate) struct TimeSpan {
     pub(crate) is_prometheus_2: bool,
 }
 
-impl TimeSpan {
-    pub(crate) fn ending_at(to_ms: i64, length_ms: i64, is_prometheus_2: bool) -> TimeSpan {
-        TimeSpan { from_ms: to_ms.saturating_sub(length_ms), to_ms, is_prometheus_2 }
+impl Span {
+    pub(crate) fn ending_at(to_ms: i64, length_ms: i64, is_prometheus_2: bool) -> Span {
+        Span { from_ms: to_ms.saturating_sub(length_ms), to_ms, is_prometheus_2 }
     }
 
     /// Returns the oldest time that belongs to the window. That is `from_ms` in Prometheus 2, and

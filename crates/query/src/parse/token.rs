@@ -51,16 +51,15 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>> {
     // brackets, as in `[5m:1m]`, a colon is a separator. Elsewhere it can start a metric name.
     let (mut in_braces, mut in_brackets) = (false, false);
     while let Some(first) = rest.chars().next() {
+        if first == '#' || first.is_whitespace() {
+            let end = if first == '#' { rest.find(['\n', '\r']) } else { Some(first.len_utf8()) };
+            let (skipped, after) = rest.split_at(end.unwrap_or(rest.len()));
+            position = position.after(skipped);
+            rest = after;
+            continue;
+        }
+
         let (kind, length) = match first {
-            '#' => {
-                let length = rest.find(['\n', '\r']).unwrap_or(rest.len());
-                consume(&mut rest, &mut position, length);
-                continue;
-            }
-            _ if first.is_whitespace() => {
-                consume(&mut rest, &mut position, first.len_utf8());
-                continue;
-            }
             '"' | '\'' | '`' => (TokenKind::Text, quoted(rest)),
             '0'..='9' | '.' => (TokenKind::Number, number_length(rest)),
             ':' if in_brackets => (TokenKind::Symbol, 1),
@@ -95,18 +94,13 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>> {
             });
         }
         out.push(token);
-        consume(&mut rest, &mut position, length);
+        position = position.after(token.text);
+        rest = &rest[length..];
     }
 
     let end = out.last().map_or(Position::default(), |last| last.position.after(last.text));
     out.push(Token { kind: TokenKind::End, text: "the end", position: end });
     Ok(out)
-}
-
-/// Removes `length` bytes from the start of `rest`, and moves `position` past them.
-fn consume(rest: &mut &str, position: &mut Position, length: usize) {
-    *position = position.after(&rest[..length]);
-    *rest = &rest[length..];
 }
 
 /// Returns the length of the numeric token at the start of `rest`. The token can contain units,

@@ -45,7 +45,7 @@ tachometer_engine::bundle! {
 }
 
 /// Returns the declarations of this crate's self-monitoring metrics.
-pub fn declarations() -> Vec<Bundle> {
+pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![Manager::declaration()]
 }
 

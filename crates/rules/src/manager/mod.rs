@@ -15,7 +15,7 @@ mod state_file;
 
 pub use builder::RuleManagerBuilder;
 pub use evaluator::{EvaluationSubscriber, Evaluator, Round};
-pub use metrics::declarations as self_monitoring_declarations;
+pub use metrics::self_monitoring_declarations;
 pub use state_file::SavedState;
 
 use super::recorded::Layers;

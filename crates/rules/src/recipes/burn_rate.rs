@@ -53,9 +53,8 @@ pub struct BurnRate {
     objective: f64,
     /// The labels whose values are tracked separately.
     by: Vec<String>,
-    pairs: Vec<BurnWindows>,
-    /// Whether `pairs` was set with `BurnRate::windows`.
-    is_custom: bool,
+    /// The pairs that replace [`BURN_WINDOWS`].
+    custom_pairs: Option<Vec<BurnWindows>>,
     /// The retention of the source that the rules read.
     retention: Duration,
 }
@@ -102,8 +101,7 @@ impl BurnRate {
             total: total.into(),
             objective,
             by: Vec::new(),
-            pairs: BURN_WINDOWS.to_vec(),
-            is_custom: false,
+            custom_pairs: None,
             // The retention of the history's last and longest tier.
             retention: DEFAULT_HISTORY_TIERS[DEFAULT_HISTORY_TIERS.len() - 1].1,
         }
@@ -118,7 +116,7 @@ impl BurnRate {
 
     /// Sets the window pairs to use instead of [`BURN_WINDOWS`].
     pub fn windows(self, pairs: impl IntoIterator<Item = BurnWindows>) -> Self {
-        BurnRate { pairs: pairs.into_iter().collect(), is_custom: true, ..self }
+        BurnRate { custom_pairs: Some(pairs.into_iter().collect()), ..self }
     }
 
     /// Sets the retention of the source that the rules are evaluated against. Defaults to one day,
@@ -191,7 +189,7 @@ impl BurnRate {
     fn usable_pairs(&self) -> Result<Vec<BurnWindows>, SettingError> {
         let budget = 1.0 - self.objective;
         let mut usable = Vec::new();
-        for pair in &self.pairs {
+        for pair in self.custom_pairs.as_deref().unwrap_or(&BURN_WINDOWS) {
             let BurnWindows { factor, long, short, .. } = *pair;
             let reason = if !(factor > 0.0 && factor.is_finite()) {
                 format!("a burn rate of {factor} is invalid: it must be greater than 0")
@@ -212,7 +210,7 @@ impl BurnRate {
                 usable.push(*pair);
                 continue;
             };
-            if self.is_custom {
+            if self.custom_pairs.is_some() {
                 return Err(("windows", reason));
             }
         }

@@ -63,12 +63,8 @@ impl Selection for OverlaySelection {
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
         let base_shape = self.base.latest(from_ms, to_ms, &mut push)?.shape;
         let all_positions = || base_shape.iter().map(|(index, _)| index).collect();
-        self.union.update(
-            Layer::Base,
-            base_shape.changes(),
-            |index| base_shape.get(index),
-            all_positions,
-        );
+        let labels_at = |index| base_shape.get(index);
+        self.union.update(Layer::Base, base_shape.changes(), labels_at, all_positions);
 
         let table = self.recorded.read();
         let mut has_data = false;

@@ -22,7 +22,7 @@ enum Flow {
 /// An error and its position.
 pub(crate) struct ExecError {
     /// The byte offset for the reported line and column.
-    error_offset: usize,
+    offset: usize,
     /// `start..end` is the byte range of the template text that the error quotes.
     start: usize,
     end: usize,
@@ -37,14 +37,7 @@ pub(crate) struct ExecError {
 impl ExecError {
     /// Creates an error that is reported at the start of its span.
     fn new(start: usize, end: usize, reason: String) -> ExecError {
-        ExecError {
-            error_offset: start,
-            start,
-            end,
-            reason,
-            defined_template: None,
-            is_call: false,
-        }
+        ExecError { offset: start, start, end, reason, defined_template: None, is_call: false }
     }
 
     /// Creates an error at an argument or, for a parenthesized pipeline, at its last argument.
@@ -54,7 +47,7 @@ impl ExecError {
         {
             return ExecError::at_arg(last, reason);
         }
-        ExecError { error_offset: arg.error_offset, ..ExecError::new(arg.start, arg.end, reason) }
+        ExecError { offset: arg.error_offset, ..ExecError::new(arg.start, arg.end, reason) }
     }
 }
 
@@ -85,12 +78,12 @@ pub(crate) fn run(template: &Template, inputs: &TemplateInputs<'_>) -> Result<St
     let mut run = Expansion { template, inputs, depth: 0, variables, out: String::new(), steps: 0 };
     match run.run_nested(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
-        Err(ExecError { error_offset, start, end, reason, defined_template, is_call }) => {
-            let before = template.text.get(..error_offset).unwrap_or_default();
+        Err(ExecError { offset, start, end, reason, defined_template, is_call }) => {
+            let before = template.text.get(..offset).unwrap_or_default();
             let line = before.matches('\n').count() + 1;
             let column = match before.rfind('\n') {
-                Some(newline) => error_offset - newline - 1,
-                None => error_offset + PREFIX.len(),
+                Some(newline) => offset - newline - 1,
+                None => offset + PREFIX.len(),
             };
             let name = inputs.name;
             let node = template.text.get(start..end).unwrap_or_default();

@@ -189,12 +189,8 @@ fn unary_method(ns: i64, name: &str, arg: &Value) -> Result<Value, String> {
         ("Format", Value::Text(layout)) => Ok(Value::Text(format(ns, layout))),
         ("Format", other) => Err(format!("expected string; found {}", other.to_text())),
         ("Add", Value::Duration(span) | Value::DurationPointer(span) | Value::Int(span)) => {
-            match ns.checked_add(*span) {
-                Some(sum) => Ok(Value::Time(sum)),
-                None => {
-                    Err("error calling Add: the result is not between 1677 and 2262".to_owned())
-                }
-            }
+            let overflow = "error calling Add: the result is not between 1677 and 2262";
+            Ok(Value::Time(ns.checked_add(*span).ok_or(overflow)?))
         }
         ("Add", other) => Err(wrong_type("time.Duration", other)),
         ("Sub", Value::Time(other)) => Ok(Value::Duration(ns.saturating_sub(*other))),
