@@ -2,8 +2,8 @@
 //! *weaken* one step of the protocol, called a `Site`, by skipping it or relaxing its ordering.
 //! The model must then fail.
 //!
-//! The crate documentation of `tachometer-kernel` defines the terms (cut, shard, bank, guest,
-//! group) and the numbered claims that the models check.
+//! The crate documentation of `tachometer-kernel` defines the terms and the numbered claims that
+//! the models check.
 //!
 //! The models are in `tests`, and `docs/verification.md` describes them. Run them with
 //! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir

@@ -1,9 +1,8 @@
 //! A simulated process with a few series. It calls the kernel as the engine does.
 //!
-//! Each thread records in its own storage, called a *shard*, or else in a *shared bank*. A
-//! histogram value goes to the shard's *journal*, a ring buffer, or to buckets that are allocated
-//! from a *pool*. A *cut* adds what all threads have recorded to the totals, and starts a new
-//! *epoch*.
+//! Each thread records in its own shard, or else in a shared buffer. A histogram value goes to the
+//! shard's journal, a ring buffer, or to buckets that are allocated from a pool. A *cut* adds what
+//! all threads have recorded to the totals, and starts a new epoch.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -13,16 +12,17 @@ use tachometer_kernel::record::{self, GaugeChange, Group, Update};
 use tachometer_kernel::slots::{Class, Range, Slots};
 use tachometer_kernel::sync::barrier::Mode;
 
-/// The pool size, in bytes, that holds a histogram's fixed fields (its head, 88 bytes) and one
+/// The pool size, in bytes, that holds a histogram's descriptor (88 bytes) and one
 /// block of buckets (16 bytes).
 pub const ONE_BLOCK: usize = 88 + 16;
 
 /// The settings for models of counters and gauges.
 pub const SCALARS: Settings =
     Settings { mode: Mode::Membarrier, has_journal: true, pool: 0, shared_pool: 0 };
-/// Settings in which histogram values go to the journal, or to the shared bank if they do not fit.
+/// Settings in which histogram values go to the journal, or to the shared buffer if they do not
+/// fit.
 pub const JOURNAL: Settings = Settings { shared_pool: ONE_BLOCK, ..SCALARS };
-/// Settings in which histogram values go to the shard's buckets, or to the shared bank if they do
+/// Settings in which histogram values go to the shard's buckets, or to the shared buffer if they do
 /// not fit.
 pub const BUCKETS: Settings = Settings { has_journal: false, pool: ONE_BLOCK, ..JOURNAL };
 

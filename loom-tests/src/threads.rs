@@ -1,7 +1,4 @@
 //! The threads of a model, and the messages between them.
-//!
-//! A *shard* is a thread's own storage, and a *bank* is one of the shard's two buffers. A *cut*
-//! adds what all threads have recorded to the totals.
 
 use crate::{Process, Series};
 use loom::sync::atomic::{AtomicU64, Ordering};
@@ -13,14 +10,14 @@ use tachometer_kernel::record::{Access, Group, ThreadState, end_thread, is_stagi
 /// The initial state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// The thread has a shard whose bank is ready for updates, so it takes the fast path.
+    /// The thread has a shard whose buffer is ready for updates, so it takes the fast path.
     Warm,
-    /// The thread has a shard but no bank, so it takes the slow path.
+    /// The thread has a shard but no buffer, so it takes the slow path.
     Idle,
     /// The thread has not acquired a shard yet.
     Cold,
     /// The thread never gets a shard, and records in storage that all threads share.
-    Guest,
+    Shardless,
 }
 
 /// A thread that has not been spawned yet. Models prepare their threads before spawning any,
@@ -36,7 +33,7 @@ impl Thread {
             Start::Warm => drop(Access::enter()),
             Start::Idle => process.slots.prepare_thread().expect("a shard"),
             Start::Cold => {}
-            Start::Guest => end_thread(),
+            Start::Shardless => end_thread(),
         });
         thread
     }
@@ -50,7 +47,9 @@ impl Thread {
         let group = during_empty_cut(|| {
             thread.run(|| {
                 let group = Group::open();
-                series.iter().for_each(|series| series.increment_in(&group));
+                for series in series.iter() {
+                    series.increment_in(&group);
+                }
                 assert_eq!(is_staging(), !series.is_empty());
                 group
             })

@@ -1,14 +1,14 @@
 //! Models of float cells, which are counters that hold an `f64`.
 //!
 //! A *cut* adds what all threads have recorded to the totals, and is *incomplete* if it stops
-//! waiting for a thread. A *guest* is a thread that records in a buffer that all threads share.
+//! waiting for a thread.
 //!
 //! The set of float cells is a static, even under loom. These models therefore run in their own
 //! process, in which the first slot is always a float cell and is never reused.
 #![cfg(tachometer_loom)]
 
 use loom_tests::Kind::{Counter, Float};
-use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{
     Message, Process, RACE, SCALARS, Series, Thread, assert_reachable, close, finish, models,
     mutation_tests,
@@ -38,10 +38,10 @@ fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     process.assert_totals(&[(float, 2)]);
 }
 
-/// Two guests add to the same float cell in the shared buffer.
+/// Two shardless writers add to the same float cell in the shared buffer.
 fn contended() {
     let (mut process, [float]) = Process::new(SCALARS, [Float]);
-    let threads = [Guest; 2].map(|start| Thread::new(&mut process, start));
+    let threads = [Shardless; 2].map(|start| Thread::new(&mut process, start));
     for thread in threads.map(|thread| thread.spawn(move || float.increment())) {
         thread.join().unwrap();
     }
@@ -87,13 +87,13 @@ fn staged() {
 models! {
     additions_on_the_fast_path_count_once: 2, counted_once(Warm, Process::cut);
     additions_on_the_slow_path_count_once: 2, counted_once(Idle, Process::cut);
-    additions_of_a_guest_count_once: 2, counted_once(Guest, Process::cut);
+    additions_of_a_shardless_writer_count_once: 2, counted_once(Shardless, Process::cut);
     an_incomplete_cut_loses_nothing: 2, counted_once(Warm, Process::cut_without_waiting);
-    an_incomplete_cut_loses_nothing_of_a_guest:
-        2, counted_once(Guest, Process::cut_without_waiting);
-    competing_guests_lose_nothing: 2, contended();
+    an_incomplete_cut_loses_nothing_of_a_shardless_writer:
+        2, counted_once(Shardless, Process::cut_without_waiting);
+    competing_shardless_writers_lose_nothing: 2, contended();
     sum_and_count_stay_together: 2, observations_are_atomic(Warm);
-    sum_and_count_of_a_guest_stay_together: 2, observations_are_atomic(Guest);
+    sum_and_count_of_a_shardless_writer_stay_together: 2, observations_are_atomic(Shardless);
     a_staged_group_is_atomic: 2, staged();
 }
 

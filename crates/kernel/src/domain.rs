@@ -1,16 +1,15 @@
 //! The state that all registries and engines of a process share.
 //!
-//! Each thread records in its own *shard*. A shard and the shared storage each lie in an *arena*,
-//! which is a reserved address range. To *open* part of an arena is to make it writable. A *pool*
-//! is the part that holds histogram buckets. The [crate documentation](crate) has the other terms.
+//! Each thread records in its own [`Shard`]. The shards and the shared storage each reserve a range
+//! of address space, and commit its memory as series are added.
 
 use crate::epoch::EpochCell;
 use crate::histogram::Shape;
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
 use crate::shard::{Shard, Shards};
-use crate::shared::{Guests, Shared, Statistic};
+use crate::shared::{ShardlessWriters, Shared, Statistic};
 use crate::sizes;
-use crate::storage::layout::Extent;
+use crate::storage::layout::SlotCounts;
 use crate::sync::{AtomicPtr, AtomicU64, AtomicUsize, Ordering, fence};
 use crossbeam_utils::CachePadded;
 use std::ptr::null_mut;
@@ -23,23 +22,23 @@ const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 /// The pool memory, in bytes, of a histogram whose values span five orders of magnitude, at the
 /// default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
-/// The maximum size to which a shared pool is opened in advance, unless `Slots::prepare_thread` was
-/// called. The size is limited because a later `mlockall` makes all open memory resident.
-const MAX_PREOPENED_POOL_BYTES: usize = 16 << 20;
+/// The maximum size to which a shared pool is committed in advance, unless `Slots::prepare_thread`
+/// was called. The size is limited because a later `mlockall` makes all committed memory resident.
+const MAX_PRECOMMITTED_POOL_BYTES: usize = 16 << 20;
 
 /// The recording state of the process: its epoch, its shards and its shared storage.
 #[derive(Debug)]
 pub(crate) struct Domain {
     pub(crate) epoch: CachePadded<EpochCell>,
     pub(crate) shards: Shards,
-    pub(crate) guests: CachePadded<Guests>,
+    pub(crate) shardless: CachePadded<ShardlessWriters>,
     shared: AtomicPtr<Shared>,
-    /// The number of counter and gauge slots that arenas should have open.
+    /// The number of counter and gauge slots that arenas should have committed.
     scalars: AtomicUsize,
-    /// The number of histogram slots that arenas should have open.
+    /// The number of histogram slots that arenas should have committed.
     histograms: AtomicUsize,
-    /// Whether the shared pools must have room for every bucket of every histogram.
-    pub(crate) opens_worst_case: AtomicBool,
+    /// Whether the shared pools must have space for every bucket of every histogram.
+    pub(crate) commits_worst_case: AtomicBool,
     /// Whether any thread has made an update.
     pub(crate) has_recorded: AtomicBool,
     /// The significant figures of each histogram. A slot keeps its precision when it is reused.
@@ -51,11 +50,11 @@ macro_rules! empty_domain {
         Domain {
             epoch: CachePadded::new(EpochCell(AtomicU64::new(0))),
             shards: Shards(AtomicPtr::new(null_mut())),
-            guests: CachePadded::new(Guests([AtomicU64::new(0), AtomicU64::new(0)])),
+            shardless: CachePadded::new(ShardlessWriters([AtomicU64::new(0), AtomicU64::new(0)])),
             shared: AtomicPtr::new(null_mut()),
             scalars: AtomicUsize::new(0),
             histograms: AtomicUsize::new(0),
-            opens_worst_case: AtomicBool::new(false),
+            commits_worst_case: AtomicBool::new(false),
             has_recorded: AtomicBool::new(false),
             figures: [const { AtomicU8::new(0) }; MAX_HISTOGRAMS],
         }
@@ -92,6 +91,12 @@ impl Domain {
         unsafe { self.shared.load(Ordering::Acquire).as_ref() }
     }
 
+    /// The shared storage, if its first `count` scalar slots are committed.
+    #[inline]
+    pub(crate) fn shared_with_scalars(&self, count: usize) -> Option<&'static Shared> {
+        self.shared().filter(|shared| count <= shared.arena.committed_scalars())
+    }
+
     /// The shared storage, created now if necessary. Calls must not be concurrent.
     pub(crate) fn create_shared(&self) -> Option<&'static Shared> {
         self.shared().or_else(|| {
@@ -110,75 +115,79 @@ impl Domain {
                 let plan = sizes::shard_plan(existing);
                 Some((self.shards.add(thread, plan, sizes::max_shards())?, existing))
             })?;
-            // Once there are many shards, open each new one all at once. It then takes only one of
-            // the process's limited number of memory mappings.
+            // Once there are many shards, commit each new one all at once. It then takes only one
+            // of the process's limited number of memory mappings.
             if existing >= sizes::MEDIUM_SHARDS {
-                shard.arena.open_all();
+                shard.arena.commit_all();
             }
             Some(shard)
         })?;
-        // Pairs with the fence in `open_slots`: either `open_slots` finds this shard in the list,
-        // or this thread sees the new extent.
+        // Pairs with the fence in `commit_slots`: either `commit_slots` finds this shard in the
+        // list, or this thread sees the new slot counts.
         fence(Ordering::SeqCst);
-        open_shard(shard, self.opened_extent());
+        commit_shard(shard, self.committed_slots());
         Some(shard)
     }
 
-    /// Returns the numbers of scalar and histogram slots that are open.
-    pub(crate) fn opened_extent(&self) -> Extent {
-        let [scalars, histograms] =
-            [&self.scalars, &self.histograms].map(|size| size.load(Ordering::Acquire));
-        Extent { scalars, histograms }
+    /// Returns the numbers of scalar and histogram slots that are committed.
+    pub(crate) fn committed_slots(&self) -> SlotCounts {
+        let scalars = self.scalars.load(Ordering::Acquire);
+        let histograms = self.histograms.load(Ordering::Acquire);
+        SlotCounts { scalars, histograms }
     }
 
-    /// Opens (makes writable) the `needed` slots in the shared storage and in every shard. Also
-    /// opens the shared pools. `worst_case_bytes` is the most that all histograms together can need
-    /// in one pool.
+    /// Commits the `needed` slots in the shared storage and in every shard. Also
+    /// commits the shared pools. `worst_case_bytes` is the most that all histograms together can
+    /// need in one pool.
     ///
-    /// Returns `false` if the shared storage cannot be opened. If a shard cannot be opened, its
-    /// thread uses the shared banks instead. Calls must not be concurrent.
-    pub(crate) fn open_slots(
+    /// Returns `false` if the shared storage cannot be committed. If a shard cannot be committed,
+    /// its thread uses the shared buffers instead. Calls must not be concurrent.
+    pub(crate) fn commit_slots(
         &self,
         shared: &Shared,
-        needed: Extent,
+        needed: SlotCounts,
         worst_case_bytes: usize,
     ) -> bool {
         // Sizes grow by a quarter, so that a million series do not need a million system calls.
-        let grow = |open: usize, needed: usize, step: usize| match needed <= open {
-            true => open,
-            false => (needed + needed / 4).next_multiple_of(step),
+        let grow = |current: usize, needed: usize, step: usize| {
+            if needed <= current { current } else { (needed + needed / 4).next_multiple_of(step) }
         };
-        let opened_bytes = shared.arena.opened_pool_bytes();
+
+        let committed_bytes = shared.arena.committed_pool_bytes();
         // The extra quarter of `worst_case_bytes` covers the memory that is wasted when threads
         // race to allocate the same block of buckets. Pools grow in steps of 64 KiB.
-        let pool_bytes = match self.opens_worst_case.load(Ordering::Relaxed) {
-            true => grow(opened_bytes, worst_case_bytes + worst_case_bytes / 4, 1 << 16),
-            false => grow(opened_bytes, worst_case_bytes, 1 << 16).min(MAX_PREOPENED_POOL_BYTES),
+        let pool_bytes = if self.commits_worst_case.load(Ordering::Relaxed) {
+            grow(committed_bytes, worst_case_bytes + worst_case_bytes / 4, 1 << 16)
+        } else {
+            grow(committed_bytes, worst_case_bytes, 1 << 16).min(MAX_PRECOMMITTED_POOL_BYTES)
         };
-        let open = self.opened_extent();
+
+        let current = self.committed_slots();
         let capacity = shared.arena.plan.capacity;
         // The step of 512 scalars is one 4 KiB page of 8-byte words.
-        let wanted = Extent {
-            scalars: grow(open.scalars, needed.scalars, 512).min(capacity.scalars),
-            histograms: grow(open.histograms, needed.histograms, 64).min(capacity.histograms),
+        let target = SlotCounts {
+            scalars: grow(current.scalars, needed.scalars, 512).min(capacity.scalars),
+            histograms: grow(current.histograms, needed.histograms, 64).min(capacity.histograms),
         };
-        if !(shared.arena.open_pool(pool_bytes) && shared.arena.open_slots(wanted)) {
+        if !(shared.arena.commit_pool(pool_bytes) && shared.arena.commit_slots(target)) {
             return false;
         }
-        if wanted != open {
-            shared.gauges.prefault(8 * open.scalars..8 * wanted.scalars);
-            // Release: a thread that opens these slots in its shard may also use them in the shared
-            // storage.
-            self.scalars.store(wanted.scalars, Ordering::Release);
-            self.histograms.store(wanted.histograms, Ordering::Release);
+        if target != current {
+            shared.gauges.prefault(8 * current.scalars..8 * target.scalars);
+            // Release: a thread that commits these slots in its shard may also use them in the
+            // shared storage.
+            self.scalars.store(target.scalars, Ordering::Release);
+            self.histograms.store(target.histograms, Ordering::Release);
             // Pairs with the fence in `take_shard`.
             fence(Ordering::SeqCst);
-            self.shards.iter().for_each(|shard| open_shard(shard, wanted));
+            for shard in self.shards.iter() {
+                commit_shard(shard, target);
+            }
         }
         true
     }
 
-    /// Returns the bucket layout of a histogram whose slot is open. A relaxed load suffices,
+    /// Returns the bucket layout of a histogram whose slot is committed. A relaxed load suffices,
     /// because publishing the slot to a handle also publishes the figures.
     pub(crate) fn shape(&self, slot: usize) -> Shape {
         Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1))
@@ -189,16 +198,16 @@ impl Domain {
     }
 }
 
-/// Opens the slots of `extent` in a shard, and as much of its pools as the histograms should need.
-fn open_shard(shard: &Shard, extent: Extent) {
-    shard.arena.open_slots(extent);
-    if extent.histograms > 0 {
-        let bytes = INITIAL_POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * extent.histograms;
-        shard.arena.open_pool(bytes + busy_pool_bytes(extent.histograms));
+/// Commits `slots` in a shard, and as much of its pools as the histograms should need.
+fn commit_shard(shard: &Shard, slots: SlotCounts) {
+    shard.arena.commit_slots(slots);
+    if slots.histograms > 0 {
+        let bytes = INITIAL_POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * slots.histograms;
+        shard.arena.commit_pool(bytes + busy_pool_bytes(slots.histograms));
     }
 }
 
-/// Estimates the pool size that a thread needs once its journal (its buffer of histogram values) is
+/// Estimates the pool size that a thread needs once its journal of histogram values is
 /// full, given the number of histograms in the process.
 pub(crate) fn busy_pool_bytes(histograms: usize) -> usize {
     BUSY_HISTOGRAM_BYTES * histograms.min(MANY_HISTOGRAMS)

@@ -1,4 +1,4 @@
-//! The *epoch* determines the snapshot that an update belongs to. A [cut](crate::cut) *flips* to
+//! The epoch determines the snapshot that an update belongs to. A [cut](crate::cut) flips to
 //! the next epoch, and then reads the updates of the old one.
 //!
 //! A single word holds the epoch's number and two flags for the phase of the cut.
@@ -69,8 +69,8 @@ impl EpochCell {
     }
 }
 
-/// Returns 0 for an even epoch number and 1 for an odd one. Consecutive epochs alternate between
-/// two shared buffers, and between two counts of the threads that write them. This is their index.
+/// Returns 0 for an even epoch number and 1 for an odd one. This is the index of the epoch's shared
+/// buffer, because consecutive epochs alternate between two of them.
 pub(crate) fn parity(epoch: u64) -> usize {
     epoch as usize % 2
 }

@@ -15,9 +15,9 @@ pub(crate) fn is_float(slot: usize) -> bool {
     FLOATS.contains(slot)
 }
 
-/// Makes an unused slot a float cell, or an integer cell if `float` is `false`.
-pub(crate) fn set(slot: usize, float: bool) {
-    FLOATS.set(slot, float);
+/// Makes an unused slot a float cell, or an integer cell if `is_float` is `false`.
+pub(crate) fn set(slot: usize, is_float: bool) {
+    FLOATS.set(slot, is_float);
 }
 
 /// Adds `value` to the `f64` whose bits are `bits`, and returns the bits of the sum.

@@ -12,12 +12,12 @@
 //! makes snapshots) revokes the lease and makes a [cut](crate::cut). It ends the lease if that cut
 //! is [settled](crate::cut::Cut::is_settled) and shows no change to the series.
 //!
-//! The cut *flips* to a new epoch after the revocation, so an update that found the lease live did
+//! The cut flips to a new epoch after the revocation, so an update that found the lease live did
 //! not see the flip and is in the cut. Any other update finds the lease revoked. Then either the
 //! update's `claim` or the aggregator's `end` succeeds, but not both.
 
 use crate::record::Inside;
-use crate::sync::weaken::{Site, is_weak};
+use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU32, Ordering};
 
 // Each of these flags makes the lease's word greater than any slot, so that every fast path rejects
@@ -43,7 +43,7 @@ impl Lease {
     }
 
     /// Like [`Lease::peek`], for a fast path that is still entering its update. The caller must set
-    /// its bank's state before this call and check the gate after it; see the
+    /// its buffer's state before this call and check the gate after it; see the
     /// [protocol](crate#the-protocol).
     #[inline(always)]
     pub(crate) fn word(&self) -> u32 {
@@ -64,14 +64,14 @@ impl Lease {
     /// Revokes the lease, as the first step of reclaiming the slot. The next flip publishes the
     /// revocation.
     pub fn revoke(&self) {
-        if !is_weak(Site::Lease) {
+        if !is_weakened(Site::Lease) {
             self.0.fetch_or(REVOKED, Ordering::Relaxed);
         }
     }
 
     /// Ends the lease. Returns `false` if it was claimed since it was revoked.
     pub fn end(&self) -> bool {
-        let end = |word| (word & REVOKED != 0 || is_weak(Site::Lease)).then_some(word | ENDED);
+        let end = |word| (word & REVOKED != 0 || is_weakened(Site::Lease)).then_some(word | ENDED);
         self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, end).is_ok()
     }
 

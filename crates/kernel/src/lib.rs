@@ -2,9 +2,9 @@
 //! recorded. It is used by `tachometer-engine`; applications use the crate `tachometer`.
 //!
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
-//! [`histogram`], `storage`, `bank`, `staging`, `shard`, `shared`, [`sizes`], `domain`, [`record`],
-//! [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's,
-//! and `loom-tests` explores this code.
+//! [`histogram`], `storage`, `buffer`, `staging`, `shard`, `shared`, [`sizes`], `domain`,
+//! [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics
+//! are loom's, and `loom-tests` explores this code.
 //!
 //! # Terms
 //!
@@ -14,41 +14,42 @@
 //! - A *group* is a set of updates that are in a cut together or not at all. A group is *torn* if
 //!   it wrote both before and after the end of an epoch, and *staged* if its updates are held back
 //!   until it closes.
-//! - A *guest* is a thread that cannot use a buffer of its own, and writes a shared one.
-//! - Memory is *open* once it has been made writable, and a slot is open once its memory is.
+//! - A shardless writer cannot use a shard, and writes to a buffer that all threads share. It is
+//!   a thread without a shard or a free buffer, or a signal handler that interrupted an update.
+//! - Address space is reserved first, and committed (made writable) when slots need it.
 //! - The *light barrier* only restrains the compiler. The *heavy barrier* is a system call that
 //!   makes every thread pass a fence. Together they order accesses as a pair of fences would.
 //!
 //! # The protocol
 //!
-//! Time is divided into *epochs*. Each thread has a *shard* with two *banks*. A bank holds the
+//! Time is divided into *epochs*. Each thread has a *shard* with two buffers. A buffer holds the
 //! thread's changes in one epoch, a *state* that is set while the thread is writing to it, and
 //! *gates* that enable the fast path.
 //!
 //! - **Fast update:** set the state · light barrier · check the gate · write · clear the state
 //!   (release).
-//! - **Slow update** (the *general path*): load the epoch · take a bank for it · set the state ·
+//! - **Slow update:** load the epoch · take a buffer for it · set the state ·
 //!   open the gates, unless the cut is closing them · fence · check that the epoch is unchanged, or
 //!   close the gates and start again · write · clear the state (release).
-//! - **Cut:** announce closing · fence · close the gates of all banks in use · heavy barrier ·
-//!   *flip* to the next epoch (release) · fence · wait until the state of each old bank has been
-//!   seen clear (acquire) · drain the bank · free it (release).
+//! - **Cut:** set the closing flag · fence · close the gates of all buffers in use · heavy barrier
+//!   · *flip* to the next epoch (release) · fence · wait until the state of each old buffer has
+//!   been seen clear (acquire) · drain the buffer · free it (release).
 //!
-//! The cut *announces closing* by setting a flag in the word that holds the epoch. An *old* bank is
-//! a bank of an epoch that the flip has ended.
+//! The closing flag is in the word that holds the epoch. An *old* buffer is a buffer of an epoch
+//! that the flip has ended.
 //!
 //! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several
-//! times (claims 5 and 6). From its second flip on, the new epoch begins with closing already
-//! announced, so no gate opens. The cut can end such an epoch with the flip alone, without a
-//! barrier, unless it has withdrawn the announcement during a long wait.
+//! times (claims 5 and 6). From its second flip on, the new epoch begins with the closing flag
+//! already set, so no gate opens. The cut can end such an epoch with the flip alone, without a
+//! barrier, unless it has cleared the flag during a long wait.
 //!
-//! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a
-//! gate then checks the epoch, with a fence between. The cut announces closing and then closes the
-//! gates, also with a fence between. So either the cut closes the gate afterwards, or the thread
-//! sees the announcement and closes the gate itself. In an epoch that was announced as closing
-//! throughout, no gate has opened.
+//! *Claim 1: at the flip, no gate of an old buffer lets a new update pass.* A thread that opens a
+//! gate then checks the epoch, with a fence between. The cut sets the closing flag and then closes
+//! the gates, also with a fence between. So either the cut closes the gate afterwards, or the
+//! thread sees the flag and closes the gate itself. In an epoch whose flag was set throughout, no
+//! gate has opened.
 //!
-//! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all earlier writes.* A
+//! *Claim 2: after the wait, nothing writes an old buffer, and the cut sees all earlier writes.* A
 //! fast update sets the state before it loads the gate, and the cut closes the gate before it loads
 //! the state. The light barrier separates the update's two steps, and the heavy barrier separates
 //! the cut's. So either the update sees the closed gate, or the cut waits for the update. Likewise,
@@ -58,25 +59,26 @@
 //!
 //! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new
 //! epoch. Then the flip happens before Y, and so does the closing of the gates. So Y cannot pass an
-//! old gate or load the old epoch, and is in the new epoch too. Gauges are not stored in banks;
+//! old gate or load the old epoch, and is in the new epoch too. Gauges are not stored in buffers;
 //! the module `shared` extends this claim to them.
 //!
-//! *Claim 4: every update is counted once.* Each update is written to one bank. The cut empties a
-//! bank before freeing it, and a thread acquires a bank only when the bank is free. If the cut
-//! stops waiting for a stuck thread, the contents of that thread's bank are added to the totals
-//! provisionally, and subtracted again before the next cut.
+//! *Claim 4: every update is counted once.* Each update is written to one buffer. The cut empties a
+//! buffer before freeing it, and a thread acquires a buffer only when the buffer is free. If the
+//! cut stops waiting for a stuck thread, the contents of that thread's buffer are added to the
+//! totals provisionally, and subtracted again before the next cut.
 //!
 //! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before
-//! it closed.* A group that writes its bank directly checks, when it closes, that the epoch has not
-//! flipped. If the epoch is unchanged, the group lies in one epoch from its start to its end, and
-//! claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its close.
+//! it closed.* A group that writes its buffer directly checks, when it closes, that the epoch has
+//! not flipped. If the epoch is unchanged, the group lies in one epoch from its start to its end,
+//! and claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its
+//! close.
 //!
 //! The cut stops flipping eventually, because a group that opens during a cut is staged, and so
-//! cannot be torn by the next flip. There are three exceptions: the group of a guest, a group that
-//! exceeds the capacity of `staging`, and an addition to a gauge that another thread saves at the
-//! moment of the flip (see the module `shared`). After a limited number of flips that tear a group,
-//! the cut gives up and is incomplete. Flips that only look for a gap between groups (claim 6) do
-//! not count towards that limit.
+//! cannot be torn by the next flip. There are three exceptions: the group of a shardless writer, a
+//! group that exceeds the capacity of `staging`, and an addition to a gauge that another thread
+//! saves at the moment of the flip (see the module `shared`). After a limited number of flips that
+//! tear a group, the cut gives up and is incomplete. Flips that only look for a gap between groups
+//! (claim 6) do not count towards that limit.
 //!
 //! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that contains an update also
 //! contains every group that sent a message which led to that update.* The condition means that no
@@ -100,8 +102,8 @@
 #[cfg(not(target_has_atomic = "64"))]
 compile_error!("tachometer needs a target with 64-bit atomics");
 
-mod bank;
 pub mod binding;
+mod buffer;
 pub mod cut;
 mod domain;
 mod epoch;

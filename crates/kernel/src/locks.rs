@@ -69,7 +69,9 @@ pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
     // Recycle in small batches, so that a registration does not have to wait for all of them.
     for ranges in std::mem::take(&mut cutter.recycled).chunks(256) {
         let mut slots = setup();
-        ranges.iter().for_each(|&range| slots.recycle(range));
+        for &range in ranges.iter() {
+            slots.recycle(range);
+        }
     }
     cut
 }
@@ -139,14 +141,18 @@ extern "C" fn before_fork() {
         CUTTER.hold();
         SETUP.hold();
         RETIRED.hold();
-        registered_locks().for_each(|lock| lock.hold());
+        for lock in registered_locks() {
+            lock.hold();
+        }
     }
 }
 
 /// Releases all locks after a fork.
 extern "C" fn after_fork() {
     if FORK_HANDLER_DEPTH.replace(FORK_HANDLER_DEPTH.get() - 1) == 1 {
-        registered_locks().for_each(|lock| lock.unlock());
+        for lock in registered_locks() {
+            lock.unlock();
+        }
         RETIRED.unlock();
         SETUP.unlock();
         CUTTER.unlock();

@@ -52,7 +52,9 @@ pub fn during_empty_cut<T>(body: impl FnOnce() -> T) -> T {
 
 /// Makes the slots that cuts have freed available again.
 pub fn recycle(cutter: &mut Cutter, slots: &mut Slots) {
-    cutter.recycled.drain(..).for_each(|range| slots.recycle(range));
+    for range in cutter.recycled.drain(..) {
+        slots.recycle(range);
+    }
 }
 
 /// Replaces the module `sizes`, which decides how much address space a real process reserves.
@@ -62,7 +64,7 @@ pub(crate) mod sizes {
     use crate::shard::Shard;
     use crate::shared::Shared;
     use crate::storage::arena::Plan;
-    use crate::storage::layout::Extent;
+    use crate::storage::layout::SlotCounts;
 
     pub(crate) const MEDIUM_SHARDS: usize = MAX_SHARDS;
 
@@ -76,12 +78,13 @@ pub(crate) mod sizes {
 
     pub(crate) fn shard_plan(_existing: usize) -> Plan {
         let Settings { pool: pool_bytes, has_journal, .. } = settings();
-        Plan { capacity: Extent::LARGE, columns: Shard::COLUMNS, pool_bytes, has_journal }
+        Plan { capacity: SlotCounts::LARGE, columns: Shard::COLUMNS, pool_bytes, has_journal }
     }
 
     pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
         let columns = Shared::COLUMNS;
         let pool_bytes = settings().shared_pool;
-        std::iter::once(Plan { capacity: Extent::LARGE, columns, pool_bytes, has_journal: false })
+        let capacity = SlotCounts::LARGE;
+        std::iter::once(Plan { capacity, columns, pool_bytes, has_journal: false })
     }
 }

@@ -29,7 +29,7 @@
 //! attempt on its preferred slot and then at most one per slot, so it is wait-free. The models are
 //! in `loom-tests/tests/models/operations.rs`.
 
-use crate::sync::weaken::{Site, is_weak};
+use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering};
 
 /// The value of a free slot. A start time of zero is therefore stored as one.
@@ -77,7 +77,7 @@ impl Table {
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let start = start.max(FREE + 1);
         let slot = preferred & (self.slots.len() - 1);
-        if self.claim(slot, start) { Ticket(slot) } else { self.search(start) }
+        if self.claim(slot, start) { Ticket(slot) } else { self.claim_any(start) }
     }
 
     /// Claims any free slot, or counts the operation as untimed if there is none.
@@ -85,7 +85,7 @@ impl Table {
     /// The search begins at a hash of `start`, so that one thread's operations do not form a
     /// cluster that every search must scan.
     #[inline(never)]
-    fn search(&self, start: u64) -> Ticket {
+    fn claim_any(&self, start: u64) -> Ticket {
         // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
         // of the product are the best mixed.
         let first = start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40;
@@ -107,7 +107,7 @@ impl Table {
         if slot.load(Ordering::Relaxed) != FREE {
             return false;
         }
-        if is_weak(Site::OperationClaim) {
+        if is_weakened(Site::OperationClaim) {
             slot.store(start, Ordering::Relaxed);
             return true;
         }

@@ -29,10 +29,8 @@ pub fn value<T>(value: &T) {
 #[inline]
 pub fn shared<T: ?Sized>(value: &Arc<T>) {
     let counts_bytes = 2 * size_of::<usize>();
-    prefetch_bytes(
-        Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts_bytes),
-        counts_bytes + size_of_val(&**value),
-    );
+    let start = Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts_bytes);
+    prefetch_bytes(start, counts_bytes + size_of_val(&**value));
 }
 
 /// Prefetches the two reference counts of an `Arc`, which precede its value in memory.

@@ -5,7 +5,7 @@
 
 use crate::platform::thread::HAS_THREADS;
 use crate::platform::time::Instant;
-use crate::sync::weaken::{Site, is_weak};
+use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{ArcSwap, Condvar, Mutex};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -38,17 +38,17 @@ impl<T> Publisher<T> {
         self.latest.store(next);
         // Take the lock, so that a waiter that has checked the value but is not yet waiting is
         // still notified.
-        if !is_weak(Site::WakeLock) {
+        if !is_weakened(Site::WakeLock) {
             drop(self.wait_lock.lock().unwrap_or_else(PoisonError::into_inner));
         }
         self.published.notify_all();
     }
 
     /// Waits for a published value that satisfies `condition`, starting with the latest one.
-    /// Returns `None` if `limit` elapses first. On a target without threads, only the latest value
-    /// is checked, because nothing could publish another during the wait.
-    pub fn wait(&self, limit: Duration, mut condition: impl FnMut(&T) -> bool) -> Option<Arc<T>> {
-        let deadline = Instant::now().checked_add(limit);
+    /// Returns `None` if `timeout` elapses first. On a target without threads, only the latest
+    /// value is checked, because nothing could publish another during the wait.
+    pub fn wait(&self, timeout: Duration, mut condition: impl FnMut(&T) -> bool) -> Option<Arc<T>> {
+        let deadline = Instant::now().checked_add(timeout);
         loop {
             let latest = self.latest();
             // The lock is not held here, because the condition may be slow or may call `publish`.
@@ -58,7 +58,7 @@ impl<T> Publisher<T> {
             let mut guard = self.wait_lock.lock().unwrap_or_else(PoisonError::into_inner);
             loop {
                 let remaining =
-                    deadline.map_or(limit, |at| at.saturating_duration_since(Instant::now()));
+                    deadline.map_or(timeout, |end| end.saturating_duration_since(Instant::now()));
                 if remaining.is_zero() || !HAS_THREADS {
                     return None;
                 }
@@ -67,11 +67,8 @@ impl<T> Publisher<T> {
                 if !Arc::ptr_eq(&self.latest(), &latest) {
                     break;
                 }
-                guard = self
-                    .published
-                    .wait_timeout(guard, remaining)
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .0;
+                let result = self.published.wait_timeout(guard, remaining);
+                (guard, _) = result.unwrap_or_else(PoisonError::into_inner);
             }
         }
     }

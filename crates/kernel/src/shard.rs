@@ -3,25 +3,25 @@
 //! A shard outlives its thread and is reused by a later thread, so the list only grows, up to the
 //! largest number of threads that were alive at once.
 //!
-//! A shard has two buffers, called *banks*. Each bank has a *stamp*: [`FREE`], or the number of the
-//! epoch whose updates it holds. The thread stamps a free bank before writing to it, and the cut
-//! frees the bank after draining it. The [crate documentation](crate) defines epochs and cuts.
+//! A shard has two buffers. Each is stamped with [`FREE`], or with the number of the epoch whose
+//! updates it holds. The thread stamps a free buffer before writing to it, and the cut frees the
+//! buffer after draining it. The [crate documentation](crate) defines epochs and cuts.
 
 use crate::staging::Staging;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell_offset,
-    head_link_offset, mark_offset,
+    GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, SlotCounts, cell_offset,
+    descriptor_link_offset, mark_offset,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 
-/// The stamp of an empty bank.
+/// The stamp of an empty buffer.
 pub(crate) const FREE: u64 = 0;
-/// The stamp of an empty bank whose memory the cut is returning to the system.
+/// The stamp of an empty buffer whose memory the cut is returning to the system.
 pub(crate) const TRIMMING: u64 = u64::MAX;
 /// The owner ID of a shard that no thread owns.
 const NO_OWNER: u32 = 0;
@@ -31,16 +31,16 @@ const NO_OWNER: u32 = 0;
 pub(crate) struct Shard {
     pub(crate) arena: Arena,
     /// One word for each histogram, in which its sampled timers keep their state.
-    pub(crate) sampling: Cells,
+    pub(crate) sampling: ArenaPtr,
     /// The shard's position in the order of creation.
     pub(crate) index: usize,
     /// The next shard in the list, which was created just before this one.
     next: Option<&'static Shard>,
     owner: AtomicU32,
-    /// The stamp of each bank.
+    /// The stamp of each buffer.
     stamps: [AtomicU64; 2],
     /// The bytes of each journal that were made resident for the current owner.
-    prefaulted_journal: AtomicUsize,
+    prefaulted_journal_bytes: AtomicUsize,
     /// Whether the current owner has called `Slots::prepare_thread`, which keeps the shard's memory
     /// resident. Relaxed: a stale value affects only whether idle memory is released.
     is_prepared: AtomicBool,
@@ -48,14 +48,14 @@ pub(crate) struct Shard {
 }
 
 // SAFETY: all fields except `staging` are immutable or atomic. The shard's owner uses `staging`.
-// The cut touches only the large log of `staging`, and only while `Staging::loan` allows that. The
-// shard and the large log each pass between threads with release and acquire.
+// The cut touches only the large log of `staging`, and only while `Staging::large_state` allows
+// that. The shard and the large log each pass between threads with release and acquire.
 unsafe impl Sync for Shard {}
 
 impl Shard {
     /// The number of *columns*, which are arrays with one word for each slot. A shard needs only
     /// one, for [`Shard::sampling`].
-    pub(crate) const COLUMNS: Extent = Extent { scalars: 0, histograms: 1 };
+    pub(crate) const COLUMNS: SlotCounts = SlotCounts { scalars: 0, histograms: 1 };
 
     /// The ID of the thread that owns the shard, or zero.
     pub(crate) fn owner(&self) -> u32 {
@@ -73,63 +73,62 @@ impl Shard {
             && self.owner.compare_exchange(NO_OWNER, thread, acquire, Ordering::Relaxed).is_ok()
     }
 
-    /// Gives up ownership. The next thread that claims the shard continues in the same banks.
+    /// Gives up ownership. The next thread that claims the shard continues in the same buffers.
     pub(crate) fn release(&self) {
-        self.prefaulted_journal.store(0, Ordering::Relaxed);
+        self.prefaulted_journal_bytes.store(0, Ordering::Relaxed);
         self.is_prepared.store(false, Ordering::Relaxed);
         self.owner.store(NO_OWNER, order(Site::HandOver, Ordering::Release));
     }
 
-    pub(crate) fn stamp(&self, bank: usize) -> u64 {
-        self.stamps[bank].load(Ordering::Relaxed)
+    pub(crate) fn stamp(&self, buffer: usize) -> u64 {
+        self.stamps[buffer].load(Ordering::Relaxed)
     }
 
-    /// Stamps the bank with index `bank` if it is free. Returns `false` if it is not free.
-    pub(crate) fn take_bank(&self, bank: usize, stamp: u64) -> bool {
-        let acquire = order(Site::FreeBank, Ordering::Acquire);
-        self.stamps[bank].compare_exchange(FREE, stamp, acquire, Ordering::Relaxed).is_ok()
+    /// Stamps the buffer with index `buffer` if it is free. Returns `false` if it is not free.
+    pub(crate) fn take_buffer(&self, buffer: usize, stamp: u64) -> bool {
+        let acquire = order(Site::FreeBuffer, Ordering::Acquire);
+        self.stamps[buffer].compare_exchange(FREE, stamp, acquire, Ordering::Relaxed).is_ok()
     }
 
-    /// Marks a bank that the cut has emptied as free.
-    pub(crate) fn free_bank(&self, bank: usize) {
-        self.stamps[bank].store(FREE, order(Site::FreeBank, Ordering::Release));
+    /// Marks a buffer that the cut has emptied as free.
+    pub(crate) fn free_buffer(&self, buffer: usize) {
+        self.stamps[buffer].store(FREE, order(Site::FreeBuffer, Ordering::Release));
     }
 
-    /// Returns the index, 0 or 1, of one of this shard's banks.
-    pub(crate) fn index_of(&self, bank: Cells) -> usize {
-        usize::from(bank == self.arena.banks[1])
+    /// Returns the index, 0 or 1, of one of this shard's buffers.
+    pub(crate) fn index_of(&self, buffer: ArenaPtr) -> usize {
+        usize::from(buffer == self.arena.buffers[1])
     }
 
-    /// Makes the slots in `scalars` and the first `journal_bytes` of each journal (a bank's buffer
-    /// of histogram values) resident, so that the owner's updates do not cause page faults.
+    /// Makes the slots in `scalars` and the first `journal_bytes` of each journal resident, so that
+    /// the owner's updates do not cause page faults.
     pub(crate) fn prefault(&self, scalars: Range<usize>, journal_bytes: usize) {
-        let Range { start, end } = scalars.start..scalars.end.min(self.arena.opened_scalars());
-        let has_journal = self.arena.plan.has_journal && self.arena.opened_histograms() > 0;
+        let Range { start, end } = scalars.start..scalars.end.min(self.arena.committed_scalars());
+        let has_journal = self.arena.plan.has_journal && self.arena.committed_histograms() > 0;
         let journal_bytes = if has_journal { journal_bytes.min(JOURNAL_BYTES) } else { 0 };
-        let prefaulted = self.prefaulted_journal.fetch_max(journal_bytes, Ordering::Relaxed);
-        for bank in self.arena.banks {
+        let prefaulted = self.prefaulted_journal_bytes.fetch_max(journal_bytes, Ordering::Relaxed);
+        for buffer in self.arena.buffers {
             if start < end {
                 // The slots' dirty marks are single bytes, so round their range to whole words.
-                bank.prefault(mark_offset(start) / 8 * 8..mark_offset(end - 1) / 8 * 8 + 8);
-                bank.prefault(cell_offset(start)..cell_offset(end));
+                buffer.prefault(mark_offset(start) / 8 * 8..mark_offset(end - 1) / 8 * 8 + 8);
+                buffer.prefault(cell_offset(start)..cell_offset(end));
             }
-            bank.prefault(JOURNAL + prefaulted..JOURNAL + journal_bytes);
+            buffer.prefault(JOURNAL + prefaulted..JOURNAL + journal_bytes);
         }
     }
 
-    /// Makes the histogram storage of each bank resident: the first `bytes` bytes of the pool from
-    /// which buckets are allocated, and the links into that pool of the first `histograms` slots.
+    /// Makes the histogram storage of each buffer resident: the first `bytes` bytes of the pool
+    /// from which buckets are allocated, and the links into that pool of the first `histograms`
+    /// slots.
     ///
     /// Also marks the shard as prepared, so its memory is not released while the owner is alive.
     pub(crate) fn prefault_pools(&self, histograms: usize, bytes: usize) {
         self.is_prepared.store(true, Ordering::Relaxed);
         let start = self.arena.plan.pool_start();
-        for bank in self.arena.banks {
-            bank.prefault(
-                head_link_offset(0)
-                    ..head_link_offset(histograms.min(self.arena.opened_histograms())),
-            );
-            bank.prefault(start..start + bytes.min(self.arena.opened_pool_bytes()));
+        let histograms = histograms.min(self.arena.committed_histograms());
+        for buffer in self.arena.buffers {
+            buffer.prefault(descriptor_link_offset(0)..descriptor_link_offset(histograms));
+            buffer.prefault(start..start + bytes.min(self.arena.committed_pool_bytes()));
         }
     }
 
@@ -138,23 +137,24 @@ impl Shard {
     }
 
     /// The bytes at the start of each journal that should stay resident.
-    pub(crate) fn prefaulted_journal(&self) -> usize {
-        self.prefaulted_journal.load(Ordering::Relaxed)
+    pub(crate) fn prefaulted_journal_bytes(&self) -> usize {
+        self.prefaulted_journal_bytes.load(Ordering::Relaxed)
     }
 
     /// Empties and releases the shard, in a forked child.
     pub(crate) fn wipe(&self) {
         self.arena.wipe();
         self.staging.wipe();
-        (0..2).for_each(|bank| self.free_bank(bank));
+        self.free_buffer(0);
+        self.free_buffer(1);
         self.release();
     }
 }
 
-/// Sends all further updates of a bank to the slow path.
-pub(crate) fn close_gates(bank: Cells) {
+/// Sends all further updates of a buffer to the slow path.
+pub(crate) fn close_gates(buffer: ArenaPtr) {
     for gate in [SCALAR_GATE, GAUGE_GATE, HISTOGRAM_GATE] {
-        bank.store(gate, 0);
+        buffer.store(gate, 0);
     }
 }
 
@@ -177,7 +177,7 @@ impl Shards {
             next: None,
             owner: AtomicU32::new(thread),
             stamps: [FREE; 2].map(AtomicU64::new),
-            prefaulted_journal: AtomicUsize::new(0),
+            prefaulted_journal_bytes: AtomicUsize::new(0),
             is_prepared: AtomicBool::new(false),
         })?;
         loop {

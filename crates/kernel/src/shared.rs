@@ -1,14 +1,14 @@
-//! The storage that all threads share: the gauges, two banks for updates that do not fit in a
-//! shard, and some statistics. The [crate documentation](crate) defines banks, shards, epochs and
-//! cuts. A cut *flips* when it switches to the next epoch.
+//! The storage that all threads share: the gauges, two buffers for updates that do not fit in a
+//! shard, and some statistics. The [crate documentation](crate) describes the protocol and its
+//! terms.
 //!
-//! # Guests
+//! # Shardless writers
 //!
-//! A thread that cannot use a bank of its own is a *guest*: it has no shard, or it is a signal
-//! handler that interrupted an update. There is one count of guests for even epochs and one for odd
-//! epochs. A guest increments the count for its epoch's parity, passes a fence, and checks that the
-//! epoch has not changed. The cut flips, passes a fence, and waits for the old parity's count to
-//! reach zero. So either the guest sees the flip and tries again, or the cut waits for it.
+//! A writer cannot use a shard if its thread has none, or if it is a signal handler that
+//! interrupted an update. Such writers are counted, separately for even and odd epochs. A writer
+//! increments the count for its epoch's parity, passes a fence, and checks that the epoch has not
+//! changed. The cut flips, passes a fence, and waits for the old parity's count to reach zero. So
+//! either the writer sees the flip and tries again, or the cut waits for it.
 //!
 //! # Gauges
 //!
@@ -26,20 +26,20 @@
 //! Only a group must have all of its writes in one snapshot. So a group *amends* the saved value:
 //! it applies its change to that value too.
 
-use crate::bank::{Pool, buckets, scalars};
+use crate::buffer::{Pool, buckets, scalars};
 use crate::epoch::{EpochCell, parity};
 use crate::histogram::Shape;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
-use crate::storage::layout::{Extent, LINE};
-use crate::sync::weaken::{Site, is_weak, order};
+use crate::storage::layout::{SLOTS_PER_LINE, SlotCounts};
+use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU64, Ordering, fence};
 use crate::update::GaugeChange;
 
 /// A process-wide count of exceptional events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
-    /// Updates that went to a shared bank.
+    /// Updates that went to a shared buffer.
     OverflowRecords,
     /// Updates that went to a metric family's overflow series instead of a series of their own.
     OverflowSeries,
@@ -60,20 +60,20 @@ const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 const VERSIONS: usize = 4_096;
 
 /// Returns the word that stores a saved gauge, which is never zero. See [`UNSAVED`].
-fn encode(bits: u64) -> u64 {
+fn encode_saved(bits: u64) -> u64 {
     UNSAVED ^ if bits == UNSAVED { UNSAVED + 1 } else { bits }
 }
 
 /// Changes a gauge's word. The release ordering publishes any earlier save of the gauge.
 #[inline(always)]
-pub(crate) fn change_gauge(gauges: Cells, slot: usize, change: GaugeChange) {
+pub(crate) fn change_gauge(gauges: ArenaPtr, slot: usize, change: GaugeChange) {
     let word = gauges.word(8 * slot);
     match change {
         GaugeChange::Set(bits) => word.store(bits, Ordering::Release),
         GaugeChange::AddInteger(n) => _ = word.fetch_add(n, Ordering::AcqRel),
         GaugeChange::Add(_) => {
-            let _ =
-                word.fetch_update(Ordering::AcqRel, Ordering::Relaxed, |b| Some(change.apply(b)));
+            let apply = |bits| Some(change.apply(bits));
+            let _ = word.fetch_update(Ordering::AcqRel, Ordering::Relaxed, apply);
         }
     }
 }
@@ -82,7 +82,7 @@ pub(crate) fn change_gauge(gauges: Cells, slot: usize, change: GaugeChange) {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) arena: Arena,
-    pub(crate) gauges: Cells,
+    pub(crate) gauges: ArenaPtr,
     /// Indexed by [`Statistic`].
     statistics: [AtomicU64; 4],
 }
@@ -91,7 +91,7 @@ impl Shared {
     /// The number of *columns*, which are arrays with one word for each scalar slot. Column 0 holds
     /// the gauges, 1 and 2 their saved values for even and odd epochs, 3 the totals of counters,
     /// and 4 the versions of the totals.
-    pub(crate) const COLUMNS: Extent = Extent { scalars: 5, histograms: 0 };
+    pub(crate) const COLUMNS: SlotCounts = SlotCounts { scalars: 5, histograms: 0 };
 
     /// The index of the totals among the columns.
     pub(crate) const TOTALS: usize = 3;
@@ -112,46 +112,46 @@ impl Shared {
         self.statistics[statistic as usize].load(Ordering::Relaxed)
     }
 
-    /// The shared bank of an epoch.
+    /// The shared buffer of an epoch.
     #[inline]
-    pub(crate) fn bank(&self, epoch: u64) -> Cells {
-        self.arena.banks[parity(epoch)]
+    pub(crate) fn buffer(&self, epoch: u64) -> ArenaPtr {
+        self.arena.buffers[parity(epoch)]
     }
 
-    /// The pool of an epoch's shared bank, from which histogram buckets are allocated.
+    /// The pool of an epoch's shared buffer, from which histogram buckets are allocated.
     pub(crate) fn pool(&self, epoch: u64) -> Pool<'_> {
-        Pool { arena: &self.arena, bank: self.bank(epoch) }
+        Pool { arena: &self.arena, buffer: self.buffer(epoch) }
     }
 
     pub(crate) fn add(&self, epoch: u64, slot: usize, n: u64) {
-        if slot < self.arena.opened_scalars() {
+        if slot < self.arena.committed_scalars() {
             self.count(Statistic::OverflowRecords, 1);
-            scalars::add_shared(self.bank(epoch), slot, n);
+            scalars::add_shared(self.buffer(epoch), slot, n);
         }
     }
 
     pub(crate) fn add_float(&self, epoch: u64, slot: usize, value: f64) {
-        if slot < self.arena.opened_scalars() {
+        if slot < self.arena.committed_scalars() {
             self.count(Statistic::OverflowRecords, 1);
-            scalars::add_float_shared(self.bank(epoch), slot, value);
+            scalars::add_float_shared(self.buffer(epoch), slot, value);
         }
     }
 
     pub(crate) fn record(&self, epoch: u64, slot: usize, shape: Shape, value: u64, n: u64) {
-        if slot >= self.arena.opened_histograms() {
+        if slot >= self.arena.committed_histograms() {
             return;
         }
         self.count(Statistic::OverflowRecords, 1);
         loop {
-            let open_bytes = self.arena.opened_pool_bytes();
+            let committed_bytes = self.arena.committed_pool_bytes();
             if buckets::record_shared(self.pool(epoch), slot, shape, value, n) {
                 return;
             }
             // The writable part of the pool is full, so double it, add 1 MiB and try again. This is
-            // the only system call of an update, and a last resort: `Domain::open_slots` normally
+            // the only system call of an update, and a last resort: `Domain::commit_slots` normally
             // makes enough of the pool writable in advance.
-            let is_at_limit = open_bytes == self.arena.plan.pool_bytes;
-            if is_at_limit || !self.arena.open_pool(2 * open_bytes + (1 << 20)) {
+            let is_at_limit = committed_bytes == self.arena.plan.pool_bytes;
+            if is_at_limit || !self.arena.commit_pool(2 * committed_bytes + (1 << 20)) {
                 return self.count(Statistic::LostRecords, n);
             }
         }
@@ -159,24 +159,24 @@ impl Shared {
 
     /// The latest value of a gauge.
     pub(crate) fn gauge(&self, slot: usize) -> u64 {
-        if slot < self.arena.opened_scalars() { self.gauges.load(8 * slot) } else { 0 }
+        if slot < self.arena.committed_scalars() { self.gauges.load(8 * slot) } else { 0 }
     }
 
-    /// The total of a counter whose slot is open (writable), excluding the deltas that are still in
-    /// banks. Read by [`latest`](crate::cut::latest).
+    /// The total of a counter whose slot is committed, excluding the deltas that are still in
+    /// buffers. Read by [`latest`](crate::cut::latest).
     #[inline]
     pub(crate) fn total(&self, slot: usize) -> &AtomicU64 {
         self.arena.column(Shared::TOTALS).word(8 * slot)
     }
 
-    /// The sequence lock that protects the total of a counter whose slot is open; see
+    /// The sequence lock that protects the total of a counter whose slot is committed; see
     /// [`latest`](crate::cut::latest).
     ///
-    /// Each *line* of [`LINE`] adjacent slots has one version. Lines that are [`VERSIONS`] apart
-    /// share a version, so that the versions take little memory.
+    /// Each line of [`SLOTS_PER_LINE`] adjacent slots has one version. Lines that are [`VERSIONS`]
+    /// apart share a version, so that the versions take little memory.
     #[inline]
     pub(crate) fn version(&self, slot: usize) -> &AtomicU64 {
-        self.arena.column(Shared::TOTALS + 1).word(8 * (slot / LINE % VERSIONS))
+        self.arena.column(Shared::TOTALS + 1).word(8 * (slot / SLOTS_PER_LINE % VERSIONS))
     }
 
     /// The word that holds the value that a gauge had when `epoch` began, or zero if none is saved.
@@ -188,23 +188,24 @@ impl Shared {
     /// already.
     fn save(&self, epoch: u64, slot: usize) -> bool {
         let saved = self.saved(epoch, slot);
-        if saved.load(Ordering::Acquire) != 0 || is_weak(Site::SaveGauge) {
+        if saved.load(Ordering::Acquire) != 0 || is_weakened(Site::SaveGauge) {
             return false;
         }
         // Mark the gauge as changed, so that the next cut reads it and clears the saved value.
-        scalars::set_mark(self.bank(epoch), slot);
-        let value = encode(self.gauges.word(8 * slot).load(Ordering::Acquire));
+        scalars::set_mark(self.buffer(epoch), slot);
+        let value = encode_saved(self.gauges.word(8 * slot).load(Ordering::Acquire));
         saved.compare_exchange(0, value, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
 
-    /// Changes a gauge whose slot is open, for a thread that is inside the epoch numbered `epoch`.
-    /// `epoch_cell` holds the process's current epoch, which may be a later one.
+    /// Changes a gauge whose slot is committed, for a thread that is inside the epoch numbered
+    /// `epoch`. `epoch_cell` holds the process's current epoch, which may be a later one.
     ///
     /// A group sets `must_be_in_epoch`, because its change must be in the snapshot of `epoch`.
     /// Returns `false` if that cannot be guaranteed.
     pub(crate) fn change_gauge(
         &self,
-        (epoch_cell, epoch): (&EpochCell, u64),
+        epoch_cell: &EpochCell,
+        epoch: u64,
         slot: usize,
         change: GaugeChange,
         must_be_in_epoch: bool,
@@ -212,15 +213,16 @@ impl Shared {
         let epoch_before = epoch_cell.load();
         // During a cut, save the gauge first, except for an ungrouped update of an earlier epoch.
         // Saving would hide such an update from the cut that waits for it. Saving also marks the
-        // shared bank of the current epoch, so a guest that a cut has given up on would write that
-        // bank while the next cut drains it.
+        // shared buffer of the current epoch, so a shardless writer that a cut has given up on
+        // would write that buffer while the next cut drains it.
         if epoch_before.is_cutting() && (epoch_before.number() == epoch || must_be_in_epoch) {
             self.save(epoch_before.number(), slot);
         }
         change_gauge(self.gauges, slot, change);
-        if !must_be_in_epoch || is_weak(Site::AmendGauge) {
+        if !must_be_in_epoch || is_weakened(Site::AmendGauge) {
             return true;
         }
+
         fence(Ordering::SeqCst);
         let epoch_after = epoch_cell.load();
         // The saved value needs amending only if a running cut has flipped past `epoch`.
@@ -239,13 +241,13 @@ impl Shared {
                 return false;
             }
         }
-        let amend = |saved| Some(encode(change.apply(saved ^ UNSAVED)));
+        let amend = |saved| Some(encode_saved(change.apply(saved ^ UNSAVED)));
         let saved = self.saved(epoch_after.number(), slot);
         saved.fetch_update(Ordering::AcqRel, Ordering::Acquire, amend).is_ok()
     }
 
     /// The value that a gauge had at the end of `epoch`, for the cut that has just ended that
-    /// epoch. The gauge's slot must be open.
+    /// epoch. The gauge's slot must be committed.
     pub(crate) fn gauge_at_end(&self, epoch: u64, slot: usize) -> u64 {
         let latest = self.gauges.word(8 * slot).load(Ordering::Acquire);
         match self.saved(epoch + 1, slot).load(Ordering::Relaxed) {
@@ -263,17 +265,19 @@ impl Shared {
     /// Makes everything zero, in a forked child.
     pub(crate) fn wipe(&self) {
         self.arena.wipe();
-        self.statistics.iter().for_each(|count| count.store(0, Ordering::Relaxed));
+        for count in self.statistics.iter() {
+            count.store(0, Ordering::Relaxed);
+        }
     }
 }
 
-/// The number of guests that are inside an epoch, for each parity. The low 32 bits count updates,
-/// and the high 32 bits count open groups.
+/// The number of shardless writers that are inside an epoch, for each parity. The low 32 bits count
+/// updates, and the high 32 bits count open groups.
 #[derive(Debug)]
-pub(crate) struct Guests(pub(crate) [AtomicU64; 2]);
+pub(crate) struct ShardlessWriters(pub(crate) [AtomicU64; 2]);
 
-/// The kind of critical section that a thread enters. The value is the amount that a guest adds to
-/// the count in [`Guests`].
+/// The kind of critical section that a thread enters. The value is the amount that a shardless
+/// writer adds to the count in [`ShardlessWriters`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
 pub(crate) enum SectionKind {
@@ -281,31 +285,33 @@ pub(crate) enum SectionKind {
     Group = 1 << 32,
 }
 
-impl Guests {
+impl ShardlessWriters {
     /// Enters the current epoch and returns its number.
     pub(crate) fn enter(&self, cell: &EpochCell, section: SectionKind) -> u64 {
         loop {
             let epoch = cell.load().number();
             self.enter_unchecked(epoch, section);
             fence(Ordering::SeqCst);
-            if cell.load().number() == epoch || is_weak(Site::GuestRecheck) {
+            if cell.load().number() == epoch || is_weakened(Site::ShardlessRecheck) {
                 return epoch;
             }
             self.leave(epoch, section);
         }
     }
 
-    /// Counts a guest in `epoch`, without checking that the epoch is still current.
+    /// Counts a shardless writer in `epoch`, without checking that the epoch is still current.
     pub(crate) fn enter_unchecked(&self, epoch: u64, section: SectionKind) {
         self.0[parity(epoch)].fetch_add(section as u64, Ordering::Relaxed);
     }
 
     pub(crate) fn leave(&self, epoch: u64, section: SectionKind) {
-        self.0[parity(epoch)].fetch_sub(section as u64, order(Site::GuestLeave, Ordering::Release));
+        self.0[parity(epoch)]
+            .fetch_sub(section as u64, order(Site::ShardlessLeave, Ordering::Release));
     }
 
-    /// Returns `None` if no guest is inside an epoch with the parity of `epoch`. Otherwise returns
-    /// [`SectionKind::Group`] if any such guest has a group open, or else [`SectionKind::Update`].
+    /// Returns `None` if no shardless writer is inside an epoch with the parity of `epoch`.
+    /// Otherwise returns [`SectionKind::Group`] if any such shardless writer has a group open, or
+    /// else [`SectionKind::Update`].
     pub(crate) fn section_in_progress(&self, epoch: u64) -> Option<SectionKind> {
         match self.0[parity(epoch)].load(Ordering::Acquire) {
             0 => None,
@@ -314,8 +320,10 @@ impl Guests {
         }
     }
 
-    /// Clears the counts of the parent's guests, in a forked child.
+    /// Clears the counts of the parent's shardless writers, in a forked child.
     pub(crate) fn clear(&self) {
-        self.0.iter().for_each(|count| count.store(0, Ordering::Relaxed));
+        for count in self.0.iter() {
+            count.store(0, Ordering::Relaxed);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! How much address space is reserved for each thread's storage (its *shard*) and for the storage
+//! How much address space is reserved for each thread's storage (its shard) and for the storage
 //! that all threads share.
 
 use crate::limits::{ARENA_BYTES, MAX_SHARDS, SHARED_ARENA_BYTES};
@@ -7,19 +7,19 @@ use crate::platform::memory::address_space_limit;
 use crate::shard::Shard;
 use crate::shared::Shared;
 use crate::storage::arena::Plan;
-use crate::storage::layout::{Extent, POOL_UNIT};
+use crate::storage::layout::{POOL_UNIT, SlotCounts};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The smallest shard size that can be configured, in bytes. Such a shard has no room for histogram
-/// values.
+/// The smallest shard size that can be configured, in bytes. Such a shard has no space for
+/// histogram values.
 ///
 /// The address space that a shard reserves is still at least 8.4 MiB, because the parts of its
 /// buffers are at fixed offsets.
 pub const MIN_ARENA_BYTES: usize = 5_760 << 10;
 
-/// The smallest shard that has room for [`Extent::LARGE`].
+/// The smallest shard that has space for [`SlotCounts::LARGE`].
 const LARGE_BYTES: usize = 128 << 20;
-/// The smallest shard that has room for [`Extent::MEDIUM`]. It is also the maximum size once
+/// The smallest shard that has space for [`SlotCounts::MEDIUM`]. It is also the maximum size once
 /// [`LARGE_SHARDS`] shards exist.
 const MEDIUM_BYTES: usize = 32 << 20;
 /// The number of shards that may be larger than [`MEDIUM_BYTES`].
@@ -69,12 +69,12 @@ pub fn configure(bytes: Option<usize>, shards: usize) {
     SHARD_LIMIT.store(shards.min(MAX_SHARDS), Ordering::Relaxed);
 }
 
-/// The number of slots that a shard of `arena_bytes` has room for.
-fn capacity(arena_bytes: usize) -> Extent {
+/// The number of slots that a shard of `arena_bytes` has space for.
+fn capacity(arena_bytes: usize) -> SlotCounts {
     match arena_bytes {
-        LARGE_BYTES.. => Extent::LARGE,
-        MEDIUM_BYTES.. => Extent::MEDIUM,
-        _ => Extent::SMALL,
+        LARGE_BYTES.. => SlotCounts::LARGE,
+        MEDIUM_BYTES.. => SlotCounts::MEDIUM,
+        _ => SlotCounts::SMALL,
     }
 }
 
@@ -101,8 +101,8 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
     });
     let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
     // A small shard may have no space left for the pools of histogram buckets. Each of its two
-    // banks can then keep its pool in the unused space before the journal (see `Plan::gap_bytes`),
-    // using up to half of the bytes by which the shard exceeds the minimum.
+    // buffers can then keep its pool in the unused space before the journal (see
+    // `Plan::gap_bytes`), using up to half of the bytes by which the shard exceeds the minimum.
     let pool_in_gap = plan.gap_bytes().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
     Plan {
         pool_bytes: plan.pool_bytes.max(pool_in_gap),

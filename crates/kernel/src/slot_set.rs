@@ -4,7 +4,7 @@ use crate::limits::MAX_SCALARS;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The gauges whose values a forked child keeps.
-pub(crate) static INHERITED: SlotSet = SlotSet::new();
+pub(crate) static INHERITED_GAUGES: SlotSet = SlotSet::new();
 
 /// A bit set with one bit for each scalar slot.
 ///

@@ -8,14 +8,14 @@
 //! To *prepare* a thread is to give it storage and make that storage resident, so that its updates
 //! cause no page faults.
 
-use crate::bank::buckets::worst_case_bytes;
+use crate::buffer::buckets::worst_case_bytes;
 use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
 use crate::histogram::Shape;
-pub use crate::limits::MANY_HISTOGRAMS;
+use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
-use crate::storage::layout::{Extent, cell_offset};
+use crate::storage::layout::{SlotCounts, cell_offset};
 use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -26,8 +26,8 @@ use std::sync::atomic::Ordering;
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
 pub const NOWHERE: usize = 1;
-/// A registering thread makes this many bytes of its *journal*, the buffer of recorded histogram
-/// values, resident for each histogram. That is enough for 16 values.
+/// A registering thread makes this many bytes of its journal resident for each histogram. That is
+/// enough for 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
 /// The kind of metric that a slot stores.
@@ -69,7 +69,7 @@ pub enum Full {
 pub struct Slots {
     /// The number of slots that were ever allocated. The reserved histogram slots, [`SINK`] and
     /// [`NOWHERE`], are included once any other histogram has been allocated.
-    used: Extent,
+    used: SlotCounts,
     /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
     worst_case_pool_bytes: usize,
     /// The first slot of each free range, by class and length.
@@ -84,7 +84,7 @@ pub struct Slots {
 impl Slots {
     pub(crate) const fn new() -> Self {
         Slots {
-            used: Extent { scalars: SINK + 1, histograms: 0 },
+            used: SlotCounts { scalars: SINK + 1, histograms: 0 },
             worst_case_pool_bytes: 0,
             free: BTreeMap::new(),
             last_partition: None,
@@ -116,14 +116,16 @@ impl Slots {
         // should not pay for all the others.
         let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
         let scalars = if class == Class::Scalar { slot..slot + len } else { 0..0 };
-        prepare_thread().inspect(|shard| shard.prefault(scalars, journal_bytes));
+        if let Some(shard) = prepare_thread() {
+            shard.prefault(scalars, journal_bytes);
+        }
     }
 
-    /// Makes the scalars in `range` resident in the shared banks, so that [sparse
+    /// Makes the scalars in `range` resident in the shared buffers, so that [sparse
     /// updates](crate::record::apply_shared) cause no page faults.
     pub fn prepare_shared(&self, Range { slot, len, .. }: Range) {
-        for bank in domain().shared().into_iter().flat_map(|shared| shared.arena.banks) {
-            bank.prefault(cell_offset(slot)..cell_offset(slot + len));
+        for buffer in domain().shared().into_iter().flat_map(|shared| shared.arena.buffers) {
+            buffer.prefault(cell_offset(slot)..cell_offset(slot + len));
         }
     }
 
@@ -154,16 +156,15 @@ impl Slots {
 
     /// Allocates `len` slots that have never been used, and makes their memory writable.
     fn allot_new(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
-        let (plan, mut used, mut worst_case_pool_bytes) =
-            (shared.arena.plan, self.used, self.worst_case_pool_bytes);
+        let plan = shared.arena.plan;
+        let mut used = self.used;
+        let mut worst_case_pool_bytes = self.worst_case_pool_bytes;
         let slot = match class {
             Class::Scalar => {
                 let limit = plan.capacity.scalars;
                 if len > limit - used.scalars {
-                    return Err(Full::TooMany {
-                        what: "counters and gauges in the process",
-                        limit,
-                    });
+                    let what = "counters and gauges in the process";
+                    return Err(Full::TooMany { what, limit });
                 }
                 used.scalars += len;
                 self.used.scalars
@@ -175,7 +176,7 @@ impl Slots {
                     worst_case_pool_bytes = used.histograms * worst_case_bytes(Shape::new(1));
                 }
                 let slot = used.histograms;
-                // The shared pools must have room for every bucket, so that no value is lost when
+                // The shared pools must have space for every bucket, so that no value is lost when
                 // no aggregator runs.
                 let added_bytes = len.saturating_mul(worst_case_bytes(Shape::new(figures)));
                 worst_case_pool_bytes = worst_case_pool_bytes.saturating_add(added_bytes);
@@ -184,14 +185,17 @@ impl Slots {
                     return Err(Full::TooMany { what: "histograms in the process", limit: slot });
                 }
                 used.histograms += len;
-                (slot..used.histograms).for_each(|slot| domain().set_figures(slot, figures));
+                for slot in slot..used.histograms {
+                    domain().set_figures(slot, figures);
+                }
                 slot
             }
         };
-        if !domain().open_slots(shared, used, worst_case_pool_bytes) {
+        if !domain().commit_slots(shared, used, worst_case_pool_bytes) {
             return Err(Full::NoMemory);
         }
-        (self.used, self.worst_case_pool_bytes) = (used, worst_case_pool_bytes);
+        self.used = used;
+        self.worst_case_pool_bytes = worst_case_pool_bytes;
         self.wake_watchers();
         Ok(Range { class, slot, len })
     }
@@ -200,34 +204,37 @@ impl Slots {
     /// kept writable for every bucket of every histogram.
     pub fn prepare_thread(&mut self) -> Result<(), Full> {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
-        domain().opens_worst_case.store(true, Ordering::Relaxed);
+        domain().commits_worst_case.store(true, Ordering::Relaxed);
         self.wake_watchers();
-        let is_open = domain().open_slots(shared, self.used, self.worst_case_pool_bytes);
-        if is_open && let Some(shard) = prepare_thread() {
-            let histograms = self.used.histograms;
-            shard.prefault(0..self.used.scalars, usize::MAX);
-            shard.prefault_pools(histograms, busy_pool_bytes(histograms));
-            return Ok(());
+        if !domain().commit_slots(shared, self.used, self.worst_case_pool_bytes) {
+            return Err(Full::NoMemory);
         }
-        match crate::sizes::max_shards() {
-            limit if is_open && domain().shards.len() >= limit => {
-                Err(Full::TooMany { what: "recording threads", limit })
+
+        let Some(shard) = prepare_thread() else {
+            let limit = crate::sizes::max_shards();
+            if domain().shards.len() >= limit {
+                return Err(Full::TooMany { what: "recording threads", limit });
             }
-            _ => Err(Full::NoMemory),
-        }
+            return Err(Full::NoMemory);
+        };
+        shard.prefault(0..self.used.scalars, usize::MAX);
+        shard.prefault_pools(self.used.histograms, busy_pool_bytes(self.used.histograms));
+        Ok(())
     }
 
     /// Whether the journals should be read between cuts even while few values arrive, so that a
     /// sudden burst does not fill them. This is the case if there are at least [`MANY_HISTOGRAMS`].
     /// After a call of [`Slots::prepare_thread`], a single histogram is enough.
     pub fn needs_polls(&self) -> bool {
-        let is_prepared = domain().opens_worst_case.load(Ordering::Relaxed);
+        let is_prepared = domain().commits_worst_case.load(Ordering::Relaxed);
         self.used.histograms >= if is_prepared { 1 } else { MANY_HISTOGRAMS }
     }
 
     fn wake_watchers(&mut self) {
         if self.needs_polls() {
-            self.watchers.drain(..).filter_map(|wake| wake.upgrade()).for_each(|wake| wake());
+            for wake in self.watchers.drain(..).filter_map(|wake| wake.upgrade()) {
+                wake();
+            }
         }
     }
 
@@ -265,7 +272,8 @@ impl Slots {
             while remaining > 0 {
                 let piece = remaining.min(len);
                 self.free.entry((class, piece)).or_default().push(slot);
-                (slot, remaining) = (slot + piece, remaining - piece);
+                slot += piece;
+                remaining -= piece;
             }
         }
     }

@@ -39,16 +39,15 @@
 //! no free record is dropped, and counted as missed. The models are in
 //! `loom-tests/tests/models/slowest.rs`.
 
-use crate::sync::weaken::{Site, is_weak, order};
+use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU64, Ordering};
-use std::ops::Deref;
 
 /// A rank and the floor each hold a duration above this many low bits. The low bits of a rank hold
 /// a record's index, and the low bits of the floor hold the interval's number.
 const LOW_BITS: u32 = 16;
 const LOW_MASK: u64 = (1 << LOW_BITS) - 1;
-/// About 78 hours, in nanoseconds. Longer durations are clamped to this, and so rank as equal.
-const MAX_DURATION: u64 = u64::MAX >> LOW_BITS;
+/// About 78 hours. Longer durations are clamped to this, and so rank as equal.
+const MAX_DURATION_NANOS: u64 = u64::MAX >> LOW_BITS;
 /// The value of a rank that holds no operation.
 const EMPTY: u64 = 0;
 
@@ -56,15 +55,6 @@ const EMPTY: u64 = 0;
 #[derive(Debug)]
 #[repr(align(64))]
 struct Padded(AtomicU64);
-
-impl Deref for Padded {
-    type Target = AtomicU64;
-
-    #[inline(always)]
-    fn deref(&self) -> &AtomicU64 {
-        &self.0
-    }
-}
 
 /// The slowest operations since the last [`Table::take`], each described by `WORDS` words.
 #[derive(Debug)]
@@ -101,7 +91,7 @@ impl<const WORDS: usize> Table<WORDS> {
     pub fn admits(&self, duration: u64) -> bool {
         // Relaxed: no other memory is read on the basis of this load. Coherence ensures that an
         // offer that happens after a take sees that the floor was reset.
-        duration > self.floor.load(Ordering::Relaxed) >> LOW_BITS
+        duration > self.floor.0.load(Ordering::Relaxed) >> LOW_BITS
     }
 
     /// Keeps the operation that `describe` returns if it is among the slowest. An operation of zero
@@ -109,7 +99,7 @@ impl<const WORDS: usize> Table<WORDS> {
     #[inline(always)]
     pub fn offer(&self, duration: u64, describe: impl FnOnce() -> [u64; WORDS]) {
         if self.admits(duration) {
-            self.insert(duration.min(MAX_DURATION), describe());
+            self.insert(duration.min(MAX_DURATION_NANOS), describe());
         }
     }
 
@@ -180,13 +170,13 @@ impl<const WORDS: usize> Table<WORDS> {
     fn raise_floor(&self) {
         // Acquire, pairs with the reset in `take`: the scan sees no rank from an interval before
         // this floor's interval.
-        let floor = self.floor.load(Ordering::Acquire);
+        let floor = self.floor.0.load(Ordering::Acquire);
         let raised = self.lowest().1 & !LOW_MASK | floor & LOW_MASK;
         if raised > floor {
             // Relaxed: a read-modify-write continues the reset's release sequence. A failure leaves
             // the floor too low, which is safe.
             let _ =
-                self.floor.compare_exchange(floor, raised, Ordering::Relaxed, Ordering::Relaxed);
+                self.floor.0.compare_exchange(floor, raised, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 
@@ -205,11 +195,11 @@ impl<const WORDS: usize> Table<WORDS> {
             }
         }
         // Relaxed: only `take` changes the interval's number.
-        let interval = self.floor.load(Ordering::Relaxed) & LOW_MASK;
+        let interval = self.floor.0.load(Ordering::Relaxed) & LOW_MASK;
         let next =
-            if is_weak(Site::SlowestInterval) { interval } else { (interval + 1) & LOW_MASK };
+            if is_weakened(Site::SlowestInterval) { interval } else { (interval + 1) & LOW_MASK };
         // Release, pairs with `raise_floor`.
-        self.floor.swap(next, Ordering::Release);
+        self.floor.0.swap(next, Ordering::Release);
         // Relaxed: see `insert`.
         self.missed.swap(0, Ordering::Relaxed)
     }

@@ -3,22 +3,22 @@
 //! A group is *staged* if it opens during a cut; see the [crate documentation](crate).
 //!
 //! Each shard has a small [`Log`]. A group that outgrows the small log moves to a large log. An
-//! update must not allocate memory, so the cut allocates the large log on request and *lends* it to
-//! the shard. The first large group of a thread therefore cannot be staged. It requests the large
-//! log and writes its bank directly, which can make the cut switch epochs once more. The cut takes
-//! back a large log that has not been used for [`MAX_IDLE_CUTS`] cuts.
+//! update must not allocate memory, so the cut allocates the large log on request. The first large
+//! group of a thread therefore cannot be staged. It requests the large log and writes its buffer
+//! directly, which can make the cut switch epochs once more. The cut frees a large log that has not
+//! been used for [`MAX_IDLE_CUTS`] cuts.
 
 mod log;
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests;
 
 use crate::limits::MAX_STAGED_UPDATES;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::arena::Arena;
-use crate::sync::weaken::{Site, is_weak};
+use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU64, Ordering};
 use crate::update::{GaugeChange, Update};
-use log::{LONGEST_ENTRY, Log};
+use log::{Log, MAX_ENTRY_WORDS};
 use std::cell::Cell;
 
 /// Loom models use tiny logs, so that they can fill them.
@@ -29,14 +29,14 @@ const IS_LOOM: bool = cfg!(tachometer_loom);
 const SMALL_INDEX: usize = if IS_LOOM { 1 } else { 512 };
 const SMALL_WORDS: usize = SMALL_INDEX + if IS_LOOM { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
-const LARGE_WORDS: usize = LARGE_INDEX + LONGEST_ENTRY * MAX_STAGED_UPDATES;
+const LARGE_WORDS: usize = LARGE_INDEX + MAX_ENTRY_WORDS * MAX_STAGED_UPDATES;
 
-// The states of `Staging::loan`. The large log is `ABSENT`, `WANTED` by the owner, or `IN_USE`. A
-// value from 1 to `MAX_IDLE_CUTS` means that the large log is lent but empty, and is reclaimed
-// after that many more cuts.
+// The states of `Staging::large_state`. The large log is `ABSENT`, `REQUESTED` by the owner, or
+// `IN_USE`. A value from 1 to `MAX_IDLE_CUTS` means that the large log is allocated but empty, and
+// is freed after that many more cuts.
 const ABSENT: u64 = 0;
 pub(crate) const MAX_IDLE_CUTS: u64 = if IS_LOOM { 2 } else { 16 };
-const WANTED: u64 = u64::MAX - 1;
+const REQUESTED: u64 = u64::MAX - 1;
 const IN_USE: u64 = u64::MAX;
 
 /// The staging area of a shard. Unless documented otherwise, only the shard's owner calls these
@@ -45,10 +45,11 @@ const IN_USE: u64 = u64::MAX;
 pub(crate) struct Staging {
     small: Log,
     /// The reserved memory of the large log, and the log itself. The owner may access this field
-    /// while `loan` is [`IN_USE`]. The cut may access it while `loan` is [`ABSENT`] or [`WANTED`].
-    large: Cell<Option<(Cells, Log)>>,
+    /// while `large_state` is [`IN_USE`]. The cut may access it while `large_state` is [`ABSENT`]
+    /// or [`REQUESTED`].
+    large: Cell<Option<(ArenaPtr, Log)>>,
     /// The state of the large log.
-    loan: AtomicU64,
+    large_state: AtomicU64,
     /// The log that holds the updates.
     current: Cell<Log>,
 }
@@ -56,8 +57,8 @@ pub(crate) struct Staging {
 impl Staging {
     pub(crate) fn new(arena: &Arena) -> Staging {
         let small = Log::new(arena.scratch::<SMALL_WORDS>(), SMALL_INDEX);
-        let (large, loan) = (Cell::new(None), AtomicU64::new(ABSENT));
-        Staging { small, large, loan, current: Cell::new(small) }
+        let large_state = AtomicU64::new(ABSENT);
+        Staging { small, large: Cell::new(None), large_state, current: Cell::new(small) }
     }
 
     /// Stages an update, in amortized constant time. Returns `false` if the log is full.
@@ -72,14 +73,15 @@ impl Staging {
     /// requests it and returns `false`.
     #[cold]
     fn move_to_large_log(&self, log: &mut Log) -> bool {
-        let claim_or_request = |loan| match loan {
-            ABSENT => Some(WANTED),
+        let claim_or_request = |large_state| match large_state {
+            ABSENT => Some(REQUESTED),
             1..=MAX_IDLE_CUTS => Some(IN_USE),
             _ => None,
         };
-        // Acquire: pairs with the release in `lend`.
-        let loan = self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, claim_or_request);
-        let Ok(1..=MAX_IDLE_CUTS) = loan else { return false };
+        // Acquire: pairs with the release in `allocate_if_requested`.
+        let large_state =
+            self.large_state.fetch_update(Ordering::Acquire, Ordering::Relaxed, claim_or_request);
+        let Ok(1..=MAX_IDLE_CUTS) = large_state else { return false };
         let Some((_, mut large)) = self.large.get() else { return false };
         log.drain(|update| {
             let is_pushed = large.push(update);
@@ -95,7 +97,7 @@ impl Staging {
         log.drain(each);
         if !log.shares_memory_with(self.small) {
             // Release: pairs with the acquire in `trim`.
-            self.loan.store(MAX_IDLE_CUTS, Ordering::Release);
+            self.large_state.store(MAX_IDLE_CUTS, Ordering::Release);
         }
     }
 
@@ -111,19 +113,20 @@ impl Staging {
 
     /// Provides the large log if a group has requested it and the system has the memory. Only the
     /// cut calls this.
-    pub(crate) fn lend(&self) {
-        // Relaxed: the owner has not accessed the large log since a cut last took it back, so there
+    pub(crate) fn allocate_if_requested(&self) {
+        // Relaxed: the owner has not accessed the large log since a cut last freed it, so there
         // are no writes to acquire.
-        if self.loan.load(Ordering::Relaxed) != WANTED || is_weak(Site::LendStaging) {
+        if self.large_state.load(Ordering::Relaxed) != REQUESTED || is_weakened(Site::LargeStaging)
+        {
             return;
         }
-        let Some(memory) = Cells::reserve(8 * LARGE_WORDS) else { return };
-        if !memory.open(0..8 * LARGE_WORDS) {
+        let Some(memory) = ArenaPtr::reserve(8 * LARGE_WORDS) else { return };
+        if !memory.commit(0..8 * LARGE_WORDS) {
             return memory.unreserve(8 * LARGE_WORDS);
         }
         self.large.set(Some((memory, Log::new(memory.scratch(0, LARGE_WORDS), LARGE_INDEX))));
         // Release: pairs with the acquire in `move_to_large_log`.
-        self.loan.store(MAX_IDLE_CUTS, Ordering::Release);
+        self.large_state.store(MAX_IDLE_CUTS, Ordering::Release);
     }
 
     /// Advances the idle countdown by one cut, and frees the large log if it has been idle for long
@@ -133,10 +136,11 @@ impl Staging {
         if cfg!(tachometer_portable) {
             return;
         }
-        let count_down = |loan| (1..=MAX_IDLE_CUTS).contains(&loan).then(|| loan - 1);
+        let count_down =
+            |large_state| (1..=MAX_IDLE_CUTS).contains(&large_state).then(|| large_state - 1);
         // `Ok(1)` means that the countdown has just reached `ABSENT`.
         // Acquire: pairs with the release in `drain`.
-        if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, count_down) == Ok(1)
+        if self.large_state.fetch_update(Ordering::Acquire, Ordering::Relaxed, count_down) == Ok(1)
             && let Some((memory, _)) = self.large.take()
         {
             memory.unreserve(8 * LARGE_WORDS);
@@ -150,6 +154,6 @@ impl Staging {
         self.small.wipe();
         let large = self.large.get().inspect(|(_, large)| large.wipe());
         // Relaxed: the child has one thread.
-        self.loan.store(large.map_or(ABSENT, |_| MAX_IDLE_CUTS), Ordering::Relaxed);
+        self.large_state.store(large.map_or(ABSENT, |_| MAX_IDLE_CUTS), Ordering::Relaxed);
     }
 }

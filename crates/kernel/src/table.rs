@@ -115,7 +115,7 @@ impl<V: Hashed> Table<V> {
 
     /// Finds an entry, under the mutex.
     pub fn find(&self, hash: u64, is_match: impl Fn(&V) -> bool) -> Option<Arc<V>> {
-        let _used = lock(&self.used);
+        let _guard = lock(&self.used);
         let (_, entry) = self.search(hash, is_match)?;
         // SAFETY: the array owns a reference, and keeps it while the mutex is held.
         Some(unsafe { share(entry) })
@@ -123,7 +123,7 @@ impl<V: Hashed> Table<V> {
 
     /// Returns all entries, in no particular order.
     pub fn to_vec(&self) -> Vec<Arc<V>> {
-        let _used = lock(&self.used);
+        let _guard = lock(&self.used);
         // SAFETY: the array owns a reference to each, and keeps it while the mutex is held.
         self.entries().map(|entry| unsafe { share(entry) }).collect()
     }
@@ -144,9 +144,11 @@ impl<V: Hashed> Table<V> {
     /// Moves the entries to a new array of `len` elements. The caller must hold the mutex.
     fn rebuild(&self, len: usize) {
         let array: Array<V> = (0..len).map(|_| AtomicPtr::new(null_mut())).collect();
-        // SAFETY: the current array owns a reference to each entry, and keeps it while the mutex is
-        // held.
-        self.entries().for_each(|entry| store_entry(&array, unsafe { &*entry }.hash(), entry));
+        for entry in self.entries() {
+            // SAFETY: the current array owns a reference to each entry, and keeps it while the
+            // mutex is held.
+            store_entry(&array, unsafe { &*entry }.hash(), entry);
+        }
         let old = self.array.swap(Box::into_raw(Box::new(array)), Ordering::Release);
         if !old.is_null() {
             drop_later(Box::new(OldArray(old)));
@@ -155,7 +157,7 @@ impl<V: Hashed> Table<V> {
 
     /// Removes an entry, if the table has it.
     pub fn remove(&self, entry: &V) {
-        let _used = lock(&self.used);
+        let _guard = lock(&self.used);
         if let Some((element, pointer)) =
             self.search(entry.hash(), |other| std::ptr::eq(other, entry))
         {
@@ -203,9 +205,11 @@ impl<V> Drop for OldArray<V> {
 
 impl<V> Drop for Table<V> {
     fn drop(&mut self) {
-        // SAFETY: no reader is left, because readers borrow the table. The array owns these
-        // references.
-        self.entries().for_each(|entry| drop(unsafe { Arc::from_raw(entry) }));
+        for entry in self.entries() {
+            // SAFETY: no reader is left, because readers borrow the table. The array owns this
+            // reference.
+            drop(unsafe { Arc::from_raw(entry) });
+        }
         let array = self.array.load(Ordering::Relaxed);
         if !array.is_null() {
             drop(OldArray(array));

@@ -1,6 +1,6 @@
-//! The description of one update, which is the input of the general (slow) recording path.
+//! The description of one update, which is the input of the slow recording path.
 
-pub use crate::bank::exemplars::Traced;
+pub use crate::buffer::exemplars::Traced;
 
 /// An update of one series, which is identified by its [slot](crate::slots).
 #[derive(Clone, Copy, Debug, PartialEq)]

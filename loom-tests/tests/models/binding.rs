@@ -1,19 +1,19 @@
 //! A `static` handle is registered by one thread while another records through it.
 //!
-//! Registration allocates the series' *slot*, its index in each thread's storage (its *shard*), and
-//! *opens* the slot by making its memory writable. It then publishes the slot in the handle's
-//! [`Binding`]. A *guest* is a thread without a shard, which records in shared storage instead.
+//! Registration allocates the series' slot, and commits the slot's memory in each thread's shard.
+//! It then publishes the slot in the handle's [`Binding`].
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Histogram, SetGauge};
-use loom_tests::Start::{self, Cold, Guest, Warm};
+use loom_tests::Start::{self, Cold, Shardless, Warm};
 use loom_tests::{JOURNAL, Process, Series, Thread, assert_reachable};
 use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::record::gauge;
 
 /// A thread that sees the published slot must be able to record in it. This is the first
-/// registration, so it also creates the shared storage, and opens the slot in the existing shards.
+/// registration, so it also creates the shared storage, and commits the slot in the existing
+/// shards.
 fn first_use(kind: Kind, start: Start) {
     let (mut process, []) = Process::new(JOURNAL, []);
     let thread = Thread::new(&mut process, start);
@@ -21,7 +21,7 @@ fn first_use(kind: Kind, start: Start) {
     let handle = binding.clone();
     let thread = thread.spawn(move || {
         if start == Cold {
-            // The thread's shard is created while the slot is being opened.
+            // The thread's shard is created while the slot is being committed.
             drop(tachometer_kernel::record::Access::enter());
         }
         let route = handle.load();
@@ -34,10 +34,10 @@ fn first_use(kind: Kind, start: Start) {
     binding.publish(Route::new(series.slot as usize, 0));
     let has_recorded = thread.join().unwrap();
     assert_reachable("the thread sees the slot", has_recorded);
-    if start != Guest {
+    if start != Shardless {
         // A thread with a shard must not have fallen back to the shared storage.
         let overflow = tachometer_kernel::statistic(tachometer_kernel::Statistic::OverflowRecords);
-        assert_eq!(overflow, 0, "the slot is not open in the shard");
+        assert_eq!(overflow, 0, "the slot is not committed in the shard");
     }
     process.assert_totals(&[(series, has_recorded.into())]);
 }
@@ -65,7 +65,7 @@ fn read_gauge() {
 models! {
     a_counter_is_usable_in_an_older_shard: 3, first_use(Counter, Warm);
     a_histogram_is_usable_in_a_new_shard: 3, first_use(Histogram, Cold);
-    a_gauge_is_usable_by_a_guest: 3, first_use(SetGauge, Guest);
+    a_gauge_is_usable_by_a_shardless_writer: 3, first_use(SetGauge, Shardless);
     a_reader_sees_the_registered_gauge: 3, read_gauge();
 }
 

@@ -1,12 +1,11 @@
 //! Checks claim 3 of `tachometer_kernel`: a cut that contains an update also contains every update
 //! that happened before it, on any thread.
 //!
-//! A *cut* adds what all threads have recorded to the totals, and starts a new *epoch*. A thread
-//! records in its own *shard*, unless it is a *guest*, which records in shared storage.
+//! A *cut* adds what all threads have recorded to the totals, and starts a new epoch.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
-use loom_tests::Start::{self, Cold, Guest, Idle, Warm};
+use loom_tests::Start::{self, Cold, Idle, Shardless, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, finish};
 
 /// A leader counts a commit and sends a message. A follower that receives the message counts the
@@ -39,7 +38,7 @@ fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
 /// cut that contains the counter's increment must also contain the first thread's gauge change.
 fn late_gauge(start: Start) {
     let (mut process, [gauge, applied]) = Process::new(SCALARS, [Gauge, Counter]);
-    let [late, other] = [start, Guest].map(|start| Thread::new(&mut process, start));
+    let [late, other] = [start, Shardless].map(|start| Thread::new(&mut process, start));
     let late = late.spawn(move || {
         gauge.increment();
         applied.increment();
@@ -55,8 +54,9 @@ fn late_gauge(start: Start) {
 /// updates.
 fn alternating(kinds: [Kind; 2], start: Start) {
     let (mut process, [first, second]) = Process::new(SCALARS, kinds);
-    let thread = Thread::new(&mut process, start)
-        .spawn(move || [first, second, first, second].into_iter().for_each(|s| s.increment()));
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        [first, second, first, second].into_iter().for_each(|series| series.increment())
+    });
     for _ in 0..2 {
         process.cut();
         let (first, second) = (process.value(first), process.value(second));
@@ -71,18 +71,20 @@ models! {
     counters_keep_their_order: 2, commit_and_apply([Counter, Counter], [Warm, Warm]);
     slow_then_fast_path_keep_their_order: 2, commit_and_apply([Counter, Counter], [Idle, Warm]);
     fast_then_slow_path_keep_their_order: 2, commit_and_apply([Counter, Counter], [Warm, Idle]);
-    guest_then_shard_keep_their_order: 2, commit_and_apply([Counter, Counter], [Guest, Warm]);
-    shard_then_guest_keep_their_order: 2, commit_and_apply([Counter, Counter], [Warm, Guest]);
+    shardless_writer_then_shard_keep_their_order:
+        2, commit_and_apply([Counter, Counter], [Shardless, Warm]);
+    shard_then_shardless_writer_keep_their_order:
+        2, commit_and_apply([Counter, Counter], [Warm, Shardless]);
     new_shards_keep_their_order: 2, commit_and_apply([Counter, Counter], [Cold, Cold]);
     histograms_keep_their_order: 2, commit_and_apply([Histogram, Histogram], [Warm, Warm]);
     gauges_keep_their_order: 2, commit_and_apply([SetGauge, SetGauge], [Warm, Warm]);
     gauge_then_counter_keep_their_order: 2, commit_and_apply([Gauge, Counter], [Warm, Warm]);
     counter_then_gauge_keep_their_order: 2, commit_and_apply([Counter, Gauge], [Warm, Warm]);
-    histogram_then_gauge_of_a_guest_keep_their_order:
-        2, commit_and_apply([Histogram, SetGauge], [Warm, Guest]);
+    histogram_then_gauge_of_a_shardless_writer_keep_their_order:
+        2, commit_and_apply([Histogram, SetGauge], [Warm, Shardless]);
     saving_a_gauge_keeps_the_order: 1, late_gauge(Warm);
     a_cut_has_a_prefix_of_one_thread: 1, alternating([Gauge, Counter], Warm);
-    a_cut_has_a_prefix_of_one_guest: 1, alternating([Gauge, Counter], Guest);
+    a_cut_has_a_prefix_of_one_shardless_writer: 1, alternating([Gauge, Counter], Shardless);
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of

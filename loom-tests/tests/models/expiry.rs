@@ -3,12 +3,12 @@
 //!
 //! A *slot* is the index of a series in the recording buffers. A *cut* adds what all threads have
 //! recorded to the totals, and frees the slots that were *retired* before it. A *staged* group of
-//! updates holds them back until it closes. A *guest* is a thread without a buffer of its own.
+//! updates holds them back until it closes.
 
 use crate::{RACE, models, mutation_tests};
 use loom::cell::UnsafeCell;
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
-use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
@@ -18,23 +18,23 @@ use tachometer_kernel::table::{Hashed, Table};
 
 /// An entry of the table. All entries have the same hash. Loom reports any race on `series`, which
 /// is `None` once the entry has been freed.
-struct Labelled {
+struct TableEntry {
     key: u8,
     series: UnsafeCell<Option<Series>>,
 }
 
 // SAFETY: loom runs one thread at a time, and fails the model on a race.
-unsafe impl Sync for Labelled {}
+unsafe impl Sync for TableEntry {}
 
-impl Hashed for Labelled {
+impl Hashed for TableEntry {
     fn hash(&self) -> u64 {
         0
     }
 }
 
-impl Labelled {
-    fn new(key: u8, series: Series) -> Arc<Labelled> {
-        Arc::new(Labelled { key, series: UnsafeCell::new(Some(series)) })
+impl TableEntry {
+    fn new(key: u8, series: Series) -> Arc<TableEntry> {
+        Arc::new(TableEntry { key, series: UnsafeCell::new(Some(series)) })
     }
 
     fn series(&self) -> Series {
@@ -51,8 +51,8 @@ impl Labelled {
 
 /// Increments the series with `key`, by the fast path if possible. Returns `false` if the table
 /// does not have the key.
-fn increment(table: &Table<Labelled>, key: u8) -> bool {
-    let is_match = |labelled: &Labelled| labelled.key == key;
+fn increment(table: &Table<TableEntry>, key: u8) -> bool {
+    let is_match = |entry: &TableEntry| entry.key == key;
     if let Some(entry) = Entry::try_enter()
         && table
             .get(&entry, 0, is_match)
@@ -69,12 +69,12 @@ fn increment(table: &Table<Labelled>, key: u8) -> bool {
 fn table_grows() {
     let (mut process, [old, new]) = Process::new(SCALARS, [Counter; 2]);
     let table = Arc::new(Table::new());
-    table.insert(Labelled::new(0, old));
+    table.insert(TableEntry::new(0, old));
     let reader = table.clone();
     let thread =
         Thread::new(&mut process, Warm).spawn(move || [1, 0].map(|key| increment(&reader, key)));
-    table.insert(Labelled::new(1, new));
-    table.insert(Labelled::new(2, new));
+    table.insert(TableEntry::new(1, new));
+    table.insert(TableEntry::new(2, new));
     process.cut();
     let [has_new, has_old] = finish(thread);
     assert!(has_old, "an entry was not found");
@@ -88,12 +88,11 @@ fn table_grows() {
 fn slot_is_reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> Cut) {
     let (mut process, [old]) = Process::new(SCALARS, [kind]);
     let table = Arc::new(Table::new());
-    let entry = Labelled::new(0, old);
+    let entry = TableEntry::new(0, old);
     table.insert(entry.clone());
     let reader = table.clone();
-    let thread = Thread::new(&mut process, start).spawn(move || match is_grouped {
-        true => group(|_| increment(&reader, 0)),
-        false => increment(&reader, 0),
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        if is_grouped { group(|_| increment(&reader, 0)) } else { increment(&reader, 0) }
     });
     if is_grouped {
         // The group can open during this extra cut, and is then staged.
@@ -134,14 +133,15 @@ models! {
     a_reused_counter_starts_empty: 2, slot_is_reused(Counter, Warm, false, Process::cut);
     a_reused_gauge_starts_empty: 2, slot_is_reused(Gauge, Warm, false, Process::cut);
     a_reused_histogram_starts_empty: 2, slot_is_reused(Histogram, Warm, false, Process::cut);
-    a_guest_cannot_update_a_reused_gauge: 2, slot_is_reused(Gauge, Guest, false, Process::cut);
+    a_shardless_writer_cannot_update_a_reused_gauge:
+        2, slot_is_reused(Gauge, Shardless, false, Process::cut);
     a_group_cannot_update_a_reused_slot: 1, slot_is_reused(Counter, Warm, true, Process::cut);
     a_staged_group_cannot_update_a_reused_counter: 3, slot_is_reused_after_staging(Counter);
     a_staged_group_cannot_update_a_reused_gauge: 3, slot_is_reused_after_staging(Gauge);
     a_stuck_group_prevents_reuse:
         1, slot_is_reused(Counter, Warm, true, Process::cut_without_waiting);
-    a_stuck_guest_prevents_reuse:
-        2, slot_is_reused(Counter, Guest, true, Process::cut_without_waiting);
+    a_stuck_shardless_writer_prevents_reuse:
+        2, slot_is_reused(Counter, Shardless, true, Process::cut_without_waiting);
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of

@@ -1,16 +1,15 @@
 //! Checks claim 5 of `tachometer_kernel`: a complete cut contains all of a group of updates or none
 //! of it.
 //!
-//! A *cut* adds what all threads have recorded to the totals. It *flips* to a new epoch, and flips
+//! A *cut* adds what all threads have recorded to the totals. It flips to a new epoch, and flips
 //! again if that *tore* a group, which means that the group wrote in both epochs. A group that
 //! opens during a cut is *staged*: its updates are held in a log until it closes. A staged group
-//! that is still open at the last flip is *deferred* to the next cut. A *guest* is a thread without
-//! a buffer of its own.
+//! that is still open at the last flip is *deferred* to the next cut.
 
 use crate::{RACE, models, mutation_tests};
 use loom::thread::yield_now;
 use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
-use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use tachometer_kernel::model::{Settings, during_empty_cut};
 use tachometer_kernel::record::{GaugeChange, Group, Update, is_staging};
@@ -43,7 +42,9 @@ fn plain<const N: usize>(series: [Series; N]) {
 /// Like `plain`, and checks that some execution stages the group.
 fn staged(series: [Series; 2]) {
     group(|group| {
-        series.into_iter().for_each(|series| series.increment_in(group));
+        for series in series {
+            series.increment_in(group);
+        }
         assert_reachable("the group is staged", is_staging());
     });
 }
@@ -97,8 +98,11 @@ fn back_to_back(kinds: [Kind; 2]) {
 /// complete if it gives the thread a large log while the groups run.
 fn large_back_to_back() {
     let (mut process, series) = Process::new(SCALARS, [Counter; 3]);
-    let increment =
-        move |group: &Group| series.into_iter().for_each(|series| series.increment_in(group));
+    let increment = move |group: &Group| {
+        for series in series {
+            series.increment_in(group);
+        }
+    };
     let mut thread = Thread::new(&mut process, Idle);
     // The first group does not fit in the small log, so it requests the large log and will be torn.
     let first = during_empty_cut(|| {
@@ -155,7 +159,7 @@ fn flips_without_a_barrier() {
 fn contended_gauge(is_staged: bool) {
     let (mut process, [counter, gauge]) = Process::new(SCALARS, [Counter, Gauge]);
     let staged = is_staged.then(|| Thread::with_staged_group(&[counter, gauge]));
-    let other = Thread::new(&mut process, Guest);
+    let other = Thread::new(&mut process, Shardless);
     let grouped = match staged {
         Some((thread, group)) => thread.spawn(move || close(group)),
         None => Thread::new(&mut process, Warm).spawn(move || plain([counter, gauge])),
@@ -203,12 +207,13 @@ models! {
         2, group_is_atomic(SCALARS, [Counter, Histogram], Warm, staged);
     counter_and_gauge_are_atomic: 2, group_is_atomic(SCALARS, [Counter, Gauge], Warm, staged);
     two_gauges_are_atomic: 2, group_is_atomic(SCALARS, [SetGauge, Gauge], Idle, staged);
-    a_group_of_a_guest_is_atomic: 3, group_is_atomic(SCALARS, [Counter, Gauge], Guest, plain);
+    a_group_of_a_shardless_writer_is_atomic:
+        3, group_is_atomic(SCALARS, [Counter, Gauge], Shardless, plain);
     a_group_is_atomic_without_membarrier:
         1, group_is_atomic(FENCES, [Counter, Gauge], Warm, staged);
     nested_groups_are_atomic: 1, group_is_atomic(SCALARS, [Counter, Gauge, Counter], Warm, nested);
-    nested_groups_of_a_guest_are_atomic:
-        3, group_is_atomic(SCALARS, [Counter, Gauge, Counter], Guest, nested);
+    nested_groups_of_a_shardless_writer_are_atomic:
+        3, group_is_atomic(SCALARS, [Counter, Gauge, Counter], Shardless, nested);
     a_group_too_large_to_stage_is_atomic:
         1, group_is_atomic(SCALARS, [Gauge, Counter, SetGauge], Warm, overflowing);
     staged_counter_and_gauge_are_atomic: 3, staged_group_commits([Counter, Gauge]);
@@ -227,6 +232,6 @@ models! {
 mutation_tests! {
     weakened_amend_gauge: AmendGauge, "part of a group", 3, staged_group_commits([Counter, Gauge]);
     weakened_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
-    weakened_lend_staging: LendStaging, "gave up", 0, large_back_to_back();
+    weakened_large_staging: LargeStaging, "gave up", 0, large_back_to_back();
     weakened_keep_closed: KeepClosed, RACE, 1, flips_without_a_barrier();
 }

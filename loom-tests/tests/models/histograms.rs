@@ -1,13 +1,13 @@
 //! Models of each way in which histogram values and exemplars are stored.
 //!
-//! A thread's own storage, its *shard*, has a ring buffer of values, called the *journal*, and a
-//! *pool* from which buckets are allocated. One *block* holds the buckets of one power-of-two
-//! range. Values that do not fit go to the *shared bank*, as do all values of a *guest*, which is a
-//! thread without a shard. A *cut* adds all of these to the totals.
+//! A thread's own storage, its shard, has a ring buffer of values, called the journal, and a
+//! pool from which buckets are allocated. One block holds the buckets of one power-of-two
+//! range. Values that do not fit go to the shared buffer, as do all values of a thread without a
+//! shard. A *cut* adds all of these to the totals.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::Histogram;
-use loom_tests::Start::{Guest, Warm};
+use loom_tests::Start::{Shardless, Warm};
 use loom_tests::{
     BUCKETS, JOURNAL, ONE_BLOCK, Process, Series, Thread, assert_reachable, finish, update,
 };
@@ -86,8 +86,8 @@ fn enlarged_journal() {
     assert_reachable("the journal is enlarged", process.cutter.journals_read() == 7.0 / 4.0);
 }
 
-/// The shard has room for one block, so a value in another power-of-two range goes to the shared
-/// bank.
+/// The shard has space for one block, so a value in another power-of-two range goes to the shared
+/// buffer.
 fn dense() {
     const VALUES: [Weighted; 4] = [(4, 1), (7, 2), (2, 1), (5, 1)];
     let (mut process, [series]) =
@@ -99,7 +99,10 @@ fn dense() {
         assert_prefix(&process, series, &VALUES);
     }
     finish(thread);
-    assert_reachable("a value goes to the shared bank", statistic(Statistic::OverflowRecords) > 0);
+    assert_reachable(
+        "a value goes to the shared buffer",
+        statistic(Statistic::OverflowRecords) > 0,
+    );
     process.cut();
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
@@ -133,13 +136,17 @@ fn batch() {
     process.assert_totals(&[(series, 4)]);
 }
 
-/// Two guests race to allocate a histogram's fixed fields and the same block in the shared bank.
+/// Two shardless writers race to allocate a histogram's descriptor and the same block in the shared
+/// buffer.
 fn shared_block() {
     let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
     let (mut process, [series]) = Process::new(settings, [Histogram]);
-    let guests = [4, 7].map(|value| (Thread::new(&mut process, Guest), value));
-    let guests = guests.map(|(guest, value)| guest.spawn(move || record(series, (value, 1))));
-    guests.into_iter().for_each(|guest| guest.join().unwrap());
+    let shardless = [4, 7].map(|value| (Thread::new(&mut process, Shardless), value));
+    let shardless =
+        shardless.map(|(shardless, value)| shardless.spawn(move || record(series, (value, 1))));
+    for shardless in shardless {
+        shardless.join().unwrap();
+    }
     process.cut();
     assert_eq!(assert_prefix(&process, series, &[(4, 1), (7, 1)]), 2, "lost");
 }
@@ -181,10 +188,10 @@ models! {
     long_entries_wrap_around: 3, polled(&[(1, 1), (4, 1), (5, 2)], false);
     a_poll_before_a_cut_loses_nothing: 2, polled(&SHORT[..4], true);
     a_journal_is_enlarged: 2, enlarged_journal();
-    a_full_pool_overflows_to_the_shared_bank: 1, dense();
+    a_full_pool_overflows_to_the_shared_buffer: 1, dense();
     kept_blocks_are_reused: 2, kept_blocks();
     a_batch_is_atomic: 2, batch();
-    guests_share_a_block: 1, shared_block();
+    shardless_writers_share_a_block: 1, shared_block();
     exemplars_are_atomic: 2, exemplars(Process::cut);
     exemplars_outlast_an_incomplete_cut: 2, exemplars(Process::cut_without_waiting);
 }
@@ -194,6 +201,6 @@ models! {
 mutation_tests! {
     weakened_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
     weakened_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
-    weakened_hand_over_of_a_ring: FreeBank, RACE, 2, enlarged_journal();
+    weakened_hand_over_of_a_ring: FreeBuffer, RACE, 2, enlarged_journal();
     weakened_block_publish: BlockPublish, "not a prefix", 1, shared_block();
 }

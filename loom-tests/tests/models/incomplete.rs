@@ -1,12 +1,10 @@
 //! Models of incomplete cuts. A *cut* adds what all threads have recorded to the totals. It is
 //! *incomplete* if it gives up waiting for a thread that is stuck in an update, or in a group of
 //! updates. Such a cut still contains every finished update, and the next complete cut is exact.
-//!
-//! A *guest* is a thread that records in shared storage instead of its own.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
-use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, assert_reachable, finish, group};
 use tachometer_kernel::model::Settings;
 
@@ -36,10 +34,10 @@ fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool
 }
 
 /// A cut gives up on a group. Any complete cut contains all of the group or none of it, and every
-/// cut contains the update that a guest made earlier.
+/// cut contains the update that a shardless writer made earlier.
 fn stuck_group(start: Start, second_waits: bool) {
     let (mut process, [counter, gauge, earlier]) = Process::new(SCALARS, [Counter, Gauge, Counter]);
-    // The main thread is a guest.
+    // The main thread is a shardless writer.
     earlier.increment();
     let thread = Thread::new(&mut process, start).spawn(move || {
         group(|group| [counter, gauge].into_iter().for_each(|series| series.increment_in(group)));
@@ -72,17 +70,18 @@ fn stuck_gauge(start: Start) {
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     a_counter_loses_nothing: 2, stuck_update(SCALARS, Counter, Warm, false);
-    a_counter_of_a_guest_loses_nothing: 2, stuck_update(SCALARS, Counter, Guest, true);
+    a_counter_of_a_shardless_writer_loses_nothing:
+        2, stuck_update(SCALARS, Counter, Shardless, true);
     a_gauge_loses_nothing: 1, stuck_update(SCALARS, Gauge, Warm, false);
-    a_gauge_of_a_guest_loses_nothing: 2, stuck_update(SCALARS, Gauge, Guest, false);
+    a_gauge_of_a_shardless_writer_loses_nothing: 2, stuck_update(SCALARS, Gauge, Shardless, false);
     a_histogram_journal_loses_nothing: 1, stuck_update(SCALARS, Histogram, Warm, false);
     histogram_buckets_lose_nothing: 1, stuck_update(BUCKETS, Histogram, Warm, false);
-    shared_histogram_buckets_lose_nothing: 1, stuck_update(SCALARS, Histogram, Guest, false);
+    shared_histogram_buckets_lose_nothing: 1, stuck_update(SCALARS, Histogram, Shardless, false);
     a_stuck_group_is_atomic_in_the_next_complete_cut: 1, stuck_group(Warm, true);
     a_group_stuck_across_two_cuts_loses_nothing: 1, stuck_group(Warm, false);
-    a_stuck_group_of_a_guest_loses_nothing: 2, stuck_group(Guest, true);
+    a_stuck_group_of_a_shardless_writer_loses_nothing: 2, stuck_group(Shardless, true);
     a_stuck_thread_hides_no_gauge_update: 2, stuck_gauge(Warm);
-    a_stuck_guest_hides_no_gauge_update: 2, stuck_gauge(Guest);
+    a_stuck_shardless_writer_hides_no_gauge_update: 2, stuck_gauge(Shardless);
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of

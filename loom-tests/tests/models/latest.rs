@@ -1,12 +1,11 @@
 //! Models of reading a counter's latest value directly, as a handle does.
 //!
-//! Such a read adds the counter's total to the updates that are still in the recording buffers,
-//! called *banks*. It may race with a *cut*, which moves those updates into the total. A *guest* is
-//! a thread that records in a shared bank instead of its own.
+//! Such a read adds the counter's total to the updates that are still in the recording buffers.
+//! It may race with a cut, which moves those updates into the total.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
-use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, close, finish};
 use tachometer_kernel::cut::{Banks, Cut, latest};
 use tachometer_kernel::record::apply_shared;
@@ -50,7 +49,7 @@ fn staged() {
     assert_eq!(process.latest(counter), 1, "an update is missing or doubled");
 }
 
-/// A thread reads a counter while a cut moves its one update from a bank to the total.
+/// A thread reads a counter while a cut moves its one update from a buffer to the total.
 fn during_a_cut(start: Start) {
     let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
     Thread::new(&mut process, start).run(|| counter.increment());
@@ -60,7 +59,7 @@ fn during_a_cut(start: Start) {
     assert_eq!(reader.join().unwrap(), 1, "an update is missing or doubled");
 }
 
-/// A thread updates the counter `dense` in its own bank, `sparse` in a shared bank, and then
+/// A thread updates the counter `dense` in its own buffer, `sparse` in a shared buffer, and then
 /// `dense` again. A cut must contain a prefix of these updates.
 fn sparse(start: Start) {
     let (mut process, [dense, sparse]) = Process::new(SCALARS, [Counter; 2]);
@@ -81,13 +80,13 @@ fn sparse(start: Start) {
 
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    a_read_is_exact_while_a_bank_is_drained: 3, during_a_cut(Warm);
-    a_read_is_exact_while_a_shared_bank_is_drained: 3, during_a_cut(Guest);
-    updates_of_a_shared_bank_keep_their_order: 2, sparse(Warm);
+    a_read_is_exact_while_a_buffer_is_drained: 3, during_a_cut(Warm);
+    a_read_is_exact_while_a_shared_buffer_is_drained: 3, during_a_cut(Shardless);
+    updates_of_a_shared_buffer_keep_their_order: 2, sparse(Warm);
     reads_are_current_around_a_complete_cut: 2, around_a_cut(Warm, Process::cut);
     reads_are_current_around_an_incomplete_cut: 2, around_a_cut(Warm, Process::cut_without_waiting);
     reads_include_the_slow_path: 1, around_a_cut(Idle, Process::cut_without_waiting);
-    reads_include_a_guest: 2, around_a_cut(Guest, Process::cut_without_waiting);
+    reads_include_a_shardless_writer: 2, around_a_cut(Shardless, Process::cut_without_waiting);
     reads_include_a_staged_group_once_it_closes: 2, staged();
 }
 
@@ -95,5 +94,5 @@ models! {
 // the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
-    weakened_earlier_banks: EarlierBanks, "missing", 2, staged();
+    weakened_earlier_buffers: EarlierBuffers, "missing", 2, staged();
 }

@@ -8,7 +8,7 @@
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
-use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
@@ -39,7 +39,8 @@ fn increment_in_group(lease: &Lease, kind: Kind) -> bool {
 /// `has_earlier_cut` is set, an extra cut comes first, during which the thread can stage a group or
 /// get stuck.
 fn expire(
-    (kind, start): (Kind, Start),
+    kind: Kind,
+    start: Start,
     body: fn(&Lease, Kind) -> bool,
     cut: fn(&mut Process) -> Cut,
     has_earlier_cut: bool,
@@ -77,27 +78,27 @@ const GIVING_UP: fn(&mut Process) -> Cut = Process::cut_without_waiting;
 
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    a_counter_update_is_not_lost: 2, expire((Counter, Warm), increment, WAITING, false);
-    a_counter_update_by_the_short_path_is_not_lost: 2, expire((Counter, Warm), add, WAITING, false);
-    a_gauge_update_is_not_lost: 2, expire((Gauge, Warm), increment, WAITING, false);
+    a_counter_update_is_not_lost: 2, expire(Counter, Warm, increment, WAITING, false);
+    a_counter_update_by_the_short_path_is_not_lost: 2, expire(Counter, Warm, add, WAITING, false);
+    a_gauge_update_is_not_lost: 2, expire(Gauge, Warm, increment, WAITING, false);
     a_gauge_update_by_the_slow_path_is_not_lost:
-        2, expire((Gauge, Idle), increment, WAITING, false);
-    a_histogram_update_of_a_guest_is_not_lost:
-        2, expire((Histogram, Guest), increment, WAITING, false);
+        2, expire(Gauge, Idle, increment, WAITING, false);
+    a_histogram_update_of_a_shardless_writer_is_not_lost:
+        2, expire(Histogram, Shardless, increment, WAITING, false);
     an_update_in_a_group_is_not_lost:
-        2, expire((Counter, Warm), increment_in_group, WAITING, false);
+        2, expire(Counter, Warm, increment_in_group, WAITING, false);
     a_staged_group_prevents_expiry: 3, staged(WAITING);
     a_stuck_staged_group_prevents_expiry: 3, staged(GIVING_UP);
     an_update_in_a_stuck_group_is_not_lost:
-        2, expire((Counter, Warm), increment_in_group, GIVING_UP, true);
+        2, expire(Counter, Warm, increment_in_group, GIVING_UP, true);
     a_gauge_update_in_a_stuck_group_is_not_lost:
-        2, expire((Gauge, Warm), increment_in_group, GIVING_UP, false);
-    an_update_of_a_stuck_guest_is_not_lost:
-        2, expire((Counter, Guest), increment_in_group, GIVING_UP, true);
+        2, expire(Gauge, Warm, increment_in_group, GIVING_UP, false);
+    an_update_of_a_stuck_shardless_writer_is_not_lost:
+        2, expire(Counter, Shardless, increment_in_group, GIVING_UP, true);
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
 // the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_lease: Lease, "expired series", 2, expire((Counter, Warm), increment, WAITING, false);
+    weakened_lease: Lease, "expired series", 2, expire(Counter, Warm, increment, WAITING, false);
 }

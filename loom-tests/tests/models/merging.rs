@@ -6,7 +6,7 @@
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{Counter, Histogram};
-use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{
     BUCKETS, JOURNAL, ONE_BLOCK, Process, SCALARS, Thread, assert_reachable, close, finish,
 };
@@ -15,17 +15,17 @@ use tachometer_kernel::record::Group;
 
 /// A counter's total is moved after a cut that may give up, while a thread adds to both counters.
 /// No update is lost or doubled.
-fn transferred(start: Start) {
+fn transfer_total(start: Start) {
     let (mut process, [from, to]) = Process::new(SCALARS, [Counter; 2]);
     let mut thread = Thread::new(&mut process, start);
     thread.run(|| from.increment());
     let thread = thread.spawn(move || [to, from].into_iter().for_each(|series| series.increment()));
     let cut = process.cut_without_waiting();
     let moved = process.value(from);
-    let kept = process.value(to);
+    let target_total = process.value(to);
     assert_reachable("a provisional update is moved", !cut.is_complete() && moved == 2);
     process.cutter.transfer(from.slot as usize, to.slot as usize, moved);
-    assert_eq!([from, to].map(|series| process.value(series)), [0, kept + moved]);
+    assert_eq!([from, to].map(|series| process.value(series)), [0, target_total + moved]);
     finish(thread);
     assert_eq!([from, to].map(|series| process.latest(series)), [2 - moved, 1 + moved]);
     process.assert_totals(&[(from, 2 - moved), (to, 1 + moved)]);
@@ -46,21 +46,21 @@ fn merged(settings: Settings) {
         close(group);
     });
     let cut = process.cut_without_waiting();
-    let kept = process.value(to);
-    assert_reachable("the cut has part of the group", cut.is_settled() && kept == 1);
+    let target_total = process.value(to);
+    assert_reachable("the cut has part of the group", cut.is_settled() && target_total == 1);
     let merged = u64::from(cut.is_settled());
     if cut.is_settled() {
         process.cutter.merge(from.slot as usize, to.slot as usize);
     }
-    assert_eq!(process.value(to), kept + merged, "a value was not merged");
+    assert_eq!(process.value(to), target_total + merged, "a value was not merged");
     finish(thread);
     process.assert_totals(&[(to, 2 + merged)]);
 }
 
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    a_transfer_loses_nothing: 2, transferred(Warm);
-    a_transfer_loses_nothing_of_a_guest: 2, transferred(Guest);
+    a_transfer_loses_nothing: 2, transfer_total(Warm);
+    a_transfer_loses_nothing_of_a_shardless_writer: 2, transfer_total(Shardless);
     a_merge_loses_nothing_from_the_journal: 2, merged(JOURNAL);
     a_merge_loses_nothing_from_the_buckets: 1, merged(BUCKETS);
 }
@@ -68,7 +68,7 @@ models! {
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
 // the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_roll_back: RollBack, "lost or doubled", 2, transferred(Warm);
+    weakened_roll_back: RollBack, "lost or doubled", 2, transfer_total(Warm);
     weakened_flush: Flush, "not merged", 2, merged(JOURNAL);
     weakened_merge_saved: MergeSaved, "lost", 1, merged(BUCKETS);
 }

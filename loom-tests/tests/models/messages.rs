@@ -6,7 +6,7 @@
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
-use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{Message, Process, SCALARS, Series, Thread, assert_reachable, close, finish};
 use tachometer_kernel::record::Group;
 
@@ -97,14 +97,15 @@ fn sent_inside(opened: Opened) {
 models! {
     a_group_follows_what_it_received: 2, received_inside(Opened::By(Warm));
     a_staged_group_follows_what_it_received: 2, received_inside(Opened::Staged);
-    a_group_of_a_guest_follows_what_it_received: 2, received_inside(Opened::By(Guest));
+    a_group_of_a_shardless_writer_follows_what_it_received:
+        2, received_inside(Opened::By(Shardless));
     a_group_precedes_the_response: 2, sent_inside(Opened::By(Warm));
     a_staged_group_precedes_the_response: 2, sent_inside(Opened::Staged);
-    a_group_of_a_guest_precedes_the_response: 2, sent_inside(Opened::By(Guest));
+    a_group_of_a_shardless_writer_precedes_the_response: 2, sent_inside(Opened::By(Shardless));
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
 // the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_straddle: Straddle, "not started", 2, received_inside(Opened::By(Warm));
+    weakened_report_torn: ReportTorn, "not started", 2, received_inside(Opened::By(Warm));
 }

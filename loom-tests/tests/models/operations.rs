@@ -23,7 +23,9 @@ fn competing(capacity: usize) {
     assert_eq!(reading.timed + reading.untimed, 2, "an open operation is missing");
     assert_eq!(reading.timed, capacity);
     assert!(capacity == 1 || reading.oldest == Some(10));
-    tickets.into_iter().for_each(|ticket| table.end(ticket));
+    for ticket in tickets {
+        table.end(ticket);
+    }
     assert_eq!(table.read(), Reading::default());
 }
 
@@ -38,7 +40,9 @@ fn stalled() {
     let reading = table.read();
     assert_eq!(reading.oldest, Some(10));
     assert_reachable("another operation is seen", reading.timed == 2);
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     assert_eq!(table.read(), Reading { timed: 1, untimed: 0, oldest: Some(10) });
     table.end(stalled);
     assert_eq!(table.read(), Reading::default());

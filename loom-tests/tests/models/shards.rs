@@ -1,7 +1,7 @@
 //! Shards are created, passed to other threads and trimmed while cuts run.
 //!
-//! A *shard* is one thread's storage, and has two buffers, called *banks*. A *cut* adds what all
-//! threads have recorded to the totals. It also *trims* idle banks, which releases their memory.
+//! A shard is one thread's storage, and has two buffers. A *cut* adds what all threads have
+//! recorded to the totals. It also *trims* idle buffers, which releases their memory.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Histogram};
@@ -21,7 +21,9 @@ fn hand_over(kind: Kind) {
         })
     });
     process.cut();
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     assert_reachable("the shard is passed on", Usage::now().shards == 1);
     process.assert_totals(&[(series, 2)]);
 }
@@ -49,7 +51,7 @@ fn ends_inside_a_group() {
 }
 
 /// A thread creates a shard during a cut.
-fn created() {
+fn create_during_cut() {
     let (mut process, [series]) = Process::new(SCALARS, [Counter]);
     let thread = Thread::new(&mut process, Cold).spawn(move || series.increment());
     process.cut();
@@ -57,12 +59,12 @@ fn created() {
     process.assert_totals(&[(series, 1)]);
 }
 
-/// A thread records in its idle bank again while a cut trims that bank.
-fn trimmed() {
+/// A thread records in its idle buffer again while a cut trims that buffer.
+fn record_during_trim() {
     let (mut process, [series]) = Process::new(BUCKETS, [Histogram]);
     let mut thread = Thread::new(&mut process, Warm);
     thread.run(|| series.increment());
-    // The first cut empties the bank, which then stays idle through the second cut.
+    // The first cut empties the buffer, which then stays idle through the second cut.
     process.cut();
     process.cut();
     let thread = thread.spawn(move || series.increment());
@@ -76,13 +78,13 @@ models! {
     counters_are_passed_on: 1, hand_over(Counter);
     a_journal_is_passed_on: 1, hand_over(Histogram);
     a_group_outlives_the_exit_hook: 1, ends_inside_a_group();
-    creating_a_shard_during_a_cut_loses_nothing: 3, created();
-    trimming_a_bank_loses_nothing: 2, trimmed();
+    creating_a_shard_during_a_cut_loses_nothing: 3, create_during_cut();
+    trimming_a_buffer_loses_nothing: 2, record_during_trim();
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
 // the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_hand_over: HandOver, RACE, 1, hand_over(Counter);
-    weakened_register: Register, RACE, 3, created();
+    weakened_register: Register, RACE, 3, create_during_cut();
 }

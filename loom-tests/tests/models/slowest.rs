@@ -52,7 +52,9 @@ fn offers_overlap_a_take() {
     offer(&table, 10);
     let threads = [20, 30].map(|duration| spawn_offer(&table, duration));
     let mut all = take(&table);
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     all.extend(take(&table));
     assert_eq!(all.iter().filter(|duration| **duration == 30).count(), 1, "{all:?}");
     assert!(all.len() == 1 || all[0] != all[1], "an operation was taken twice");

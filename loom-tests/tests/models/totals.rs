@@ -1,12 +1,11 @@
 //! Checks claims 1, 2 and 4 of `tachometer_kernel`: every update is counted once, and is in each
 //! cut that begins after the update.
 //!
-//! A *cut* drains the recording buffers of all threads into the totals. A *guest* is a thread that
-//! records in a shared buffer instead of its own.
+//! A *cut* drains the recording buffers of all threads into the totals.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
-use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, finish};
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::sync::barrier::Mode;
@@ -52,27 +51,28 @@ fn contended(kind: Kind, starts: [Start; 2]) {
 models! {
     a_counter_is_exact: 2, counted_once(SCALARS, Counter, Warm);
     a_counter_on_the_slow_path_is_exact: 2, counted_once(SCALARS, Counter, Idle);
-    a_counter_of_a_guest_is_exact: 2, counted_once(SCALARS, Counter, Guest);
+    a_counter_of_a_shardless_writer_is_exact: 2, counted_once(SCALARS, Counter, Shardless);
     a_counter_without_membarrier_is_exact: 1, counted_once(FENCES, Counter, Warm);
     a_gauge_is_exact: 1, counted_once(SCALARS, Gauge, Warm);
-    a_gauge_of_a_guest_is_exact: 1, counted_once(SCALARS, Gauge, Guest);
+    a_gauge_of_a_shardless_writer_is_exact: 1, counted_once(SCALARS, Gauge, Shardless);
     a_histogram_journal_is_exact: 2, counted_once(SCALARS, Histogram, Warm);
     histogram_buckets_are_exact: 1, counted_once(BUCKETS, Histogram, Warm);
-    shared_histogram_buckets_are_exact: 1, counted_once(SCALARS, Histogram, Guest);
+    shared_histogram_buckets_are_exact: 1, counted_once(SCALARS, Histogram, Shardless);
     a_gauge_of_two_threads_is_exact: 1, contended(Gauge, [Warm, Warm]);
-    a_counter_of_two_guests_is_exact: 1, contended(Counter, [Guest, Guest]);
+    a_counter_of_two_shardless_writers_is_exact: 1, contended(Counter, [Shardless, Shardless]);
 }
 
 // Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
 // the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    weakened_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Guest);
+    weakened_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Shardless);
     weakened_close_gates: CloseGates, RACE, 2, counted_once(SCALARS, Counter, Warm);
     weakened_leave: Leave, RACE, 2, counted_once(SCALARS, Counter, Warm);
     weakened_recheck: Recheck, RACE, 2, counted_once(SCALARS, Counter, Idle);
-    weakened_free_bank: FreeBank, "lost", 2, counted_once(SCALARS, Histogram, Warm);
-    weakened_guest_recheck: GuestRecheck, RACE, 2, counted_once(SCALARS, Counter, Guest);
-    weakened_guest_leave: GuestLeave, RACE, 2, counted_once(SCALARS, Counter, Guest);
+    weakened_free_buffer: FreeBuffer, "lost", 2, counted_once(SCALARS, Histogram, Warm);
+    weakened_shardless_recheck:
+        ShardlessRecheck, RACE, 2, counted_once(SCALARS, Counter, Shardless);
+    weakened_shardless_leave: ShardlessLeave, RACE, 2, counted_once(SCALARS, Counter, Shardless);
     weakened_mark: Mark, "lost", 2, counted_once(SCALARS, Counter, Warm);
 }

@@ -1,15 +1,15 @@
 //! The steps of a cut. A process runs one cut at a time, which covers all of its registries.
 //!
-//! A cut consists of *rounds*. Each round *flips* to the next epoch, waits for the updates of the
-//! old epoch, and reads the *banks* (buffers) that hold them. The [crate documentation](crate)
-//! describes the protocol, and defines *gate*, *guest*, and *torn* and *staged* groups.
+//! A cut consists of rounds. Each round flips to the next epoch, waits for the updates of the
+//! old epoch, and reads the buffers that hold them. The [crate documentation](crate)
+//! describes the protocol and its terms.
 
 use super::exemplars::Exemplar;
 use super::histograms::Histograms;
 use super::scalars::Scalars;
 use super::trim::Trimmer;
-use super::wait::{StampedBank, Stuck, Waiter};
-use crate::bank::{Pool, ReadMode, journal};
+use super::wait::{StampedBuffer, StuckThreads, Waiter};
+use crate::buffer::{Pool, ReadMode, journal};
 use crate::domain::domain;
 use crate::epoch::parity;
 use crate::histogram::{Extremes, SharedCounts};
@@ -19,8 +19,8 @@ use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
 use crate::shared::Shared;
 use crate::slots::{Class, Range};
-use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, JOURNAL_BYTES, LINE, TORN};
-use crate::sync::weaken::{Site, is_weak};
+use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, JOURNAL_BYTES, SLOTS_PER_LINE, TORN};
+use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,11 +30,11 @@ use std::time::Duration;
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
-/// A thread's pool of dense buckets is kept for the next epoch only if its *blocks* had more than
+/// A thread's pool of dense buckets is kept for the next epoch only if its blocks had more than
 /// this many values on average. A block holds one histogram's buckets for one power of two.
 const HOT_BLOCK_VALUES: u64 = 64;
 /// The largest pool that stays in the CPU's cache. Above this size, a thread records faster through
-/// its *journal*, a ring buffer of values that the cut sorts into buckets.
+/// its journal, whose values the cut sorts into buckets.
 const CACHED_POOL_BYTES: usize = 64 << 10;
 /// A pool above [`CACHED_POOL_BYTES`] is kept only if it received at least this many values, enough
 /// to fill the journal sixteen times.
@@ -44,14 +44,14 @@ const SATURATED_VALUES: u64 = 1 << 20;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
     /// The number of stragglers: threads that the cut stopped waiting for, or whose groups the last
-    /// flip tore. All guests count as one.
+    /// flip tore. All shardless writers count as one.
     pub stragglers: usize,
-    /// The thread IDs of the first stragglers. Zero stands for the guests.
+    /// The thread IDs of the first stragglers. Zero stands for the shardless writers.
     pub threads: [u32; MAX_STRAGGLERS],
     /// The number of staged groups that were open across the last flip, and are left to the next
     /// cut.
     pub deferred: usize,
-    /// The number of banks that the cut read.
+    /// The number of buffers that the cut read.
     pub banks_read: usize,
     /// The number of heavy barriers that the cut issued. Each one interrupts every running thread
     /// of the process.
@@ -86,9 +86,8 @@ pub struct Cutter {
     histograms: Histograms,
     waiter: Waiter,
     trimmer: Trimmer,
-    /// For each of the two shared banks, `Some` if a stuck thread kept it from being drained. The
-    /// value is `true` if a guest was among the stuck threads.
-    undrained_shared_banks: [Option<bool>; 2],
+    /// The state in which each of the two shared buffers was left when its last epoch ended.
+    shared_buffers: [DrainState; 2],
     /// Slots and memory that are to be freed once no update can still use them.
     retired: Retired,
     /// The total number of bytes read from journals.
@@ -99,14 +98,25 @@ pub struct Cutter {
     pub(crate) recycled: Vec<Range>,
 }
 
+/// Whether a shared buffer was drained, or what kind of stuck thread prevented that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DrainState {
+    Drained,
+    /// Only owners of shards were stuck.
+    StuckOwner,
+    /// A shardless writer was among the stuck threads.
+    StuckShardless,
+}
+
 /// The result of one round of a cut: a flip, and the wait for the old epoch's updates.
 struct Round {
     /// The epoch that the flip ended.
     epoch: u64,
-    /// The banks in which no update is in progress any more.
-    quiescent: Vec<StampedBank>,
-    stuck: Stuck,
-    /// The threads whose groups wrote on both sides of the flip. Zero stands for the guests.
+    /// The buffers in which no update is in progress any more.
+    quiescent: Vec<StampedBuffer>,
+    stuck: StuckThreads,
+    /// The threads whose groups wrote on both sides of the flip. Zero stands for the shardless
+    /// writers.
     torn: Vec<u32>,
     /// The number of staged groups that were open across the flip.
     deferred: usize,
@@ -120,7 +130,7 @@ impl Cutter {
             histograms: Histograms::new(cuts + 1),
             waiter: Waiter::new(),
             trimmer: Trimmer::new(),
-            undrained_shared_banks: [None; 2],
+            shared_buffers: [DrainState::Drained; 2],
             retired: Retired::new(),
             journal_bytes: 0,
             discarded_pools: 0,
@@ -150,10 +160,11 @@ impl Cutter {
         let newly_retired = std::mem::take(&mut *RETIRED.lock());
         self.retired.slots.extend(newly_retired.slots);
         self.retired.memory.extend(newly_retired.memory);
-        if !(is_weak(Site::RollBack) && self.cuts() > 0) {
+        if !(is_weakened(Site::RollBack) && self.cuts() > 0) {
             self.scalars.begin_cut();
         }
         self.histograms.roll_back();
+
         let began = Instant::now();
         let mut cut = Cut::default();
         let mut torn_rounds = 0;
@@ -164,60 +175,67 @@ impl Cutter {
                 // The torn group may have had too many updates for its thread's small staging log,
                 // so give a large log to each thread that has requested one.
                 for shard in domain().shards.iter() {
-                    shard.staging.lend();
+                    shard.staging.allocate_if_requested();
                 }
             }
+
             let has_time = began.elapsed() < timeout;
-            // The shared bank of the new epoch may still hold updates of an earlier epoch. Draining
-            // that bank takes another round.
+            // The shared buffer of the new epoch may still hold updates of an earlier epoch.
+            // Draining that buffer takes another round.
             let has_earlier_updates =
-                self.undrained_shared_banks[parity(round.epoch + 1)].is_some();
-            let is_last = round.stuck.len() > 0
-                || match (round.torn.is_empty(), round.deferred) {
-                    _ if has_earlier_updates && !is_weak(Site::SharedPending) => false,
-                    (false, _) => {
-                        torn_rounds >= MAX_ROUNDS || torn_rounds >= MIN_TORN_ROUNDS && !has_time
-                    }
-                    // After the first round, a deferred group must have been opened after this cut
-                    // began, so the cut may leave it out.
-                    (true, 1..) => rounds >= MAX_ROUNDS || rounds > 1 && !has_time,
-                    (true, 0) => true,
-                };
-            self.read_banks(&round, is_last);
+                self.shared_buffers[parity(round.epoch + 1)] != DrainState::Drained;
+            let is_last = if round.stuck.len() > 0 {
+                true
+            } else if has_earlier_updates && !is_weakened(Site::SharedPending) {
+                false
+            } else if !round.torn.is_empty() {
+                torn_rounds >= MAX_ROUNDS || (torn_rounds >= MIN_TORN_ROUNDS && !has_time)
+            } else {
+                // After the first round, a deferred group must have been opened after this cut
+                // began, so the cut may leave it out.
+                round.deferred == 0 || rounds >= MAX_ROUNDS || (rounds > 1 && !has_time)
+            };
+
+            self.read_buffers(&round, is_last);
             if is_last {
-                self.conclude(&round, &mut cut);
+                self.finish_cut(&round, &mut cut);
                 break;
             }
         }
+
         self.trimmer.trim(self.histograms.version);
         for shard in domain().shards.iter() {
             shard.staging.trim();
         }
-        self.histograms.finish_cut();
+        self.histograms.version += 1;
         cut
     }
 
-    /// Closes the gates, flips, and waits. `number` is the round's position in the cut, starting at
-    /// one.
+    /// Closes the gates, flips, and waits. The first round of a cut has the number 1.
     ///
     /// A cut that flips twice is likely to flip many times, so from the second round on the gates
     /// stay closed, and the next round needs no barrier. Closed gates send every update down the
     /// slow path, so they are allowed to open again if the wait is long.
-    fn run_round(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Round {
+    fn run_round(&mut self, round_number: u32, timeout: Duration, cut: &mut Cut) -> Round {
         let began = Instant::now();
         let epoch_cell = &domain().epoch;
-        let old = epoch_cell.load();
-        let epoch = old.number();
-        if !(old.is_closing() || number > 2 && is_weak(Site::KeepClosed)) {
-            epoch_cell.store(old.closing());
+        let old_epoch = epoch_cell.load();
+        let epoch = old_epoch.number();
+        let are_gates_closed =
+            old_epoch.is_closing() || (round_number > 2 && is_weakened(Site::KeepClosed));
+        if !are_gates_closed {
+            epoch_cell.store(old_epoch.closing());
             close_all_gates(epoch, cut);
         }
-        let stays_closed = number > 1 && !is_weak(Site::KeepClosed);
-        epoch_cell.store(if stays_closed { old.flipped().closing() } else { old.flipped() });
-        if !is_weak(Site::FlipFence) {
+
+        let stays_closed = round_number > 1 && !is_weakened(Site::KeepClosed);
+        let new_epoch = old_epoch.flipped();
+        epoch_cell.store(if stays_closed { new_epoch.closing() } else { new_epoch });
+        if !is_weakened(Site::FlipFence) {
             fence(Ordering::SeqCst);
         }
-        let mut quiescent: Vec<_> = StampedBank::up_to(epoch).collect();
+
+        let mut quiescent: Vec<_> = StampedBuffer::up_to(epoch).collect();
         let stuck = self.waiter.wait(&quiescent, epoch, timeout, || {
             if epoch_cell.load().is_closing() {
                 epoch_cell.store(epoch_cell.load().reopened());
@@ -225,137 +243,152 @@ impl Cutter {
         });
         cut.waited += began.elapsed();
         cut.banks_read += quiescent.len();
-        quiescent.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
+        quiescent
+            .retain(|buffer| stuck.buffers.iter().all(|(other, _)| other.key() != buffer.key()));
 
-        // Collect the reports of groups that were open across the flip. Guests report in the shared
-        // bank, which is skipped while a stuck thread may still write it.
-        let shared = domain().shared().filter(|_| stuck.len() == 0);
-        let thread_banks = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
-        let (mut torn, mut deferred) = (Vec::new(), 0);
-        for (bank, thread) in thread_banks.chain(shared.map(|shared| (shared.bank(epoch), 0))) {
-            let flags = bank.take(GROUP_FLAGS);
-            torn.extend((flags & TORN != 0).then_some(thread));
+        // Collect the reports of groups that were open across the flip. Shardless writers report in
+        // the shared buffer, which is skipped while a stuck thread may still write it.
+        let shared = if stuck.len() == 0 { domain().shared() } else { None };
+        let thread_buffers = quiescent.iter().map(|buffer| (buffer.ptr(), buffer.shard.owner()));
+        let shared_buffer = shared.map(|shared| (shared.buffer(epoch), 0));
+        let mut torn = Vec::new();
+        let mut deferred = 0;
+        for (buffer, thread) in thread_buffers.chain(shared_buffer) {
+            let flags = buffer.take(GROUP_FLAGS);
+            if flags & TORN != 0 {
+                torn.push(thread);
+            }
             deferred += usize::from(flags & DEFERRED != 0);
         }
         Round { epoch, quiescent, stuck, torn, deferred }
     }
 
-    /// Reads the banks of a round. Scalars (counters and gauges) are read first, because gauge
+    /// Reads the buffers of a round. Scalars (counters and gauges) are read first, because gauge
     /// updates and groups take the slow path until the gauges have been read.
-    fn read_banks(&mut self, round: &Round, is_last: bool) {
+    fn read_buffers(&mut self, round: &Round, is_last: bool) {
         let is_stuck = round.stuck.len() > 0;
         let shared = domain().shared();
-        shared.inspect(|shared| self.read_scalars(round, shared));
+        if let Some(shared) = shared {
+            self.read_scalars(round, shared);
+        }
         if is_last {
             domain().epoch.store(domain().epoch.load().after_cut());
         }
-        round.quiescent.iter().for_each(|&bank| self.drain_histograms(bank));
-        let undrained = &mut self.undrained_shared_banks[parity(round.epoch)];
-        *undrained = is_stuck.then_some(round.stuck.guests.is_some());
-        if let Some(shared) = shared.filter(|_| !is_stuck) {
+
+        for &buffer in &round.quiescent {
+            self.drain_histograms(buffer);
+        }
+        self.shared_buffers[parity(round.epoch)] = match round.stuck.shardless {
+            Some(_) => DrainState::StuckShardless,
+            None if is_stuck => DrainState::StuckOwner,
+            None => DrainState::Drained,
+        };
+        if !is_stuck && let Some(shared) = shared {
             self.histograms.read_pool(shared.pool(round.epoch), ReadMode::Drain);
             self.trimmer.clear_shared(shared, round.epoch);
         }
-        for &(bank, _) in &round.stuck.banks {
-            self.read_journal(bank);
+        for &(buffer, _) in &round.stuck.buffers {
+            self.read_journal(buffer);
         }
-        if is_last && !is_weak(Site::Flush) {
+        if is_last && !is_weakened(Site::Flush) {
             self.histograms.flush();
         }
+
         // Pools that a stuck thread may still write cannot be drained, so their values are added
         // provisionally.
-        let stuck_pools = round.stuck.banks.iter().map(|(bank, _)| pool(*bank));
-        let shared_pools =
-            shared.into_iter().flat_map(|shared| [0, 1].map(|epoch| shared.pool(epoch)));
-        for pool in stuck_pools.chain(shared_pools).filter(|_| is_stuck) {
-            self.histograms.read_pool(pool, ReadMode::Peek);
+        for &(buffer, _) in &round.stuck.buffers {
+            self.histograms.read_pool(pool(buffer), ReadMode::Peek);
+        }
+        if is_stuck && let Some(shared) = shared {
+            self.histograms.read_pool(shared.pool(0), ReadMode::Peek);
+            self.histograms.read_pool(shared.pool(1), ReadMode::Peek);
         }
     }
 
     /// Adds the counter deltas of a round to the totals, and reads the gauges that changed.
     fn read_scalars(&mut self, round: &Round, shared: &Shared) {
-        let open_slots = shared.arena.opened_scalars();
-        let quiescent = round.quiescent.iter().map(|&bank| (bank, ReadMode::Drain));
-        for (bank, read_mode) in
-            quiescent.chain(round.stuck.banks.iter().map(|&(bank, _)| (bank, ReadMode::Peek)))
-        {
-            self.scalars.read(
-                bank.cells(),
-                open_slots.min(bank.shard.arena.opened_scalars()),
-                read_mode,
-                |_| (),
-            );
+        let committed_slots = shared.arena.committed_scalars();
+        let quiescent = round.quiescent.iter().map(|&buffer| (buffer, ReadMode::Drain));
+        let stuck = round.stuck.buffers.iter().map(|&(buffer, _)| (buffer, ReadMode::Peek));
+        for (buffer, read_mode) in quiescent.chain(stuck) {
+            let slots = committed_slots.min(buffer.shard.arena.committed_scalars());
+            self.scalars.read(buffer.ptr(), slots, read_mode, |_| ());
         }
+
         if round.stuck.len() > 0 {
-            // A stuck thread can write to either shared bank, so neither is drained, and the gauge
-            // values that were saved at the flip may be stale.
-            for bank in shared.arena.banks {
-                self.scalars.read(bank, open_slots, ReadMode::Peek, |_| ());
+            // A stuck thread can write to either shared buffer, so neither is drained, and the
+            // gauge values that were saved at the flip may be stale.
+            for buffer in shared.arena.buffers {
+                self.scalars.read(buffer, committed_slots, ReadMode::Peek, |_| ());
             }
             return self.scalars.read_gauges(shared, None);
         }
-        self.scalars.read(shared.bank(round.epoch), open_slots, ReadMode::Drain, |first| {
-            (first..first + LINE).for_each(|slot| shared.clear_saved(round.epoch, slot));
+        self.scalars.read(shared.buffer(round.epoch), committed_slots, ReadMode::Drain, |first| {
+            for slot in first..first + SLOTS_PER_LINE {
+                shared.clear_saved(round.epoch, slot);
+            }
         });
         self.scalars.read_gauges(shared, Some(round.epoch));
     }
 
-    /// Drains the journal and the pool of a bank whose scalars have been drained, and returns the
-    /// bank to its thread.
-    fn drain_histograms(&mut self, bank: StampedBank) {
-        self.read_journal(bank);
-        journal::rewind(bank.cells());
-        let pool = pool(bank);
+    /// Drains the journal and the pool of a buffer whose scalars have been drained, and returns the
+    /// buffer to its thread.
+    fn drain_histograms(&mut self, buffer: StampedBuffer) {
+        self.read_journal(buffer);
+        journal::rewind(buffer.ptr());
+        let pool = pool(buffer);
         let (blocks, values) = self.histograms.read_pool(pool, ReadMode::Drain);
         // Double the usable size of a pool that ran out of space.
         if pool.take_exhausted() {
-            pool.arena.open_pool(2 * pool.arena.opened_pool_bytes());
+            pool.arena.commit_pool(2 * pool.arena.committed_pool_bytes());
         }
-        let backlog = self.trimmer.take_backlog(bank);
-        let bucket_bytes = pool.used_bytes() - journal::bytes_in_pool(pool.bank);
+
+        let backlog = self.trimmer.take_backlog(buffer);
+        let bucket_bytes = pool.used_bytes() - journal::bytes_in_pool(pool.buffer);
         let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < SATURATED_VALUES;
         // Discard buckets that are no faster than the journal, and resize the journal.
         if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
             self.discarded_pools += u64::from(blocks > 0);
             let old_used = pool.used_bytes();
-            let capacity = journal::capacity(pool.bank);
+            let capacity = journal::capacity(pool.buffer);
             journal::reset(pool, next_journal_bytes(capacity, backlog, values, bucket_bytes));
             // After a resize, return the part of the pool that is no longer used to the system. A
             // thread that was prepared with `Slots::prepare_thread` keeps its memory resident.
-            if journal::capacity(pool.bank) != capacity && !bank.shard.is_prepared() {
+            if journal::capacity(pool.buffer) != capacity && !buffer.shard.is_prepared() {
                 let start = pool.arena.plan.pool_start();
-                pool.bank.release_memory(
-                    start + pool.used_bytes()..start + old_used.max(pool.used_bytes()),
-                );
+                let new_used = pool.used_bytes();
+                pool.buffer.release_memory(start + new_used..start + old_used.max(new_used));
             }
         }
-        bank.shard.free_bank(bank.index);
+        buffer.shard.free_buffer(buffer.index);
     }
 
-    /// Reads the new entries of a bank's journal. Returns their size in bytes.
-    fn read_journal(&mut self, bank: StampedBank) -> usize {
-        let bytes = self.histograms.read_journal(bank.cells());
+    /// Reads the new entries of a buffer's journal. Returns their size in bytes.
+    fn read_journal(&mut self, buffer: StampedBuffer) -> usize {
+        let bytes = self.histograms.read_journal(buffer.ptr());
         self.journal_bytes += bytes as u64;
-        self.trimmer.record_use(bank, self.histograms.version, bytes, pool(bank).used_bytes());
+        self.trimmer.record_use(buffer, self.histograms.version, bytes, pool(buffer).used_bytes());
         bytes
     }
 
     /// Fills in `cut` from the last round. Frees the slots and memory that were retired before the
     /// cut, if no update can still use them.
-    fn conclude(&mut self, round: &Round, cut: &mut Cut) {
-        let stuck = round.stuck.banks.iter().map(|(bank, _)| bank.shard.owner());
-        let mut threads: Vec<_> = stuck.chain(round.stuck.guests.map(|_| 0)).collect();
+    fn finish_cut(&mut self, round: &Round, cut: &mut Cut) {
+        let stuck = round.stuck.buffers.iter().map(|(buffer, _)| buffer.shard.owner());
+        let mut threads: Vec<_> = stuck.chain(round.stuck.shardless.map(|_| 0)).collect();
         cut.deferred = round.deferred;
-        cut.is_settled = threads.is_empty()
-            || round.deferred == 0
-                && !self.undrained_shared_banks.contains(&Some(true))
-                && round.stuck.banks.iter().all(|(_, state)| *state == GROUPED);
+        let are_all_between_updates = round.deferred == 0
+            && !self.shared_buffers.contains(&DrainState::StuckShardless)
+            && round.stuck.buffers.iter().all(|(_, state)| *state == GROUPED);
+        cut.is_settled = threads.is_empty() || are_all_between_updates;
         if threads.is_empty() {
             self.recycle();
             threads.clone_from(&round.torn);
         }
         cut.stragglers = threads.len();
-        cut.threads.iter_mut().zip(threads).for_each(|(id, thread)| *id = thread);
+        for (id, thread) in cut.threads.iter_mut().zip(threads) {
+            *id = thread;
+        }
         if cut.is_settled {
             self.retired.memory.clear();
         }
@@ -381,8 +414,9 @@ impl Cutter {
     /// The caller must not read any histogram until after the next cut.
     pub fn poll(&mut self) -> f64 {
         self.histograms.roll_back();
-        let banks = StampedBank::up_to(domain().epoch.load().number());
-        banks.map(|bank| self.read_journal(bank)).max().unwrap_or(0) as f64 / JOURNAL_BYTES as f64
+        let buffers = StampedBuffer::up_to(domain().epoch.load().number());
+        buffers.map(|buffer| self.read_journal(buffer)).max().unwrap_or(0) as f64
+            / JOURNAL_BYTES as f64
     }
 
     /// Returns the total amount of journal data that cuts and polls have read, as a multiple of one
@@ -405,7 +439,9 @@ impl Cutter {
 
     /// Moves `n` from the total of one counter to that of another. Call it right after a cut.
     pub fn transfer(&mut self, from: usize, to: usize, n: u64) {
-        self.scalars.transfer(from, to, n);
+        let scalars = &mut self.scalars;
+        scalars.set_drained_total(from, scalars.drained_total(from).wrapping_sub(n));
+        scalars.set_drained_total(to, scalars.drained_total(to).wrapping_add(n));
     }
 
     /// Adds the values of one histogram to another of the same shape. Call it right after a cut.
@@ -442,17 +478,19 @@ impl Cutter {
     }
 }
 
-/// Closes the gates of the banks of `epoch` and of earlier epochs. The epoch word must already be
+/// Closes the gates of the buffers of `epoch` and of earlier epochs. The epoch word must already be
 /// marked as closing.
 fn close_all_gates(epoch: u64, cut: &mut Cut) {
     // Pairs with the fence in `Local::enter`; see claim 1 in the crate documentation.
     fence(Ordering::SeqCst);
-    let close = |bank: &StampedBank| {
-        if !is_weak(Site::CloseGates) {
-            close_gates(bank.cells());
+    let mut needs_barrier = false;
+    for buffer in StampedBuffer::up_to(epoch) {
+        needs_barrier = true;
+        if !is_weakened(Site::CloseGates) {
+            close_gates(buffer.ptr());
         }
-    };
-    if StampedBank::up_to(epoch).inspect(close).count() > 0 {
+    }
+    if needs_barrier {
         cut.barriers += 1;
         cut.lost_barrier |= !barrier::heavy();
     }
@@ -464,19 +502,20 @@ fn close_all_gates(epoch: u64, cut: &mut Cut) {
 /// in use at once. Another `values` values went to dense buckets, which took `bucket_bytes`.
 ///
 /// A burst that is spread over thousands of histograms fills each block with a few values. Such
-/// blocks take much more memory than journal entries, and much longer to read. So the journal is
-/// sized for all values plus a quarter if the buckets took more than an eighth of a journal's
-/// initial size, and their values would have taken less space as entries. Otherwise the journal
-/// shrinks to at most twice its backlog.
+/// blocks take much more memory than journal entries, and much longer to read. So after such a
+/// burst, the journal grows to hold all values plus a quarter. Otherwise it shrinks to at most
+/// twice its backlog.
 fn next_journal_bytes(capacity: usize, backlog: usize, values: u64, bucket_bytes: usize) -> usize {
+    let are_buckets_large = bucket_bytes > JOURNAL_BYTES / 8;
     // A journal entry takes 8 bytes.
-    if bucket_bytes > JOURNAL_BYTES / 8 && (1..bucket_bytes as u64 / 8).contains(&values) {
+    let are_entries_smaller = values > 0 && values < bucket_bytes as u64 / 8;
+    if are_buckets_large && are_entries_smaller {
         (backlog + 8 * values as usize) / 4 * 5
     } else {
         capacity.min(2 * backlog)
     }
 }
 
-fn pool(bank: StampedBank) -> Pool<'static> {
-    Pool { arena: &bank.shard.arena, bank: bank.cells() }
+fn pool(buffer: StampedBuffer) -> Pool<'static> {
+    Pool { arena: &buffer.shard.arena, buffer: buffer.ptr() }
 }

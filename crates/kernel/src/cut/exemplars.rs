@@ -1,6 +1,6 @@
 //! The latest exemplars of a histogram.
 
-use crate::bank::exemplars::{Traced, magnitude};
+use crate::buffer::exemplars::{Traced, magnitude};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,12 +36,10 @@ impl Exemplars {
     /// Adds an exemplar. Of several in the same power-of-two range, the largest is kept, so the
     /// result does not depend on the order in which the threads' buffers are read.
     pub(super) fn add(&mut self, traced: Traced) {
-        match self
-            .pending
-            .binary_search_by_key(&magnitude(traced.value), |pending| magnitude(pending.value))
-        {
-            Ok(at) => self.pending[at] = self.pending[at].max(traced),
-            Err(at) => self.pending.insert(at, traced),
+        let key = magnitude(traced.value);
+        match self.pending.binary_search_by_key(&key, |pending| magnitude(pending.value)) {
+            Ok(index) => self.pending[index] = self.pending[index].max(traced),
+            Err(index) => self.pending.insert(index, traced),
         }
     }
 
@@ -54,9 +52,9 @@ impl Exemplars {
             let is_replaced = |old: &&Exemplar| {
                 self.pending.iter().any(|new| magnitude(new.value) == magnitude(old.value))
             };
-            let kept = previous.iter().filter(|old| !is_replaced(old)).copied();
-            let mut all: Vec<Exemplar> =
-                kept.chain(self.pending.iter().map(|pending| pending.to_exemplar(now))).collect();
+            let unchanged = previous.iter().filter(|old| !is_replaced(old)).copied();
+            let added = self.pending.iter().map(|pending| pending.to_exemplar(now));
+            let mut all: Vec<Exemplar> = unchanged.chain(added).collect();
             all.sort_unstable_by_key(|exemplar| exemplar.value);
             self.latest = Some(all.into());
             self.pending.clear();

@@ -1,18 +1,18 @@
 //! The cumulative counts of all histograms. Snapshots share them.
 //!
-//! Values arrive from a thread's [bank](crate::bank) in two forms: one by one from its *journal*,
-//! or as blocks of bucket counts from its *pool*.
+//! Values arrive from a thread's [buffer](crate::buffer) in two forms: one by one from its journal,
+//! or as blocks of bucket counts from its pool.
 
 use super::exemplars::{Exemplar, Exemplars};
-use crate::bank::{Pool, ReadMode, buckets, exemplars, journal};
+use crate::buffer::{Pool, ReadMode, buckets, exemplars, journal};
 use crate::domain::domain;
 use crate::histogram::{Counts, Extremes, SharedCounts};
-use crate::storage::Cells;
-use crate::sync::weaken::{Site, is_weak};
+use crate::storage::ArenaPtr;
+use crate::sync::weaken::{Site, is_weakened};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The number of histograms that share a *bin*, which is a buffer of values read from journals.
+/// The number of histograms that share a bin, which collects the values read from journals.
 /// Appending to a few bins stays within the CPU's cache, unlike updating each value's histogram.
 const HISTOGRAMS_PER_BIN: usize = 64;
 /// The values in a bin are added to their histograms when there are this many, and at each cut.
@@ -36,8 +36,8 @@ pub(super) struct Histograms {
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
     /// The slot and the earlier counts of each histogram that has *provisional* values: values from
-    /// a bank that could not be drained, and so will be read again. The earlier counts are restored
-    /// before any other value is added.
+    /// a buffer that could not be drained, and so will be read again. The earlier counts are
+    /// restored before any other value is added.
     provisional: Vec<(usize, Option<SharedCounts>)>,
     /// The version given to each histogram that changes before the end of the next cut.
     pub(super) version: u64,
@@ -78,11 +78,6 @@ impl Histograms {
         self.counts_mut(slot, extremes, usize::MAX).make_mut()
     }
 
-    /// Ends a cut, so that later changes get a new version.
-    pub(super) fn finish_cut(&mut self) {
-        self.version += 1;
-    }
-
     /// Removes the values that the last cut added provisionally.
     pub(super) fn roll_back(&mut self) {
         while let Some((slot, counts)) = self.provisional.pop() {
@@ -92,32 +87,33 @@ impl Histograms {
     }
 
     /// Reads the new entries of a journal. Returns their size in bytes.
-    pub(super) fn read_journal(&mut self, bank: Cells) -> usize {
-        journal::read(bank, |slot, value, n| {
+    pub(super) fn read_journal(&mut self, buffer: ArenaPtr) -> usize {
+        journal::read(buffer, |slot, value, n| {
             // A value that is very large, or that was recorded `n > 1` times, does not fit in an
             // element of a bin, so it is recorded directly.
-            let Some(scaled) = value.checked_mul(HISTOGRAMS_PER_BIN as u64).filter(|_| n == 1)
-            else {
+            if n != 1 || value > u64::MAX / HISTOGRAMS_PER_BIN as u64 {
                 return self.buckets_mut(slot, Extremes::new(value, value)).record_n(value, n);
-            };
-            if slot / HISTOGRAMS_PER_BIN >= self.bins.len() {
-                self.bins.resize_with(slot / HISTOGRAMS_PER_BIN + 1, Vec::new);
             }
-            let bin = &mut self.bins[slot / HISTOGRAMS_PER_BIN];
-            bin.push(scaled + (slot % HISTOGRAMS_PER_BIN) as u64);
+            let index = slot / HISTOGRAMS_PER_BIN;
+            if index >= self.bins.len() {
+                self.bins.resize_with(index + 1, Vec::new);
+            }
+            let bin = &mut self.bins[index];
+            bin.push(value * HISTOGRAMS_PER_BIN as u64 + (slot % HISTOGRAMS_PER_BIN) as u64);
             if bin.len() == MAX_BIN_VALUES {
-                self.flush_bin(slot / HISTOGRAMS_PER_BIN);
+                self.flush_bin(index);
             }
         })
     }
 
-    /// Adds the buffered values to their histograms. Frees the bins that were not used since the
+    /// Adds the values in all bins to their histograms. Frees the bins that were not used since the
     /// last call.
     pub(super) fn flush(&mut self) {
         for index in 0..self.bins.len() {
-            match self.bins[index].is_empty() {
-                true => self.bins[index] = Vec::new(),
-                false => self.flush_bin(index),
+            if self.bins[index].is_empty() {
+                self.bins[index] = Vec::new();
+            } else {
+                self.flush_bin(index);
             }
         }
     }
@@ -128,31 +124,39 @@ impl Histograms {
         let mut sorted = std::mem::take(&mut self.scratch);
         let bin = &mut self.bins[index];
         // Count the values of each histogram, and turn the counts into start positions in `sorted`.
-        // After the values are placed, `next` holds the end positions.
-        let mut next = [0; HISTOGRAMS_PER_BIN];
-        bin.iter().for_each(|&word| next[word as usize % HISTOGRAMS_PER_BIN] += 1);
-        next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
+        // After the values are placed, `offsets` holds the end positions.
+        let mut offsets = [0; HISTOGRAMS_PER_BIN];
+        for &word in bin.iter() {
+            offsets[word as usize % HISTOGRAMS_PER_BIN] += 1;
+        }
+        let mut start = 0;
+        for offset in &mut offsets {
+            let count = std::mem::replace(offset, start);
+            start += count;
+        }
         sorted.resize(bin.len(), 0);
         for word in bin.drain(..) {
-            let at = &mut next[word as usize % HISTOGRAMS_PER_BIN];
-            sorted[*at] = word / HISTOGRAMS_PER_BIN as u64;
-            *at += 1;
+            let position = &mut offsets[word as usize % HISTOGRAMS_PER_BIN];
+            sorted[*position] = word / HISTOGRAMS_PER_BIN as u64;
+            *position += 1;
         }
-        // Prefetch the histograms that receive values, so that their cache misses overlap.
-        let changing = (index * HISTOGRAMS_PER_BIN..).zip(next).scan(0, |start, (slot, end)| {
-            Some(self.by_slot.get(slot).filter(|_| std::mem::replace(start, end) < end))
+
+        // The slot and the values of each histogram that receives any.
+        let batches = (0..HISTOGRAMS_PER_BIN).filter_map(|position| {
+            let start = if position == 0 { 0 } else { offsets[position - 1] };
+            let end = offsets[position];
+            (start < end).then(|| (index * HISTOGRAMS_PER_BIN + position, &sorted[start..end]))
         });
-        let changing = changing.flatten().filter_map(|histogram| histogram.counts.as_ref());
-        changing.clone().for_each(SharedCounts::prefetch);
-        changing.for_each(SharedCounts::prefetch_buckets);
-        let mut start = 0;
-        for (slot, end) in (index * HISTOGRAMS_PER_BIN..).zip(next) {
-            let values = &sorted[std::mem::replace(&mut start, end)..end];
-            if !values.is_empty() {
-                let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
-                let (max, min) = values.iter().fold((0, u64::MAX), widen);
-                self.counts_mut(slot, Extremes::new(min, max), values.len()).record_all(values);
-            }
+
+        // Prefetch the histograms, so that their cache misses overlap.
+        let histograms = batches.clone().filter_map(|(slot, _)| self.counts(slot));
+        histograms.clone().for_each(SharedCounts::prefetch);
+        histograms.for_each(SharedCounts::prefetch_buckets);
+
+        for (slot, values) in batches {
+            let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
+            let (max, min) = values.iter().fold((0, u64::MAX), widen);
+            self.counts_mut(slot, Extremes::new(min, max), values.len()).record_all(values);
         }
         self.scratch = sorted;
     }
@@ -164,27 +168,20 @@ impl Histograms {
     /// because [`Histograms::roll_back`] would discard the values of a later flush.
     pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
+        let is_draining = read_mode == ReadMode::Drain;
         let blocks_and_values = buckets::read(pool, read_mode, &mut scratch, |block| {
             if block.buckets.iter().all(|count| *count == 0) {
                 return;
             }
-            if read_mode == ReadMode::Peek
-                && self.provisional.last().is_none_or(|last| last.0 != block.slot)
-            {
+            if !is_draining && self.provisional.last().is_none_or(|(slot, _)| *slot != block.slot) {
                 let counts = self.get_or_insert(block.slot).counts.clone();
                 self.provisional.push((block.slot, counts));
             }
             let counts = self.buckets_mut(block.slot, block.extremes);
-            counts.add_block(
-                block.lowest,
-                block.buckets,
-                block.sum,
-                block.extremes,
-                read_mode == ReadMode::Drain,
-            );
+            counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, is_draining);
         });
         self.scratch = scratch;
-        if read_mode == ReadMode::Drain {
+        if is_draining {
             exemplars::drain(pool, |slot, traced| {
                 self.get_or_insert(slot).exemplars.get_or_insert_default().add(traced);
             });
@@ -194,12 +191,12 @@ impl Histograms {
 
     /// Adds the values of one histogram to another of the same shape.
     pub(super) fn merge(&mut self, from: usize, to: usize) {
-        if let Some(counts) = self.counts(from).cloned() {
-            let extremes = self.take_recent_extremes(from);
-            self.buckets_mut(to, extremes).merge(&counts);
-            // Also add the values to the counts that `roll_back` restores, or it would lose them.
-            let saved = self.provisional.iter_mut().filter(|(slot, _)| *slot == to);
-            for (_, saved) in saved.filter(|_| !is_weak(Site::MergeSaved)) {
+        let Some(counts) = self.counts(from).cloned() else { return };
+        let extremes = self.take_recent_extremes(from);
+        self.buckets_mut(to, extremes).merge(&counts);
+        // Also add the values to the counts that `roll_back` restores, or it would lose them.
+        for (slot, saved) in &mut self.provisional {
+            if *slot == to && !is_weakened(Site::MergeSaved) {
                 let empty = || Counts::new(domain().shape(to)).into();
                 saved.get_or_insert_with(empty).make_mut().merge(&counts);
             }

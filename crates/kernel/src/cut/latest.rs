@@ -1,38 +1,38 @@
 //! Reading counters without a cut, and without waiting for one.
 //!
-//! A counter's value is its total plus its deltas in the *banks*, the buffers that threads write.
-//! Only a [cut](super) moves deltas to the totals, one *line* (a run of adjacent counters) of one
-//! bank at a time. The cut publishes each total in the shared storage, and makes the line's
-//! *version* odd for the duration of the move. A reader adds the total and the deltas, and starts
-//! again if the version was odd or has changed. This is a sequence lock. So the reader counts each
-//! update in the total or in one bank, and never in both.
+//! A counter's value is its total plus its deltas in the buffers that threads write. Only a
+//! [cut](super) moves deltas to the totals, one cache line of one buffer at a time. The cut
+//! publishes each total in the shared storage, and makes the line's version odd for the duration of
+//! the move. A reader adds the total and the deltas, and starts again if the version was odd or has
+//! changed. This is a sequence lock. So the reader counts each update in the total or in one
+//! buffer, and never in both.
 //!
-//! If an update happens before the read, it has already marked its bank as in use and stored its
-//! delta. The reader's loads see those stores or later ones. A reader that finds a bank free has
-//! synchronized with the cut that drained the bank, and so sees the versions of that cut's moves.
+//! If an update happens before the read, it has already marked its buffer as in use and stored its
+//! delta. The reader's loads see those stores or later ones. A reader that finds a buffer free has
+//! synchronized with the cut that drained the buffer, and so sees the versions of that cut's moves.
 //!
-//! A reader writes no bank, so the recording protocol is unaffected. A move neither allocates nor
+//! A reader writes no buffer, so the recording protocol is unaffected. A move neither allocates nor
 //! blocks, so a reader waits only while the cutting thread is preempted during a move.
 
 use super::Cutter;
-use super::wait::StampedBank;
+use super::wait::StampedBuffer;
 use crate::domain::domain;
 use crate::floats;
 use crate::shared::Shared;
-use crate::storage::layout::{LINE, cell_offset};
-use crate::sync::weaken::{Site, is_weak};
-use crate::sync::{Ordering, fence, relax};
+use crate::storage::layout::{SLOTS_PER_LINE, cell_offset};
+use crate::sync::weaken::{Site, is_weakened};
+use crate::sync::{Ordering, fence, spin_loop};
 use std::ops::Range;
 
 /// A reader yields after this many failed attempts, in case the cutting thread needs its CPU.
 const SPINS: u32 = 64;
 
-/// The banks that can hold updates of some slots.
+/// The buffers that can hold updates of some slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Banks {
-    /// The banks of all threads, and the shared banks.
+    /// The buffers of all threads, and the shared buffers.
     All,
-    /// Only the shared banks, because every update has gone through
+    /// Only the shared buffers, because every update has gone through
     /// [`apply_shared`](crate::record::apply_shared).
     Shared,
 }
@@ -42,29 +42,25 @@ pub enum Banks {
 ///
 /// The values of different slots do not form a consistent cut. The result is zero if the memory of
 /// any of the slots is not accessible yet.
-pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
-    let Some(shared) =
-        domain().shared().filter(|shared| slots.end <= shared.arena.opened_scalars())
-    else {
-        return 0;
-    };
+pub fn latest(slots: Range<usize>, buffers: Banks) -> u64 {
+    let Some(shared) = domain().shared_with_scalars(slots.end) else { return 0 };
     // Returns the sum of the lines' versions, or `None` if a move is in progress. Versions only
     // increase, so an unchanged sum means that none of them changed.
     let version_sum = |order| {
-        let lines = slots.start / LINE..slots.end.div_ceil(LINE);
+        let lines = slots.start / SLOTS_PER_LINE..slots.end.div_ceil(SLOTS_PER_LINE);
         lines
-            .map(|line| shared.version(line * LINE).load(order))
+            .map(|line| shared.version(line * SLOTS_PER_LINE).load(order))
             .try_fold(0_u64, |sum, version| (version % 2 == 0).then(|| sum.wrapping_add(version)))
     };
     let mut attempts = 0;
     loop {
         if let Some(before) = version_sum(Ordering::Acquire) {
             let totals = slots.clone().map(|slot| shared.total(slot).load(Ordering::Relaxed));
-            let sum = sum_words(slots.start, totals.chain(deltas(shared, slots.clone(), banks)));
+            let sum = sum_words(slots.start, totals.chain(deltas(shared, slots.clone(), buffers)));
             // Pairs with the fence in `move_line`: if a load above has seen any part of a move, the
             // loads below see that move's version.
             fence(Ordering::Acquire);
-            if version_sum(Ordering::Relaxed) == Some(before) || is_weak(Site::ReadVersion) {
+            if version_sum(Ordering::Relaxed) == Some(before) || is_weakened(Site::ReadVersion) {
                 return sum;
             }
         }
@@ -72,7 +68,7 @@ pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
         if attempts % SPINS == 0 {
             std::thread::yield_now();
         }
-        relax();
+        spin_loop();
     }
 }
 
@@ -100,21 +96,18 @@ fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     }
 }
 
-/// Returns the deltas of `slots` in each bank that can hold updates. The slots must be accessible
+/// Returns the deltas of `slots` in each buffer that can hold updates. The slots must be accessible
 /// in the shared storage.
-fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
-    let thread_banks =
-        (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
-    let thread_banks = thread_banks
-        .into_iter()
-        .flatten()
-        .map(|bank| (bank.cells(), bank.shard.arena.opened_scalars()));
-    // Each bank is paired with the number of its accessible slots. The shared banks need no limit.
-    thread_banks.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(
-        move |(bank, open)| {
-            (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell_offset(slot)))
-        },
-    )
+fn deltas(shared: &Shared, slots: Range<usize>, buffers: Banks) -> impl Iterator<Item = u64> {
+    let stamped =
+        (buffers == Banks::All).then(|| StampedBuffer::up_to(domain().epoch.load().number()));
+    // Each buffer is paired with the end of its accessible slots.
+    let with_end = |buffer: StampedBuffer| (buffer.ptr(), buffer.shard.arena.committed_scalars());
+    let thread_buffers = stamped.into_iter().flatten().map(with_end);
+    let shared_buffers = shared.arena.buffers.map(|buffer| (buffer, slots.end));
+    thread_buffers.chain(shared_buffers).flat_map(move |(buffer, end)| {
+        (slots.start..slots.end.min(end)).map(move |slot| buffer.load(cell_offset(slot)))
+    })
 }
 
 impl Cutter {
@@ -135,7 +128,7 @@ impl Cutter {
         self.scalars.values(slots)
     }
 
-    /// Whether a bank holds a change of `slot`.
+    /// Whether a buffer holds a change of `slot`.
     pub fn is_pending(&self, slot: usize) -> bool {
         self.pending(slot).any(|delta| delta != 0)
     }
@@ -146,16 +139,17 @@ impl Cutter {
     /// A float cell can be left with a rounding error if a delta [is pending](Cutter::is_pending).
     pub fn clear(&mut self, slot: usize) {
         let pending = sum_words(slot, self.pending(slot));
-        let total = match floats::is_float(slot) {
-            true => floats::add(0, -f64::from_bits(pending)),
-            false => pending.wrapping_neg(),
+        let total = if floats::is_float(slot) {
+            floats::add(0, -f64::from_bits(pending))
+        } else {
+            pending.wrapping_neg()
         };
-        self.scalars.set_drained(slot, total);
+        self.scalars.set_drained_total(slot, total);
     }
 
-    /// Returns the delta of `slot` in each bank that can hold updates.
+    /// Returns the delta of `slot` in each buffer that can hold updates.
     fn pending(&self, slot: usize) -> impl Iterator<Item = u64> {
-        let shared = domain().shared().filter(|shared| slot < shared.arena.opened_scalars());
+        let shared = domain().shared_with_scalars(slot + 1);
         shared.into_iter().flat_map(move |shared| deltas(shared, slot..slot + 1, Banks::All))
     }
 }

@@ -14,7 +14,7 @@ mod tests;
 mod trim;
 mod wait;
 
-pub use crate::bank::exemplars::magnitude;
+pub use crate::buffer::exemplars::magnitude;
 pub use cutter::{Cut, Cutter};
 pub use exemplars::Exemplar;
 pub use latest::{Banks, latest};

@@ -1,23 +1,23 @@
 //! The totals of all counters and the values of all gauges.
 //!
-//! A *scalar* is a counter or a gauge. The [banks](crate::bank) that threads write are read by
-//! *line*: a run of [`LINE`] adjacent scalars that share one dirty mark.
+//! A *scalar* is a counter or a gauge. The [buffers](crate::buffer) that threads write are read one
+//! cache line at a time, because the scalars in a line share one dirty mark.
 
 use super::changes::Changes;
 use super::latest::move_line;
-use crate::bank::{ReadMode, scalars};
+use crate::buffer::{ReadMode, scalars};
 use crate::domain::domain;
 use crate::floats;
 use crate::shared::Shared;
-use crate::slot_set::INHERITED;
+use crate::slot_set::INHERITED_GAUGES;
 use crate::slots::SINK;
-use crate::storage::Cells;
-use crate::storage::layout::LINE;
+use crate::storage::ArenaPtr;
+use crate::storage::layout::SLOTS_PER_LINE;
 use crate::sync::Ordering;
 use std::ops::Range;
 
 // `nonzero_gauges` has one byte for each line.
-const _: () = assert!(LINE <= u8::BITS as usize);
+const _: () = assert!(SLOTS_PER_LINE <= u8::BITS as usize);
 
 /// Adds two words as floats if `slot` is a float cell (a counter that holds the bits of an `f64`),
 /// and otherwise as integers.
@@ -41,8 +41,8 @@ pub(super) struct Scalars {
     marked: Vec<u32>,
     /// For each line, whether it is in `marked`.
     is_marked: Vec<bool>,
-    /// The slots and deltas that were added from banks that could not be drained. The next cut
-    /// reads those banks again, so it first subtracts these deltas.
+    /// The slots and deltas that were added from buffers that could not be drained. The next cut
+    /// reads those buffers again, so it first subtracts these deltas.
     provisional: Vec<(usize, u64)>,
     pub(super) changes: Changes,
 }
@@ -69,34 +69,35 @@ impl Scalars {
         }
     }
 
-    /// Adds the deltas of a bank whose first `open_slots` scalars are accessible. Calls
+    /// Adds the deltas of a buffer whose first `committed_slots` scalars are accessible. Calls
     /// `on_marked` with the first slot of each line that changed.
     pub(super) fn read(
         &mut self,
-        bank: Cells,
-        open_slots: usize,
+        buffer: ArenaPtr,
+        committed_slots: usize,
         read_mode: ReadMode,
         mut on_marked: impl FnMut(usize),
     ) {
         let Some(shared) = domain().shared() else { return };
-        scalars::for_each_marked(bank, open_slots, read_mode, |first| {
+        scalars::for_each_marked(buffer, committed_slots, read_mode, |first| {
             self.grow_to_line(first);
-            if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
+            if !self.is_marked[first / SLOTS_PER_LINE] {
+                self.is_marked[first / SLOTS_PER_LINE] = true;
                 self.marked.push(first as u32);
             }
             on_marked(first);
             match read_mode {
-                ReadMode::Drain => self.drain_line(shared, bank, first),
-                ReadMode::Peek => self.peek_line(bank, first),
+                ReadMode::Drain => self.drain_line(shared, buffer, first),
+                ReadMode::Peek => self.peek_line(buffer, first),
             }
         });
     }
 
-    /// Moves the deltas of the line that begins at the slot `first` from `bank` to the totals.
-    fn drain_line(&mut self, shared: &Shared, bank: Cells, first: usize) {
-        let mut deltas = [0; LINE];
+    /// Moves the deltas of the line that begins at the slot `first` from `buffer` to the totals.
+    fn drain_line(&mut self, shared: &Shared, buffer: ArenaPtr, first: usize) {
+        let mut deltas = [0; SLOTS_PER_LINE];
         move_line(shared, first, || {
-            deltas = scalars::read_line(bank, first, ReadMode::Drain);
+            deltas = scalars::read_line(buffer, first, ReadMode::Drain);
             for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
                 // Nothing is provisional yet: a cut peeks only after its last drain.
                 self.values[slot] = add(slot, self.values[slot], delta);
@@ -110,10 +111,10 @@ impl Scalars {
         }
     }
 
-    /// Adds the deltas of a line to the totals provisionally, and leaves them in `bank`.
-    fn peek_line(&mut self, bank: Cells, first: usize) {
-        for (slot, delta) in (first..).zip(scalars::read_line(bank, first, ReadMode::Peek)) {
-            // A float addition cannot be undone exactly, so it is deferred until the bank is
+    /// Adds the deltas of a line to the totals provisionally, and leaves them in `buffer`.
+    fn peek_line(&mut self, buffer: ArenaPtr, first: usize) {
+        for (slot, delta) in (first..).zip(scalars::read_line(buffer, first, ReadMode::Peek)) {
+            // A float addition cannot be undone exactly, so it is deferred until the buffer is
             // drained.
             if delta != 0 && !floats::is_float(slot) {
                 self.values[slot] = self.values[slot].wrapping_add(delta);
@@ -127,13 +128,13 @@ impl Scalars {
     /// latest values if `epoch` is `None`.
     pub(super) fn read_gauges(&mut self, shared: &Shared, epoch: Option<u64>) {
         for first in self.marked.drain(..).map(|first| first as usize) {
-            self.is_marked[first / LINE] = false;
+            self.is_marked[first / SLOTS_PER_LINE] = false;
             // Skip the sink, which is the slot of all metrics whose registration was refused.
-            for slot in (first..first + LINE).filter(|slot| *slot != SINK) {
+            for slot in (first..first + SLOTS_PER_LINE).filter(|slot| *slot != SINK) {
                 let at_end = |epoch| shared.gauge_at_end(epoch, slot);
                 let value = epoch.map_or_else(|| shared.gauge(slot), at_end);
-                let nonzero_bits = &mut self.nonzero_gauges[first / LINE];
-                let bit = 1 << (slot % LINE);
+                let nonzero_bits = &mut self.nonzero_gauges[first / SLOTS_PER_LINE];
+                let bit = 1 << (slot % SLOTS_PER_LINE);
                 // The slot is either a gauge that stayed zero, or a counter, whose total must not
                 // be overwritten.
                 if value == 0 && *nonzero_bits & bit == 0 {
@@ -156,31 +157,24 @@ impl Scalars {
         self.values.get(slots.start..slots.end.min(self.values.len())).unwrap_or_default()
     }
 
-    /// Moves `n` from the total of one counter to that of another.
-    pub(super) fn transfer(&mut self, from: usize, to: usize, n: u64) {
-        self.set_drained(from, self.drained(from).wrapping_sub(n));
-        self.set_drained(to, self.drained(to).wrapping_add(n));
-    }
-
     /// Adds the total of one counter or float cell to that of another of the same type.
     pub(super) fn merge(&mut self, from: usize, to: usize) {
-        self.set_drained(to, add(to, self.drained(to), self.value(from)));
+        self.set_drained_total(to, add(to, self.drained_total(to), self.value(from)));
     }
 
-    /// The total of a counter or float cell, excluding the deltas that are still in a bank.
-    fn drained(&self, slot: usize) -> u64 {
+    /// The total of a counter or float cell, excluding the deltas that are still in a buffer.
+    pub(super) fn drained_total(&self, slot: usize) -> u64 {
         let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
         provisional.fold(self.value(slot), |total, (_, delta)| total.wrapping_sub(*delta))
     }
 
-    /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
-    pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
-        let Some(shared) = domain().shared().filter(|shared| slot < shared.arena.opened_scalars())
-        else {
+    /// Replaces the [drained total](Scalars::drained_total) of a counter or float cell.
+    pub(super) fn set_drained_total(&mut self, slot: usize, total: u64) {
+        let Some(shared) = domain().shared_with_scalars(slot + 1) else {
             return;
         };
-        self.grow_to_line(slot / LINE * LINE);
-        let provisional = self.values[slot].wrapping_sub(self.drained(slot));
+        self.grow_to_line(slot / SLOTS_PER_LINE * SLOTS_PER_LINE);
+        let provisional = self.values[slot].wrapping_sub(self.drained_total(slot));
         self.values[slot] = total.wrapping_add(provisional);
         move_line(shared, slot, || shared.total(slot).store(total, Ordering::Relaxed));
         self.changes.push(slot);
@@ -190,19 +184,19 @@ impl Scalars {
     #[inline]
     fn grow_to_line(&mut self, first: usize) {
         if first >= self.values.len() {
-            self.values.resize(first + LINE, 0);
-            self.nonzero_gauges.resize(first / LINE + 1, 0);
-            self.is_marked.resize(first / LINE + 1, false);
+            self.values.resize(first + SLOTS_PER_LINE, 0);
+            self.nonzero_gauges.resize(first / SLOTS_PER_LINE + 1, 0);
+            self.is_marked.resize(first / SLOTS_PER_LINE + 1, false);
         }
     }
 
     /// Resets a slot to zero, so that it can be reused.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         floats::set(slot, false);
-        INHERITED.set(slot, false);
+        INHERITED_GAUGES.set(slot, false);
         if slot < self.values.len() {
             self.values[slot] = 0;
-            self.nonzero_gauges[slot / LINE] &= !(1 << (slot % LINE));
+            self.nonzero_gauges[slot / SLOTS_PER_LINE] &= !(1 << (slot % SLOTS_PER_LINE));
             shared.gauges.take(8 * slot);
             shared.arena.column(Shared::TOTALS).take(8 * slot);
             self.changes.push(slot);

@@ -2,7 +2,7 @@
 
 use super::changes::Changes;
 use super::exemplars::{Exemplar, Exemplars};
-use crate::bank::exemplars::Traced;
+use crate::buffer::exemplars::Traced;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +19,9 @@ fn changes_are_known_for_the_last_eight_cuts() {
     assert_eq!((last(&changes, 8), last(&changes, 9)), (Some((2..10).collect()), None));
 
     // Bring the last cut to exactly `MAX_CHANGES` (2¹⁶) changes. One more makes it untracked.
-    (1..1 << 16).for_each(|slot| changes.push(slot));
+    for slot in 1..1 << 16 {
+        changes.push(slot);
+    }
     assert!(changes.changed_in_last(1).is_some());
     changes.push(0);
     changes.begin_cut();
@@ -34,7 +36,9 @@ fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
     let mut exemplars = Exemplars::default();
     // Adds `values`, and returns the list that is published at `time`.
     let mut latest = |values: &[u64], time| {
-        values.iter().for_each(|&value| exemplars.add(Traced::new(value, trace_id, span_id)));
+        for &value in values.iter() {
+            exemplars.add(Traced::new(value, trace_id, span_id));
+        }
         exemplars.latest(Duration::from_secs(time))
     };
     assert_eq!(latest(&[], 0), None);

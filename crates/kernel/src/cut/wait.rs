@@ -1,8 +1,8 @@
 //! Waits for the updates of the old epoch, and distinguishes a stuck thread from one that was only
 //! preempted.
 //!
-//! A thread records in a *bank*, whose state is nonzero during an update or a group of updates. A
-//! *guest* is a thread that records in a shared bank instead. See the [crate documentation](crate).
+//! The state of a thread's buffer is nonzero during an update or a group of updates. Shardless
+//! writers have no such state, and are counted instead. See the [crate documentation](crate).
 
 use crate::domain::domain;
 use crate::epoch::parity;
@@ -11,10 +11,10 @@ use crate::platform::thread::{self, Activity};
 use crate::platform::time::{HAS_CLOCK, Instant};
 use crate::shard::{FREE, Shard};
 use crate::shared::SectionKind;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::layout::{STATE, UPDATING};
-use crate::sync::weaken::{Site, is_weak};
-use crate::sync::{Ordering, relax};
+use crate::sync::weaken::{Site, is_weakened};
+use crate::sync::{Ordering, spin_loop};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -26,32 +26,32 @@ const LONGEST_SLEEP: Duration = Duration::from_millis(1);
 /// scheduling overhead alone.
 const MIN_CPU_TIME: Duration = Duration::from_millis(10);
 
-/// A bank that a thread has *stamped* with the number of an epoch, and that may hold updates of
+/// A buffer that a thread has stamped with the number of an epoch, and that may hold updates of
 /// that epoch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct StampedBank {
-    /// The storage of the bank's thread.
+pub(super) struct StampedBuffer {
+    /// The storage of the buffer's thread.
     pub(super) shard: &'static Shard,
-    /// Which of the shard's two banks this is.
+    /// Which of the shard's two buffers this is.
     pub(super) index: usize,
 }
 
-impl StampedBank {
-    /// The banks that are stamped with `epoch` or an earlier epoch.
-    pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = StampedBank> {
+impl StampedBuffer {
+    /// The buffers that are stamped with `epoch` or an earlier epoch.
+    pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = StampedBuffer> {
         let all = domain()
             .shards
             .iter()
-            .flat_map(|shard| [0, 1].map(|index| StampedBank { shard, index }));
-        let first_epoch = if is_weak(Site::EarlierBanks) { epoch } else { FREE + 1 };
-        all.filter(move |bank| (first_epoch..=epoch).contains(&bank.shard.stamp(bank.index)))
+            .flat_map(|shard| [0, 1].map(|index| StampedBuffer { shard, index }));
+        let first_epoch = if is_weakened(Site::EarlierBuffers) { epoch } else { FREE + 1 };
+        all.filter(move |buffer| (first_epoch..=epoch).contains(&buffer.shard.stamp(buffer.index)))
     }
 
-    pub(super) fn cells(self) -> Cells {
-        self.shard.arena.banks[self.index]
+    pub(super) fn ptr(self) -> ArenaPtr {
+        self.shard.arena.buffers[self.index]
     }
 
-    /// Identifies the bank by the index of its shard and its own index in the shard.
+    /// Identifies the buffer by the index of its shard and its own index in the shard.
     pub(super) fn key(self) -> (usize, usize) {
         (self.shard.index, self.index)
     }
@@ -60,26 +60,27 @@ impl StampedBank {
 /// The threads that have not left the old epoch. During a wait, these may only be slow. The threads
 /// that remain when [`Waiter::wait`] returns are stuck.
 #[derive(Debug, Default)]
-pub(super) struct Stuck {
-    /// Each bank that its thread has not left, and the bank's state.
-    pub(super) banks: Vec<(StampedBank, u64)>,
-    /// `Some` if any guest remains. It holds [`SectionKind::Group`] if a guest has a group open.
-    pub(super) guests: Option<SectionKind>,
+pub(super) struct StuckThreads {
+    /// Each buffer that its thread has not left, and the buffer's state.
+    pub(super) buffers: Vec<(StampedBuffer, u64)>,
+    /// `Some` if any shardless writer remains. It holds [`SectionKind::Group`] if a shardless
+    /// writer has a group open.
+    pub(super) shardless: Option<SectionKind>,
 }
 
-impl Stuck {
+impl StuckThreads {
     pub(super) fn len(&self) -> usize {
-        self.banks.len() + usize::from(self.guests.is_some())
+        self.buffers.len() + usize::from(self.shardless.is_some())
     }
 
     /// Removes the threads that have left the epoch, and acquires their writes. Returns `true` if
     /// any thread remains.
     fn poll(&mut self, epoch: u64) -> bool {
-        self.banks.retain_mut(|(bank, state)| {
-            *state = bank.cells().word(STATE).load(Ordering::Acquire);
+        self.buffers.retain_mut(|(buffer, state)| {
+            *state = buffer.ptr().word(STATE).load(Ordering::Acquire);
             *state != 0
         });
-        self.guests = self.guests.and_then(|_| domain().guests.section_in_progress(epoch));
+        self.shardless = self.shardless.and_then(|_| domain().shardless.section_in_progress(epoch));
         self.len() > 0
     }
 }
@@ -100,16 +101,17 @@ impl WaitTimer {
     /// is stuck [`MAX_PREEMPTION`] after the timeout, or at once if `timeout` is zero.
     fn has_expired(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
         let Some(overdue) = self.since.elapsed().checked_sub(timeout) else { return false };
-        timeout.is_zero()
-            || overdue >= MAX_PREEMPTION
-            || match activity() {
-                Activity::Runnable(now) => {
-                    now.saturating_sub(*self.cpu_time.get_or_insert(now))
-                        >= timeout.max(MIN_CPU_TIME)
-                }
-                Activity::Blocked => true,
-                Activity::Unknown => false,
+        if timeout.is_zero() || overdue >= MAX_PREEMPTION {
+            return true;
+        }
+        match activity() {
+            Activity::Runnable(cpu_time) => {
+                let at_timeout = *self.cpu_time.get_or_insert(cpu_time);
+                cpu_time.saturating_sub(at_timeout) >= timeout.max(MIN_CPU_TIME)
             }
+            Activity::Blocked => true,
+            Activity::Unknown => false,
+        }
     }
 }
 
@@ -123,31 +125,32 @@ fn guess_if_unknown(activity: Activity, is_group: bool) -> Activity {
 /// again.
 #[derive(Debug)]
 pub(super) struct Waiter {
-    /// The timer of each bank's thread, by [`StampedBank::key`].
-    banks: BTreeMap<(usize, usize), WaitTimer>,
-    /// One timer for all guests of even epochs, and one for all guests of odd epochs.
-    guests: [Option<WaitTimer>; 2],
+    /// The timer of each buffer's thread, by [`StampedBuffer::key`].
+    buffers: BTreeMap<(usize, usize), WaitTimer>,
+    /// One timer for all shardless writers of even epochs, and one for all shardless writers of odd
+    /// epochs.
+    shardless: [Option<WaitTimer>; 2],
 }
 
 impl Waiter {
     pub(super) const fn new() -> Self {
-        Waiter { banks: BTreeMap::new(), guests: [None, None] }
+        Waiter { buffers: BTreeMap::new(), shardless: [None, None] }
     }
 
-    /// Waits until the owners of `banks` and the guests of `epoch` have each either left that epoch
-    /// or become stuck.
+    /// Waits until the owners of `buffers` and the shardless writers of `epoch` have each either
+    /// left that epoch or become stuck.
     ///
     /// Calls `on_long_wait` before each sleep once the sleeps have grown to [`LONGEST_SLEEP`].
     pub(super) fn wait(
         &mut self,
-        banks: &[StampedBank],
+        buffers: &[StampedBuffer],
         epoch: u64,
         timeout: Duration,
         on_long_wait: impl Fn(),
-    ) -> Stuck {
+    ) -> StuckThreads {
         // Assume that every thread is inside an update. Each poll removes the threads that are not.
-        let banks = banks.iter().map(|&bank| (bank, UPDATING)).collect();
-        let mut stuck = Stuck { banks, guests: Some(SectionKind::Update) };
+        let buffers = buffers.iter().map(|&buffer| (buffer, UPDATING)).collect();
+        let mut stuck = StuckThreads { buffers, shardless: Some(SectionKind::Update) };
         let began = Instant::now();
         let mut spins = 0;
         let mut sleep = SHORTEST_SLEEP;
@@ -165,7 +168,7 @@ impl Waiter {
             }
             if spins < SPINS || cfg!(tachometer_loom) {
                 spins += 1;
-                relax();
+                spin_loop();
             } else if !HAS_CLOCK
                 || self.are_all_stuck(&stuck, epoch, began, timeout)
                 || cfg!(madsim) && sleep_left.is_zero()
@@ -180,9 +183,9 @@ impl Waiter {
                 sleep = (2 * sleep).min(LONGEST_SLEEP);
             }
         }
-        self.banks.retain(|key, _| stuck.banks.iter().any(|(bank, _)| bank.key() == *key));
-        if stuck.guests.is_none() {
-            self.guests[parity(epoch)] = None;
+        self.buffers.retain(|key, _| stuck.buffers.iter().any(|(buffer, _)| buffer.key() == *key));
+        if stuck.shardless.is_none() {
+            self.shardless[parity(epoch)] = None;
         }
         stuck
     }
@@ -191,29 +194,29 @@ impl Waiter {
     /// gets one that starts at `since`.
     fn are_all_stuck(
         &mut self,
-        stuck: &Stuck,
+        stuck: &StuckThreads,
         epoch: u64,
         since: Instant,
         timeout: Duration,
     ) -> bool {
         let new_timer = || WaitTimer { since, cpu_time: None };
-        let are_banks_stuck = stuck.banks.iter().all(|&(bank, state)| {
-            let owner = bank.shard.owner();
+        let are_buffers_stuck = stuck.buffers.iter().all(|&(buffer, state)| {
+            let owner = buffer.shard.owner();
             // The calling thread is stuck at once, because it cannot close its own group while it
             // waits.
-            (thread::HAS_IDS && owner == thread::id())
-                || (self.banks.entry(bank.key()).or_insert_with(new_timer))
-                    .has_expired(timeout, || {
-                        guess_if_unknown(thread::activity(owner), state != UPDATING)
-                    })
+            if thread::HAS_IDS && owner == thread::id() {
+                return true;
+            }
+            let activity = || guess_if_unknown(thread::activity(owner), state != UPDATING);
+            let timer = self.buffers.entry(buffer.key()).or_insert_with(new_timer);
+            timer.has_expired(timeout, activity)
         });
-        are_banks_stuck
-            && stuck.guests.is_none_or(|section| {
-                let timer = self.guests[parity(epoch)].get_or_insert_with(new_timer);
-                timer.has_expired(timeout, || {
-                    guess_if_unknown(Activity::Unknown, section == SectionKind::Group)
-                })
-            })
+        if !are_buffers_stuck {
+            return false;
+        }
+        let Some(section) = stuck.shardless else { return true };
+        let activity = || guess_if_unknown(Activity::Unknown, section == SectionKind::Group);
+        self.shardless[parity(epoch)].get_or_insert_with(new_timer).has_expired(timeout, activity)
     }
 }
 

@@ -162,19 +162,19 @@ impl CellVec {
         }
     }
 
-    /// Inserts `len` cells with a count of zero before cell `at`.
-    pub(super) fn insert(&mut self, at: usize, len: usize) {
+    /// Inserts `len` cells with a count of zero before cell `index`.
+    pub(super) fn insert(&mut self, index: usize, len: usize) {
         any_width!(CellVec, self, cells => {
             cells.reserve_exact(len);
             cells.resize(cells.len() + len, 0);
-            cells[at..].rotate_right(len);
+            cells[index..].rotate_right(len);
         });
     }
 
-    /// Adds `n` to cell `at`, saturating at `u64::MAX`. Widens all cells if necessary.
+    /// Adds `n` to cell `index`, saturating at `u64::MAX`. Widens all cells if necessary.
     #[inline]
-    pub(super) fn add(&mut self, at: usize, n: u64) {
-        while !any_width!(CellVec, self, cells => cells[at].try_add(n)) {
+    pub(super) fn add(&mut self, index: usize, n: u64) {
+        while !any_width!(CellVec, self, cells => cells[index].try_add(n)) {
             self.widen();
         }
     }
@@ -194,7 +194,9 @@ impl CellVec {
     pub(super) fn cap_counts(&mut self) {
         if let CellVec::U64(cells) = self {
             let max_count = u64::MAX / cells.len() as u64;
-            cells.iter_mut().for_each(|count| *count = (*count).min(max_count));
+            for count in cells.iter_mut() {
+                *count = (*count).min(max_count);
+            }
         }
     }
 }

@@ -26,14 +26,14 @@ pub struct Counts {
     sum: u128,
     extremes: Extremes,
     /// The octaves that have values, ascending.
-    entries: Vec<Entry>,
+    entries: Vec<OctaveEntry>,
     /// The buckets of those octaves, in the same order.
     cells: CellVec,
 }
 
 /// The totals of one octave and the position of its buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Entry {
+struct OctaveEntry {
     octave: u8,
     /// The index of the first bucket in [`Counts::cells`].
     start: u32,
@@ -41,7 +41,7 @@ struct Entry {
     sum: u128,
 }
 
-impl Entry {
+impl OctaveEntry {
     /// Returns the indices of this octave's buckets in [`Counts::cells`].
     #[inline]
     fn range(&self, shape: Shape) -> Range<usize> {
@@ -102,13 +102,13 @@ impl Counts {
 
     /// The size of the heap allocations in bytes.
     pub fn heap_bytes(&self) -> usize {
-        self.entries.capacity() * size_of::<Entry>() + self.cells.heap_bytes()
+        self.entries.capacity() * size_of::<OctaveEntry>() + self.cells.heap_bytes()
     }
 
     /// Returns the size in bytes that [`Counts::heap_bytes`] would report if every count were 64
     /// bits wide.
     pub fn heap_bytes_at_full_width(&self) -> usize {
-        self.entries.capacity() * size_of::<Entry>() + self.cells.len() * size_of::<u64>()
+        self.entries.capacity() * size_of::<OctaveEntry>() + self.cells.len() * size_of::<u64>()
     }
 
     /// The octaves that have values, ascending.
@@ -161,7 +161,8 @@ impl Counts {
                 && usize::from(entry.octave) < octave
             {
                 below += entry.count;
-                (entries, partial, counted) = (rest, 0, 0);
+                entries = rest;
+                (partial, counted) = (0, 0);
             }
             if let Some(entry) = entries.first().filter(|entry| usize::from(entry.octave) == octave)
             {
@@ -187,12 +188,14 @@ impl Counts {
     /// Replaces the sums of the octaves that have values, in ascending order.
     pub fn set_sums(&mut self, sums: &[u128]) {
         debug_assert_eq!(sums.len(), self.entries.len(), "one sum for each octave");
-        self.entries.iter_mut().zip(sums).for_each(|(entry, &sum)| entry.sum = sum);
+        for (entry, &sum) in self.entries.iter_mut().zip(sums) {
+            entry.sum = sum;
+        }
         self.sum = self.entries.iter().map(|entry| entry.sum).fold(0, u128::saturating_add);
     }
 
     #[inline]
-    fn view(&self, entry: &Entry) -> Octave<'_> {
+    fn view(&self, entry: &OctaveEntry) -> Octave<'_> {
         let cells = self.cells.slice(entry.range(self.shape));
         Octave { index: entry.octave.into(), count: entry.count, sum: entry.sum, cells }
     }
@@ -231,9 +234,12 @@ impl Counts {
         let len = self.shape.buckets(octave);
         let start = self.entries.get(position).map_or(self.cells.len() as u32, |next| next.start);
         self.cells.insert(start as usize, len);
-        self.entries[position..].iter_mut().for_each(|later| later.start += len as u32);
+        for later in self.entries[position..].iter_mut() {
+            later.start += len as u32;
+        }
         self.entries.reserve_exact(1);
-        self.entries.insert(position, Entry { octave: octave as u8, start, count: 0, sum: 0 });
+        self.entries
+            .insert(position, OctaveEntry { octave: octave as u8, start, count: 0, sum: 0 });
     }
 
     /// Caps the count of each bucket if the total count has saturated, so that sums of counts do

@@ -141,7 +141,10 @@ impl SharedCounts {
         } else {
             // The whole log is new if it began exactly where `earlier` ends.
             let is_related = *lineage != NO_LINEAGE && *lineage == earlier.inner.lineage;
-            (is_related && counts.count() == earlier.count()).then_some(0)?
+            if !is_related || counts.count() != earlier.count() {
+                return None;
+            }
+            0
         };
         (start <= self.len).then(|| self.logged_from(start))
     }
@@ -154,15 +157,15 @@ impl SharedCounts {
 
     /// Returns the merged buckets without caching them.
     pub fn to_counts(&self) -> Cow<'_, Counts> {
-        match self.merged.get() {
-            _ if self.len == 0 => Cow::Borrowed(&self.inner.counts),
-            Some(merged) => Cow::Borrowed(merged),
-            None => {
-                let mut counts = self.inner.counts.clone();
-                record_log(&mut counts, &self.inner.log[..self.len]);
-                Cow::Owned(counts)
-            }
+        if self.len == 0 {
+            return Cow::Borrowed(&self.inner.counts);
         }
+        if let Some(merged) = self.merged.get() {
+            return Cow::Borrowed(merged);
+        }
+        let mut counts = self.inner.counts.clone();
+        record_log(&mut counts, &self.inner.log[..self.len]);
+        Cow::Owned(counts)
     }
 
     /// Returns the merged buckets for modification, after copying them if they are shared.
@@ -205,7 +208,7 @@ impl SharedCounts {
 
     /// Merges the log into the buckets, and records `values` in a new log if they fit in one.
     fn record_in_new_log(&mut self, values: &[u64]) {
-        static LINEAGES: AtomicU64 = AtomicU64::new(NO_LINEAGE + 1);
+        static NEXT_LINEAGE: AtomicU64 = AtomicU64::new(NO_LINEAGE + 1);
         // The new log continues the lineage only if this handle is the one that closes the old log.
         // Only one handle can do that, so a lineage never forks.
         let lineage = self.claim(CLOSED).then_some(self.inner.lineage);
@@ -217,15 +220,13 @@ impl SharedCounts {
         if can_overflow || values.len() > inner.log.len() {
             return inner.counts.record_all(values);
         }
-        (inner.lineage, inner.limit) = match lineage {
-            Some(lineage) => (lineage, inner.log.len()),
-            None => {
-                (LINEAGES.fetch_add(1, Ordering::Relaxed), first_limit(values, inner.log.len()))
-            }
-        };
+
+        let capacity = inner.log.len();
+        inner.limit = if lineage.is_some() { capacity } else { first_limit(values, capacity) };
+        inner.lineage = lineage.unwrap_or_else(|| NEXT_LINEAGE.fetch_add(1, Ordering::Relaxed));
         *inner.claimed.get_mut() = 0;
         let is_appended = self.try_append(values);
-        debug_assert!(is_appended, "the new log has room for the values");
+        debug_assert!(is_appended, "the new log has space for the values");
     }
 
     /// Copies the buckets if they are shared, merges the log into them and closes the log. A copy
@@ -343,12 +344,12 @@ mod tests {
         for round in 0..40 {
             let shape = Shape::new(1 + round % 2);
             // Each handle, with a plain histogram of the same values.
-            let mut all = vec![(SharedCounts::for_batches_of(shape, 1), Counts::new(shape))];
+            let mut handles = vec![(SharedCounts::for_batches_of(shape, 1), Counts::new(shape))];
             for _ in 0..100 {
                 // Pick the last handle half of the time, and otherwise a random one.
-                let at = all.len() - 1 - (random(all.len() as u64) * random(2)) as usize;
-                let earlier = (random(3) > 0).then(|| all[at].clone());
-                let (shared, plain) = &mut all[at];
+                let index = handles.len() - 1 - (random(handles.len() as u64) * random(2)) as usize;
+                let earlier = (random(3) > 0).then(|| handles[index].clone());
+                let (shared, plain) = &mut handles[index];
                 let len = if random(8) == 0 { random(100) } else { random(6) };
                 let values: Vec<_> = (0..len).map(|_| random(u64::MAX) >> random(64)).collect();
                 if random(20) == 0 {
@@ -358,16 +359,17 @@ mod tests {
                 }
                 shared.record_all(&values);
                 plain.record_all(&values);
-                if let Some(since) = earlier.as_ref().and_then(|it| shared.logged_since(&it.0)) {
+                if let Some(since) = earlier.as_ref().and_then(|(old, _)| shared.logged_since(old))
+                {
                     assert!(since.eq(values));
                     logged += 1;
                 }
                 if random(4) == 0 {
                     assert_eq!(**shared, *plain);
                 }
-                all.splice(at..at, earlier);
+                handles.splice(index..index, earlier);
             }
-            for (shared, plain) in &all {
+            for (shared, plain) in &handles {
                 assert_eq!((shared.count(), shared.sum()), (plain.count(), plain.sum()));
                 assert_eq!(shared.extremes(), plain.extremes());
                 assert!(shared.cumulative(&bounds).eq(plain.cumulative(&bounds)));
@@ -380,11 +382,11 @@ mod tests {
 
     #[test]
     fn new_values_stay_in_the_log_and_logs_fill_at_different_times() {
-        let mut all = vec![SharedCounts::from(Counts::new(Shape::COMMON)); 600];
+        let mut handles = vec![SharedCounts::from(Counts::new(Shape::COMMON)); 600];
         let mut max_copies = 0;
         for round in 0..20 {
             let mut copies = 0;
-            for (index, counts) in (0..).zip(&mut all) {
+            for (index, counts) in (0..).zip(&mut handles) {
                 let earlier = counts.clone();
                 let values = Vec::from_iter((0..10).map(|n| 1_000 * (index + round + n)));
                 counts.record_all(&values);

@@ -117,15 +117,13 @@ mod system {
     }
 
     fn read_registers(thread: mach_port_t) -> bool {
-        let (mut stack_pointer, mut length, mut values) = (0, REGISTERS, [0; REGISTERS]);
+        let mut stack_pointer = 0;
+        let mut values = [0; REGISTERS];
+        let mut length = values.len();
         // SAFETY: writes at most `length` values.
         let result = unsafe {
-            thread_get_register_pointer_values(
-                thread,
-                &mut stack_pointer,
-                &mut length,
-                values.as_mut_ptr(),
-            )
+            let values = values.as_mut_ptr();
+            thread_get_register_pointer_values(thread, &mut stack_pointer, &mut length, values)
         };
         result == libc::KERN_SUCCESS
     }

@@ -1,8 +1,7 @@
-//! Address space that is reserved once and *opened* (made writable) on demand.
+//! Address space that is reserved once and committed (made writable) on demand.
 //!
-//! A page is *closed* until it is opened. Closed pages do not count against the commit limit under
-//! strict overcommit, and `mlockall` does not make them resident. On Unix, every function here is
-//! async-signal-safe.
+//! Uncommitted pages do not count against the commit limit under strict overcommit, and `mlockall`
+//! does not make them resident. On Unix, every function here is async-signal-safe.
 
 pub(crate) use system::*;
 
@@ -11,7 +10,7 @@ mod system {
     use std::ops::Range;
     use std::ptr::NonNull;
 
-    /// Reserves closed address space, which reads as zero once it is opened.
+    /// Reserves uncommitted address space, which reads as zero once it is committed.
     pub(crate) fn reserve(bytes: usize) -> Option<NonNull<u8>> {
         // SAFETY: a mapping at an address of the kernel's choice replaces nothing.
         unsafe { map(std::ptr::null_mut(), bytes, 0) }
@@ -26,11 +25,11 @@ mod system {
         unsafe { libc::munmap(base.as_ptr().cast(), bytes) };
     }
 
-    /// Opens every page that overlaps `range`. Returns `false` if the system has no memory.
+    /// Commits every page that overlaps `range`. Returns `false` if the system has no memory.
     ///
     /// # Safety
     /// `base` is page-aligned, and the range lies in a reservation.
-    pub(crate) unsafe fn open(base: NonNull<u8>, range: Range<usize>) -> bool {
+    pub(crate) unsafe fn commit(base: NonNull<u8>, range: Range<usize>) -> bool {
         let page = page_bytes();
         let (start, end) = (range.start / page * page, range.end.next_multiple_of(page));
         let access = libc::PROT_READ | libc::PROT_WRITE;
@@ -39,11 +38,11 @@ mod system {
         unsafe { libc::mprotect(base.as_ptr().add(start).cast(), end - start, access) == 0 }
     }
 
-    /// Offers the pages that lie entirely within `range` back to the system. They stay open, and
-    /// keep their content or become zero.
+    /// Offers the pages that lie entirely within `range` back to the system. They stay committed,
+    /// and keep their content or become zero.
     ///
     /// # Safety
-    /// As for [`open`]. The caller must accept that the range may become zero.
+    /// As for [`commit`]. The caller must accept that the range may become zero.
     pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
         let page = page_bytes();
         let (start, end) = (range.start.next_multiple_of(page), range.end / page * page);
@@ -55,7 +54,7 @@ mod system {
     /// Spares `fork` the work of copying a range, which the child must [`reset`] before use.
     ///
     /// # Safety
-    /// As for [`open`].
+    /// As for [`commit`].
     pub(crate) unsafe fn exclude_from_forks(base: NonNull<u8>, bytes: usize) {
         #[cfg(target_os = "linux")]
         // SAFETY: advice on our own mapping. Old kernels refuse it, which is harmless.
@@ -66,10 +65,10 @@ mod system {
         let _ = (base, bytes);
     }
 
-    /// Makes a range closed and zero again.
+    /// Makes a range uncommitted and zero again.
     ///
     /// # Safety
-    /// As for [`open`]. No thread uses the range until it is opened again.
+    /// As for [`commit`]. No thread uses the range until it is committed again.
     pub(crate) unsafe fn reset(base: NonNull<u8>, bytes: usize) {
         // SAFETY: the caller's contract.
         unsafe {
@@ -91,24 +90,26 @@ mod system {
         unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
     }
 
-    /// Maps `bytes` of closed, anonymous memory. `flags` are passed to `mmap` with the usual ones.
+    /// Maps `bytes` of uncommitted, anonymous memory. `flags` are passed to `mmap` with the usual
+    /// ones.
     ///
     /// # Safety
     /// With `MAP_FIXED` in `flags`, the range is ours and not in use.
-    unsafe fn map(at: *mut u8, bytes: usize, flags: i32) -> Option<NonNull<u8>> {
+    unsafe fn map(address: *mut u8, bytes: usize, flags: i32) -> Option<NonNull<u8>> {
         let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
         // SAFETY: the caller's contract.
-        let base = unsafe { libc::mmap(at.cast(), bytes, libc::PROT_NONE, flags, -1, 0) };
+        let base = unsafe { libc::mmap(address.cast(), bytes, libc::PROT_NONE, flags, -1, 0) };
         if base == libc::MAP_FAILED {
             return None;
         }
-        // Unlock the mapping. After `mlockall(MCL_FUTURE)`, opening a page would otherwise make it
-        // resident.
+        // Unlock the mapping. After `mlockall(MCL_FUTURE)`, committing a page would otherwise make
+        // it resident.
         // SAFETY: the range is our own mapping.
         unsafe { libc::munlock(base, bytes) };
         #[cfg(target_os = "linux")]
         // Disable huge pages, with which a thread that has one counter would use 2 MiB. Also
-        // exclude the range from core dumps, or debuggers would write the closed pages to them.
+        // exclude the range from core dumps, or debuggers would write the uncommitted pages to
+        // them.
         // SAFETY: advice on our own mapping.
         unsafe {
             libc::madvise(base, bytes, libc::MADV_NOHUGEPAGE);
@@ -129,13 +130,12 @@ mod system {
     };
 
     /// The page size of Windows on x86-64 and on ARM.
-    const PAGE: usize = 4096;
+    const PAGE_BYTES: usize = 4096;
 
     pub(crate) fn reserve(bytes: usize) -> Option<NonNull<u8>> {
         // SAFETY: a reservation at an address of the system's choice replaces nothing.
-        NonNull::new(
-            unsafe { VirtualAlloc(std::ptr::null(), bytes, MEM_RESERVE, PAGE_NOACCESS) }.cast(),
-        )
+        let base = unsafe { VirtualAlloc(std::ptr::null(), bytes, MEM_RESERVE, PAGE_NOACCESS) };
+        NonNull::new(base.cast())
     }
 
     pub(crate) unsafe fn unreserve(base: NonNull<u8>, _: usize) {
@@ -143,34 +143,27 @@ mod system {
         unsafe { VirtualFree(base.as_ptr().cast(), 0, MEM_RELEASE) };
     }
 
-    pub(crate) unsafe fn open(base: NonNull<u8>, range: Range<usize>) -> bool {
+    pub(crate) unsafe fn commit(base: NonNull<u8>, range: Range<usize>) -> bool {
+        if range.is_empty() {
+            return true;
+        }
         // SAFETY: pages of our own reservation. Those that are already committed keep their
         // content.
-        range.is_empty()
-            || !unsafe {
-                VirtualAlloc(
-                    base.as_ptr().add(range.start).cast(),
-                    range.len(),
-                    MEM_COMMIT,
-                    PAGE_READWRITE,
-                )
-            }
-            .is_null()
+        unsafe {
+            let start = base.as_ptr().add(range.start);
+            !VirtualAlloc(start.cast(), range.len(), MEM_COMMIT, PAGE_READWRITE).is_null()
+        }
     }
 
     pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
-        let pages = range.start.next_multiple_of(PAGE)..range.end / PAGE * PAGE;
+        let pages = range.start.next_multiple_of(PAGE_BYTES)..range.end / PAGE_BYTES * PAGE_BYTES;
         if !pages.is_empty() {
             // SAFETY: the caller's contract. With `MEM_RESET`, the system ignores the protection
             // argument, and does not discard a page that is written again.
             unsafe {
-                VirtualAlloc(
-                    base.as_ptr().add(pages.start).cast(),
-                    pages.len(),
-                    MEM_RESET,
-                    PAGE_READWRITE,
-                )
-            };
+                let start = base.as_ptr().add(pages.start);
+                VirtualAlloc(start.cast(), pages.len(), MEM_RESET, PAGE_READWRITE);
+            }
         }
     }
 

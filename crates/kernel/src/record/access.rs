@@ -1,16 +1,15 @@
-//! The general path of an update. It works on any thread and in any state, at the cost of a fence.
+//! The slow path of an update. It works on any thread and in any state, at the cost of a fence.
 //!
-//! A thread normally writes a *bank* (buffer) of its own. A thread that cannot is a *guest*, and
-//! writes a shared bank. The [crate documentation](crate) describes the protocol, and defines
-//! *cut*, *flip*, *gate* and *staged* groups.
+//! A thread normally writes a buffer of its own shard. A shardless writer writes a shared buffer.
+//! The [crate documentation](crate) describes the protocol and its terms.
 
 use super::fork;
-use super::local::{ActiveBank, LOCAL, leave, usable_slots};
-use crate::bank::{Pool, buckets, exemplars, journal, scalars};
+use super::local::{ActiveBuffer, LOCAL, ShardlessGroups, leave, usable_slots};
+use crate::buffer::{Pool, buckets, exemplars, journal, scalars};
 use crate::domain::domain;
 use crate::shared::{SectionKind, Shared, Statistic};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, GROUP_FLAGS, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, TORN,
+    GAUGE_GATE, GROUP_FLAGS, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, SlotCounts, TORN,
     UPDATING,
 };
 use crate::sync::{Ordering, barrier};
@@ -23,7 +22,7 @@ use std::marker::PhantomData;
 pub struct Access {
     pub(super) target: Target,
     pub(super) exit: Cell<Exit>,
-    /// Whether a cut was running when the thread entered its bank.
+    /// Whether a cut was running when the thread entered its buffer.
     pub(super) is_cutting: bool,
     not_send: PhantomData<*const ()>,
 }
@@ -31,11 +30,11 @@ pub struct Access {
 /// The action to take when an [`Access`] ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
-    /// Restore the bank to this state: zero, or the state of the enclosing group.
+    /// Restore the buffer to this state: zero, or the state of the enclosing group.
     State(u64),
-    /// Leave the epoch as a guest.
-    Guest(SectionKind),
-    /// Do nothing, because the update is part of a guest's group.
+    /// Leave the epoch as a shardless writer.
+    Shardless(SectionKind),
+    /// Do nothing, because the update is part of a shardless writer's group.
     Nothing,
 }
 
@@ -45,18 +44,19 @@ impl Access {
         Access::enter_for(SectionKind::Update)
     }
 
-    /// Like [`Access::enter`]. If the thread enters as a guest, `section` tells the cut whether it
-    /// is waiting for a single update or for a group.
+    /// Like [`Access::enter`]. If the thread enters as a shardless writer, `section` tells the cut
+    /// whether it is waiting for a single update or for a group.
     pub(super) fn enter_for(section: SectionKind) -> Access {
         LOCAL.with(|local| {
-            // A thread that has a group open as a guest stays in the epoch of that group.
-            if let (1.., epoch) = local.guest_groups.get() {
+            // A thread that has a group open as a shardless writer stays in the epoch of that
+            // group.
+            if let ShardlessGroups { depth: 1.., epoch } = local.shardless_groups.get() {
                 return Access::new(None, epoch, Exit::Nothing);
             }
-            match local.active().map(|active| (active, active.bank.load(STATE))) {
+            match local.active().map(|active| (active, active.buffer.load(STATE))) {
                 Some((active, state @ (GROUPED | STAGED))) => Access::join_group(active, state),
                 // A signal handler has interrupted an update.
-                Some((_, UPDATING)) => Access::guest(section),
+                Some((_, UPDATING)) => Access::shardless(section),
                 _ => Access::enter_epoch(section),
             }
         })
@@ -69,35 +69,37 @@ impl Access {
             domain().has_recorded.store(true, Ordering::Relaxed);
         }
         let Some((active, epoch)) = LOCAL.with(|local| local.enter()) else {
-            return Access::guest(section);
+            return Access::shardless(section);
         };
         let mut access = Access::new(Some(active), epoch.number(), Exit::State(0));
         access.is_cutting = epoch.is_cutting();
         access
     }
 
-    /// Enters the current epoch as a guest.
-    fn guest(section: SectionKind) -> Access {
-        Access::new(None, domain().guests.enter(&domain().epoch, section), Exit::Guest(section))
+    /// Enters the current epoch as a shardless writer.
+    fn shardless(section: SectionKind) -> Access {
+        let epoch = domain().shardless.enter(&domain().epoch, section);
+        Access::new(None, epoch, Exit::Shardless(section))
     }
 
     /// Begins an update inside the thread's open group, whose state is `state`.
-    fn join_group(active: ActiveBank, state: u64) -> Access {
-        active.bank.store(STATE, UPDATING);
+    fn join_group(active: ActiveBuffer, state: u64) -> Access {
+        active.buffer.store(STATE, UPDATING);
         // A cut that gives up on this group must see the store above. Otherwise the cut would
         // assume that the thread is between two updates (see `Cut::is_settled`), and could expire
         // the series that this update uses.
         barrier::light_in_any_mode();
-        let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| active.bank.load(gate) as usize);
-        if usable_slots(active.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {
+        let scalars = active.buffer.load(SCALAR_GATE) as usize;
+        let histograms = active.buffer.load(HISTOGRAM_GATE) as usize;
+        if usable_slots(active.shard) != (SlotCounts { scalars, histograms }) {
             // More slots have become usable since the gates were set. Closing the gauge gate makes
             // the next group open by the slow path, which raises the gates to include those slots.
-            active.bank.store(GAUGE_GATE, 0);
+            active.buffer.store(GAUGE_GATE, 0);
         }
         Access::new(Some(active), active.epoch(), Exit::State(state))
     }
 
-    fn new(active: Option<ActiveBank>, epoch: u64, exit: Exit) -> Access {
+    fn new(active: Option<ActiveBuffer>, epoch: u64, exit: Exit) -> Access {
         let target = Target { active, epoch };
         Access { target, exit: Cell::new(exit), is_cutting: false, not_send: PhantomData }
     }
@@ -109,7 +111,7 @@ impl Access {
             if domain().epoch.load().is_cutting() && active.shard.staging.push(update) {
                 return;
             }
-            // The staging log is full, or the cut has ended. The group writes its bank directly
+            // The staging log is full, or the cut has ended. The group writes its buffer directly
             // from now on.
             self.target.write_staged(active, ends_staged_group);
             self.exit.set(Exit::State(GROUPED));
@@ -121,14 +123,14 @@ impl Access {
 impl Drop for Access {
     fn drop(&mut self) {
         match (self.exit.get(), self.target.active) {
-            (Exit::State(state), Some(active)) => leave(active.bank, state),
-            (Exit::Guest(section), _) => domain().guests.leave(self.target.epoch, section),
+            (Exit::State(state), Some(active)) => leave(active.buffer, state),
+            (Exit::Shardless(section), _) => domain().shardless.leave(self.target.epoch, section),
             _ => {}
         }
     }
 }
 
-/// Makes one update by the general path.
+/// Makes one update by the slow path.
 #[cold]
 #[inline(never)]
 pub fn apply(update: Update) {
@@ -139,7 +141,7 @@ pub fn apply(update: Update) {
 pub fn gauge(slot: u32) -> u64 {
     let bits = domain().shared().map_or(0, |shared| shared.gauge(slot as usize));
     let active =
-        LOCAL.with(|local| local.active()).filter(|active| active.bank.load(STATE) == STAGED);
+        LOCAL.with(|local| local.active()).filter(|active| active.buffer.load(STATE) == STAGED);
     // Holding the access keeps signal handlers from touching the staged updates.
     let access = active.map(|active| Access::join_group(active, STAGED));
     let change = active.and_then(|active| active.shard.staging.gauge_change(slot));
@@ -147,12 +149,12 @@ pub fn gauge(slot: u32) -> u64 {
     change.map_or(bits, |change| change.apply(bits))
 }
 
-/// The destination of the updates of a thread that is inside an epoch: its own bank if that has
-/// capacity, and otherwise the shared bank.
+/// The destination of the updates of a thread that is inside an epoch: its own buffer if that has
+/// capacity, and otherwise the shared buffer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Target {
-    /// The thread's own bank, or `None` for a guest.
-    pub(super) active: Option<ActiveBank>,
+    /// The thread's own buffer, or `None` for a shardless writer.
+    pub(super) active: Option<ActiveBuffer>,
     pub(super) epoch: u64,
 }
 
@@ -161,15 +163,15 @@ impl Target {
     ///
     /// `ends_staged_group` must be set if the group is closing. In that case no later step checks
     /// whether a flip happened during the writes, so each gauge write makes that check itself.
-    pub(super) fn write_staged(self, from: ActiveBank, ends_staged_group: bool) {
+    pub(super) fn write_staged(self, from: ActiveBuffer, ends_staged_group: bool) {
         from.shard.staging.drain(|update| self.write(update, ends_staged_group));
     }
 
     /// Reports to the cut that a group was open across its flip. `flag` is `TORN` or `DEFERRED`.
     pub(super) fn report(self, flag: u64) {
-        let shared = || domain().shared().map(|shared| shared.bank(self.epoch));
-        if let Some(bank) = self.active.map(|active| active.bank).or_else(shared) {
-            bank.word(GROUP_FLAGS).fetch_or(flag, Ordering::Relaxed);
+        let shared = || domain().shared().map(|shared| shared.buffer(self.epoch));
+        if let Some(buffer) = self.active.map(|active| active.buffer).or_else(shared) {
+            buffer.word(GROUP_FLAGS).fetch_or(flag, Ordering::Relaxed);
         }
     }
 
@@ -179,12 +181,12 @@ impl Target {
         // a series, so the update is dropped.
         let Some(shared) = domain().shared() else { return };
         match update {
-            Update::Add { slot, n } => match self.bank_for_scalar(slot) {
-                Some(active) => scalars::add(active.bank, slot as usize, n),
+            Update::Add { slot, n } => match self.buffer_for_scalar(slot) {
+                Some(active) => scalars::add(active.buffer, slot as usize, n),
                 None => shared.add(self.epoch, slot as usize, n),
             },
-            Update::AddFloat { slot, value } => match self.bank_for_scalar(slot) {
-                Some(active) => scalars::add_float(active.bank, slot as usize, value),
+            Update::AddFloat { slot, value } => match self.buffer_for_scalar(slot) {
+                Some(active) => scalars::add_float(active.buffer, slot as usize, value),
                 None => shared.add_float(self.epoch, slot as usize, value),
             },
             Update::Gauge { slot, change } => {
@@ -202,16 +204,17 @@ impl Target {
         }
     }
 
-    /// Returns the thread's own bank, if it has one with room for this counter or gauge.
-    fn bank_for_scalar(self, slot: u32) -> Option<ActiveBank> {
+    /// Returns the thread's own buffer, if it has one with space for this counter or gauge.
+    fn buffer_for_scalar(self, slot: u32) -> Option<ActiveBuffer> {
         self.active.filter(|active| (slot as usize) < usable_slots(active.shard).scalars)
     }
 
-    /// Returns the histogram storage of the thread's own bank, if it has one with room for `slot`.
+    /// Returns the histogram storage of the thread's own buffer, if it has one with space for
+    /// `slot`.
     fn pool_for(self, slot: u32) -> Option<Pool<'static>> {
         let active =
             self.active.filter(|active| (slot as usize) < usable_slots(active.shard).histograms)?;
-        Some(Pool { arena: &active.shard.arena, bank: active.bank })
+        Some(Pool { arena: &active.shard.arena, buffer: active.buffer })
     }
 
     /// Changes a gauge and marks it as changed. Reports the group as torn if `ends_staged_group`
@@ -223,31 +226,29 @@ impl Target {
         change: GaugeChange,
         ends_staged_group: bool,
     ) {
-        if slot as usize >= shared.arena.opened_scalars() {
+        if slot as usize >= shared.arena.committed_scalars() {
             return;
         }
-        let bank = self.bank_for_scalar(slot).map_or(shared.bank(self.epoch), |active| active.bank);
-        scalars::set_mark(bank, slot as usize);
-        if !shared.change_gauge(
-            (&domain().epoch, self.epoch),
-            slot as usize,
-            change,
-            ends_staged_group,
-        ) {
+        let buffer =
+            self.buffer_for_scalar(slot).map_or(shared.buffer(self.epoch), |active| active.buffer);
+        scalars::set_mark(buffer, slot as usize);
+        let epoch_cell = &domain().epoch;
+        if !shared.change_gauge(epoch_cell, self.epoch, slot as usize, change, ends_staged_group) {
             self.report(TORN);
         }
     }
 
     /// Records a value in the first place that accepts it: an existing block of buckets, the
-    /// journal, a new block, or the shared bank.
+    /// journal, a new block, or the shared buffer.
     fn record(self, shared: &Shared, slot: u32, value: u64, n: u64) {
         let index = slot as usize;
-        if index >= shared.arena.opened_histograms() {
+        if index >= shared.arena.committed_histograms() {
             return;
         }
         let is_recorded = self.pool_for(slot).is_some_and(|pool| {
-            buckets::try_record(pool.bank, buckets::own_head(pool.bank, index), value, n)
-                || pool.arena.plan.has_journal && journal::append(pool.bank, index, value, n)
+            let descriptor = buckets::local_descriptor(pool.buffer, index);
+            buckets::try_record(pool.buffer, descriptor, value, n)
+                || pool.arena.plan.has_journal && journal::append(pool.buffer, index, value, n)
                 || buckets::record(pool, index, domain().shape(index), value, n)
         });
         if !is_recorded {

@@ -1,76 +1,76 @@
 //! The fast paths, which are inlined into the application.
 //!
-//! Each fast path compares its slot with a *gate*, a limit stored in the thread's current *bank*
-//! (buffer). If the slot is below the gate, the update proceeds. Otherwise the function does
-//! nothing and returns `false`. This one comparison rules out a handle that is not registered, a
-//! thread without a bank, an open group, an interrupted update, and a cut in progress.
+//! Each fast path compares its slot with a *gate*, a limit stored in the thread's current buffer.
+//! If the slot is below the gate, the update proceeds. Otherwise the function does nothing and
+//! returns `false`. This one comparison rules out a handle that is not registered, a thread without
+//! a buffer, an open group, an interrupted update, and a cut in progress.
 //!
-//! A bank's *state* is nonzero while its thread is writing it, so `leave(bank, 0)` ends an update.
-//! The [crate documentation](crate) describes the protocol.
+//! A buffer's *state* is nonzero while its thread is writing it, so `leave(buffer, 0)` ends an
+//! update. The [crate documentation](crate) describes the protocol.
 
 use super::access::{Access, Target};
-use super::local::{LOCAL, current_bank, leave};
-use crate::bank::{buckets, journal, scalars};
+use super::local::{LOCAL, current_buffer, leave};
+use crate::buffer::{buckets, journal, scalars};
 use crate::lease::Lease;
 use crate::limits::BATCH_VALUES;
 use crate::shared::change_gauge;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::layout::{
-    GAUGE_GATE, HISTOGRAM_GATE, NEWEST_HEAD, SCALAR_GATE, STATE, UPDATING,
+    GAUGE_GATE, HISTOGRAM_GATE, NEWEST_DESCRIPTOR, SCALAR_GATE, STATE, UPDATING,
 };
 use crate::sync::barrier;
 use crate::update::{GaugeChange, Update};
 use std::marker::PhantomData;
 
-/// Sets the bank's state and checks the gate. Returns the bank and the slot if the update may
+/// Sets the buffer's state and checks the gate. Returns the buffer and the slot if the update may
 /// proceed, and otherwise restores the state.
 #[inline(always)]
-fn enter<const GATE: usize>(slot: u32) -> Option<(Cells, usize)> {
+fn enter<const GATE: usize>(slot: u32) -> Option<(ArenaPtr, usize)> {
     enter_with::<GATE>(|| slot)
 }
 
 /// Like [`enter`], for a slot that may be read only after the state is set.
 #[inline(always)]
-fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, usize)> {
-    let bank = current_bank();
-    let state = bank.load(STATE);
-    bank.store(STATE, UPDATING);
+fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(ArenaPtr, usize)> {
+    let buffer = current_buffer();
+    let state = buffer.load(STATE);
+    buffer.store(STATE, UPDATING);
     barrier::light();
     // Every nonzero state is greater than every gate, so comparing `slot + state` checks both.
     let slot = u64::from(slot());
-    if bank.gate_admits::<GATE>(slot + state) {
+    if buffer.gate_admits::<GATE>(slot + state) {
         // Return `slot`, not `slot + state`. They are equal here, but the sum would make the
         // update's addresses depend on the previous update's store to the state.
-        return Some((bank, slot as usize));
+        return Some((buffer, slot as usize));
     }
-    leave(bank, state);
+    leave(buffer, state);
     None
 }
 
 /// Adds to a counter.
 #[inline(always)]
 pub fn try_add(slot: u32, n: u64) -> bool {
-    let Some((bank, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
-    scalars::add(bank, slot, n);
-    leave(bank, 0);
+    let Some((buffer, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
+    scalars::add(buffer, slot, n);
+    leave(buffer, 0);
     true
 }
 
 /// Adds to a leased counter. Also returns `false` if the lease is not live.
 #[inline(always)]
 pub fn try_add_leased(lease: &Lease, n: u64) -> bool {
-    let Some((bank, slot)) = enter_with::<SCALAR_GATE>(|| lease.word()) else { return false };
-    scalars::add(bank, slot, n);
-    leave(bank, 0);
+    let Some((buffer, slot)) = enter_with::<SCALAR_GATE>(|| lease.word()) else { return false };
+    scalars::add(buffer, slot, n);
+    leave(buffer, 0);
     true
 }
 
 /// Adds to a float cell, which is a counter that holds an `f64`.
 #[inline(always)]
 pub fn try_add_float(slot: u32, value: f64) -> bool {
-    let Some((bank, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
-    scalars::add_float(bank, slot, value);
-    leave(bank, 0);
+    let Some((buffer, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
+    scalars::add_float(buffer, slot, value);
+    leave(buffer, 0);
     true
 }
 
@@ -80,10 +80,10 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
 pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     // Only the counter is checked against the gate, because it has the higher of the two slots.
     let counter = slot.saturating_add(offset.into());
-    let Some((bank, counter)) = enter::<SCALAR_GATE>(counter) else { return false };
-    scalars::add(bank, counter, 1);
-    scalars::add_float(bank, slot as usize, value);
-    leave(bank, 0);
+    let Some((buffer, counter)) = enter::<SCALAR_GATE>(counter) else { return false };
+    scalars::add(buffer, counter, 1);
+    scalars::add_float(buffer, slot as usize, value);
+    leave(buffer, 0);
     true
 }
 
@@ -97,55 +97,55 @@ pub fn try_observe_in_detail(
     hdr_slot: u32,
     rounded: u64,
 ) -> bool {
-    let Some((bank, hdr_slot)) = enter::<HISTOGRAM_GATE>(hdr_slot) else { return false };
+    let Some((buffer, hdr_slot)) = enter::<HISTOGRAM_GATE>(hdr_slot) else { return false };
     let counter = u64::from(slot) + u64::from(offset);
-    if !bank.gate_admits::<SCALAR_GATE>(counter) {
-        leave(bank, 0);
+    if !buffer.gate_admits::<SCALAR_GATE>(counter) {
+        leave(buffer, 0);
         return false;
     }
-    scalars::add(bank, counter as usize, 1);
-    scalars::add_float(bank, slot as usize, value);
-    record(bank, hdr_slot, rounded, 1, 0);
+    scalars::add(buffer, counter as usize, 1);
+    scalars::add_float(buffer, slot as usize, value);
+    record(buffer, hdr_slot, rounded, 1, 0);
     true
 }
 
 /// Changes a gauge.
 #[inline(always)]
 pub fn try_change_gauge(slot: u32, change: GaugeChange) -> bool {
-    let Some((bank, slot)) = enter::<GAUGE_GATE>(slot) else { return false };
-    change_gauge(bank.gauges(), slot, change);
-    scalars::set_mark(bank, slot);
-    leave(bank, 0);
+    let Some((buffer, slot)) = enter::<GAUGE_GATE>(slot) else { return false };
+    change_gauge(buffer.gauges(), slot, change);
+    scalars::set_mark(buffer, slot);
+    leave(buffer, 0);
     true
 }
 
 /// Records a value `n` times in a histogram.
 #[inline(always)]
 pub fn try_record(slot: u32, value: u64, n: u64) -> bool {
-    let Some((bank, slot)) = enter::<HISTOGRAM_GATE>(slot) else { return false };
-    record(bank, slot, value, n, 0);
+    let Some((buffer, slot)) = enter::<HISTOGRAM_GATE>(slot) else { return false };
+    record(buffer, slot, value, n, 0);
     true
 }
 
-/// Records in the current bank, which the thread has entered through its histogram gate, and then
-/// sets the bank's state to `state`.
+/// Records in the current buffer, which the thread has entered through its histogram gate, and then
+/// sets the buffer's state to `state`.
 #[inline(always)]
-pub(super) fn record(bank: Cells, slot: usize, value: u64, n: u64, state: u64) {
-    if try_record_fast(bank, slot, value, n) {
-        return leave(bank, state);
+pub(super) fn record(buffer: ArenaPtr, slot: usize, value: u64, n: u64, state: u64) {
+    if try_record_fast(buffer, slot, value, n) {
+        return leave(buffer, state);
     }
     // This is a tail call, so the caller's fast path need not save registers.
     record_slow(slot, value, n, state);
 }
 
-/// Records in buckets that are already allocated, or else appends to the bank's journal of values.
-/// Returns `false` if neither is possible.
+/// Records in buckets that are already allocated, or else appends to the buffer's journal of
+/// values. Returns `false` if neither is possible.
 #[inline(always)]
-fn try_record_fast(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
-    // `NEWEST_HEAD` is zero if the bank has no buckets for any histogram.
-    bank.read_own(NEWEST_HEAD) != 0
-        && buckets::try_record(bank, buckets::own_head(bank, slot), value, n)
-        || n == 1 && journal::try_append(bank, slot, value)
+fn try_record_fast(buffer: ArenaPtr, slot: usize, value: u64, n: u64) -> bool {
+    // `NEWEST_DESCRIPTOR` is zero if the buffer has no buckets for any histogram.
+    buffer.load_unsync(NEWEST_DESCRIPTOR) != 0
+        && buckets::try_record(buffer, buckets::local_descriptor(buffer, slot), value, n)
+        || n == 1 && journal::try_append(buffer, slot, value)
 }
 
 /// The slow path of [`record`]. It is `extern "C"` so that it cannot unwind. A caller then needs
@@ -154,10 +154,10 @@ fn try_record_fast(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
 #[inline(never)]
 extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
     write(Update::Record { slot: slot as u32, value, n });
-    leave(current_bank(), state);
+    leave(current_buffer(), state);
 }
 
-/// Applies an update of any kind to the current bank, which the thread has entered.
+/// Applies an update of any kind to the current buffer, which the thread has entered.
 fn write(update: Update) {
     if let Some(active) = LOCAL.with(|local| local.active()) {
         let ends_staged_group = false;
@@ -168,39 +168,43 @@ fn write(update: Update) {
 /// Records each of `values` once. Each chunk of [`BATCH_VALUES`] values is one update.
 pub fn record_all(slot: u32, values: &[u64]) {
     for values in values.chunks(BATCH_VALUES) {
-        let Some((bank, index)) = enter::<HISTOGRAM_GATE>(slot) else {
+        let Some((buffer, index)) = enter::<HISTOGRAM_GATE>(slot) else {
             let access = Access::enter();
-            values.iter().for_each(|&value| access.apply(Update::Record { slot, value, n: 1 }));
+            for &value in values.iter() {
+                access.apply(Update::Record { slot, value, n: 1 });
+            }
             continue;
         };
-        record_batch(bank, index, values);
-        leave(bank, 0);
+        record_batch(buffer, index, values);
+        leave(buffer, 0);
     }
 }
 
-/// Records each of `values` once in `bank`, which the thread has entered.
-pub(super) fn record_batch(bank: Cells, slot: usize, values: &[u64]) {
-    let mut head = buckets::own_head(bank, slot);
+/// Records each of `values` once in `buffer`, which the thread has entered.
+pub(super) fn record_batch(buffer: ArenaPtr, slot: usize, values: &[u64]) {
+    let mut descriptor = buckets::local_descriptor(buffer, slot);
     // The compiler does not unroll this loop by itself.
     let (fours, rest) = values.as_chunks::<4>();
     for &[a, b, c, d] in fours {
-        record_in_batch(bank, slot, &mut head, a);
-        record_in_batch(bank, slot, &mut head, b);
-        record_in_batch(bank, slot, &mut head, c);
-        record_in_batch(bank, slot, &mut head, d);
+        record_in_batch(buffer, slot, &mut descriptor, a);
+        record_in_batch(buffer, slot, &mut descriptor, b);
+        record_in_batch(buffer, slot, &mut descriptor, c);
+        record_in_batch(buffer, slot, &mut descriptor, d);
     }
     for &value in rest {
-        record_in_batch(bank, slot, &mut head, value);
+        record_in_batch(buffer, slot, &mut descriptor, value);
     }
 }
 
-/// Records one value of a batch. `head` caches the location of the histogram's buckets, and is
-/// reloaded after the slow path, which may allocate them.
+/// Records one value of a batch. `descriptor` caches the location of the histogram's buckets, and
+/// is reloaded after the slow path, which may allocate them.
 #[inline(always)]
-fn record_in_batch(bank: Cells, slot: usize, head: &mut Cells, value: u64) {
-    if !(buckets::try_record(bank, *head, value, 1) || journal::try_append(bank, slot, value)) {
+fn record_in_batch(buffer: ArenaPtr, slot: usize, descriptor: &mut ArenaPtr, value: u64) {
+    if !(buckets::try_record(buffer, *descriptor, value, 1)
+        || journal::try_append(buffer, slot, value))
+    {
         write(Update::Record { slot: slot as u32, value, n: 1 });
-        *head = buckets::own_head(bank, slot);
+        *descriptor = buckets::local_descriptor(buffer, slot);
     }
 }
 
@@ -208,7 +212,7 @@ fn record_in_batch(bank: Cells, slot: usize, head: &mut Cells, value: u64) {
 /// cut waits until the `Entry` is dropped.
 #[derive(Debug)]
 pub struct Entry {
-    bank: Cells,
+    buffer: ArenaPtr,
     not_send: PhantomData<*const ()>,
 }
 
@@ -217,29 +221,29 @@ impl Entry {
     #[inline(always)]
     pub fn try_enter() -> Option<Entry> {
         // Slot zero passes any open gate. `try_apply` checks the real slot.
-        enter::<SCALAR_GATE>(0).map(|(bank, _)| Entry { bank, not_send: PhantomData })
+        enter::<SCALAR_GATE>(0).map(|(buffer, _)| Entry { buffer, not_send: PhantomData })
     }
 
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].
     #[inline(always)]
     pub fn try_apply(&self, update: Update) -> bool {
-        let bank = self.bank;
+        let buffer = self.buffer;
         match update {
-            Update::Add { slot, n } if bank.gate_admits::<SCALAR_GATE>(slot.into()) => {
-                scalars::add(bank, slot as usize, n);
+            Update::Add { slot, n } if buffer.gate_admits::<SCALAR_GATE>(slot.into()) => {
+                scalars::add(buffer, slot as usize, n);
             }
-            Update::Gauge { slot, change } if bank.gate_admits::<GAUGE_GATE>(slot.into()) => {
-                change_gauge(bank.gauges(), slot as usize, change);
-                scalars::set_mark(bank, slot as usize);
+            Update::Gauge { slot, change } if buffer.gate_admits::<GAUGE_GATE>(slot.into()) => {
+                change_gauge(buffer.gauges(), slot as usize, change);
+                scalars::set_mark(buffer, slot as usize);
             }
             Update::Record { slot, value, n }
-                if bank.gate_admits::<HISTOGRAM_GATE>(slot.into()) =>
+                if buffer.gate_admits::<HISTOGRAM_GATE>(slot.into()) =>
             {
-                if !try_record_fast(bank, slot as usize, value, n) {
+                if !try_record_fast(buffer, slot as usize, value, n) {
                     record_slow(slot as usize, value, n, UPDATING);
                 }
             }
-            Update::Traced { slot, .. } if bank.gate_admits::<HISTOGRAM_GATE>(slot.into()) => {
+            Update::Traced { slot, .. } if buffer.gate_admits::<HISTOGRAM_GATE>(slot.into()) => {
                 write(update)
             }
             _ => return false,
@@ -251,6 +255,6 @@ impl Entry {
 impl Drop for Entry {
     #[inline(always)]
     fn drop(&mut self) {
-        leave(self.bank, 0);
+        leave(self.buffer, 0);
     }
 }

@@ -1,22 +1,20 @@
 //! Fork handlers for recorded data. The child starts from zero, so it never reports what its parent
 //! has recorded.
-//!
-//! The [crate documentation](crate) defines *bank*, *shard*, *group* and *guest*.
 
-use super::local::{LOCAL, Ownership};
-use crate::bank::scalars;
+use super::local::{LOCAL, Ownership, ShardlessGroups};
+use crate::buffer::scalars;
 use crate::domain::domain;
 use crate::platform;
 use crate::shared::SectionKind;
-use crate::slot_set::INHERITED;
+use crate::slot_set::INHERITED_GAUGES;
 use crate::storage::layout::STATE;
 use std::cell::Cell;
 use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 thread_local! {
-    /// The state of the forking thread's bank, which is saved here because the system wipes the
-    /// bank before the child can read it.
+    /// The state of the forking thread's buffer, which is saved here because the system wipes the
+    /// buffer before the child can read it.
     static STATE_AT_FORK: Cell<u64> = const { Cell::new(0) };
     /// The slots and values of the gauges that the child keeps. This thread-local has no
     /// destructor, so that an exiting thread can still fork.
@@ -26,7 +24,7 @@ thread_local! {
 /// Lets a forked child keep the value of the gauge in `slot`. Call this right after allocating the
 /// slot.
 pub fn keep_across_forks(slot: usize) {
-    INHERITED.set(slot, true);
+    INHERITED_GAUGES.set(slot, true);
 }
 
 /// Stores `gauges` in `GAUGES_AT_FORK`, and returns its previous contents.
@@ -46,16 +44,16 @@ pub(super) fn install_handlers() {
     }
 }
 
-/// Saves what the child keeps: the inherited gauges, and the state of this thread's bank.
+/// Saves what the child keeps: the inherited gauges, and the state of this thread's buffer.
 extern "C" fn before_fork() {
     if let Some(shared) = domain().shared() {
-        let gauges = INHERITED
-            .members_below(shared.arena.opened_scalars())
+        let gauges = INHERITED_GAUGES
+            .members_below(shared.arena.committed_scalars())
             .map(|slot| (slot, shared.gauge(slot)));
         replace_gauges(gauges.collect());
     }
-    STATE_AT_FORK
-        .set(LOCAL.with(|local| local.active()).map_or(0, |active| active.bank.load(STATE)));
+    let active = LOCAL.with(|local| local.active());
+    STATE_AT_FORK.set(active.map_or(0, |active| active.buffer.load(STATE)));
 }
 
 /// Frees the saved gauges.
@@ -67,34 +65,44 @@ extern "C" fn after_fork_in_parent() {
 /// forking thread had open.
 extern "C" fn after_fork_in_child() {
     let domain = domain();
-    domain.shards.iter().for_each(|shard| shard.wipe());
-    domain.shared().inspect(|shared| shared.wipe());
-    domain.guests.clear();
+    for shard in domain.shards.iter() {
+        shard.wipe();
+    }
+    if let Some(shared) = domain.shared() {
+        shared.wipe();
+    }
+    domain.shardless.clear();
     // Start a new epoch with no cut in progress, because the parent may have been in a cut.
     domain.epoch.store(domain.epoch.load().flipped().after_cut());
     let epoch = domain.epoch.load().number();
+
     let gauges = replace_gauges(Vec::new());
     if let Some(shared) = domain.shared() {
-        for &(slot, bits) in gauges.iter().filter(|(slot, _)| *slot < shared.arena.opened_scalars())
+        for &(slot, bits) in
+            gauges.iter().filter(|(slot, _)| *slot < shared.arena.committed_scalars())
         {
             shared.gauges.store(8 * slot, bits);
-            scalars::set_mark(shared.bank(epoch), slot);
+            scalars::set_mark(shared.buffer(epoch), slot);
         }
     }
     // Put the gauges back. If the handlers were installed twice, this function runs again, wipes
     // the gauges, and must restore them again.
     replace_gauges(gauges);
+
     LOCAL.with(|local| {
         if let Ownership::Owns(shard) | Ownership::Orphaned(shard) = local.ownership.get() {
             shard.claim(platform::thread::id());
         }
-        if let Some(active) = local.active().filter(|_| STATE_AT_FORK.get() != 0) {
-            active.shard.take_bank(active.shard.index_of(active.bank), epoch);
-            active.bank.store(STATE, STATE_AT_FORK.get());
+        if STATE_AT_FORK.get() != 0
+            && let Some(active) = local.active()
+        {
+            active.shard.take_buffer(active.shard.index_of(active.buffer), epoch);
+            active.buffer.store(STATE, STATE_AT_FORK.get());
         }
-        if let (depth @ 1.., _) = local.guest_groups.get() {
-            local.guest_groups.set((depth, epoch));
-            domain.guests.enter_unchecked(epoch, SectionKind::Group);
+        let depth = local.shardless_groups.get().depth;
+        if depth > 0 {
+            local.shardless_groups.set(ShardlessGroups { depth, epoch });
+            domain.shardless.enter_unchecked(epoch, SectionKind::Group);
         }
     });
 }

@@ -1,9 +1,9 @@
 //! Groups: several updates that are in a snapshot together or not at all.
 //!
-//! A group is normally one long update of the thread's current bank. If the group is still open
-//! when a cut *flips* (switches to the next epoch), it may have observed the effects of updates in
-//! the new epoch. So the group reports its bank as *torn*, and the cut flips again to include those
-//! updates. The [crate documentation](crate) defines the other terms.
+//! A group is normally one long update of the thread's current buffer. If the group is still open
+//! when a cut flips (switches to the next epoch), it may have observed the effects of updates in
+//! the new epoch. So the group reports its buffer as *torn*, and the cut flips again to include
+//! those updates. The [crate documentation](crate) defines the other terms.
 //!
 //! With threads that are nearly always inside groups, the cut could flip forever. So a group that
 //! opens during a cut is *staged*: its updates are held back, and when it closes, they are written
@@ -11,26 +11,26 @@
 
 use super::access::{Access, Exit, Target};
 use super::fast;
-use super::local::{ActiveBank, LOCAL, Local, Ownership, current_bank, leave};
-use crate::bank::scalars;
+use super::local::{ActiveBuffer, LOCAL, Local, Ownership, ShardlessGroups, current_buffer, leave};
+use crate::buffer::scalars;
 use crate::domain::domain;
 use crate::shared::SectionKind;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::layout::{
     DEFERRED, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, TORN, UPDATING,
 };
-use crate::sync::weaken::{Site, is_weak};
+use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, barrier, fence};
 use std::marker::PhantomData;
 use std::sync::atomic::compiler_fence;
 
-/// An open group. Any update that the thread makes by the general path joins it.
+/// An open group. Any update that the thread makes by the slow path joins it.
 #[derive(Debug)]
 #[repr(transparent)]
 pub struct Group {
-    /// The bank that the group may write directly while the gates are open. For nested, staged and
-    /// guest groups, this is [`Cells::placeholder`].
-    bank: Cells,
+    /// The buffer that the group may write directly while the gates are open. For nested, staged
+    /// and shardless groups, this is [`ArenaPtr::placeholder`].
+    buffer: ArenaPtr,
     not_send: PhantomData<*const ()>,
 }
 
@@ -38,29 +38,28 @@ impl Group {
     /// Opens a group on the calling thread.
     #[inline(always)]
     pub fn open() -> Group {
-        let bank = current_bank();
-        if bank.is_idle() {
-            // Until the gate has been checked, the cut may be draining this bank. So the state is
+        let buffer = current_buffer();
+        if buffer.is_idle() {
+            // Until the gate has been checked, the cut may be draining this buffer. So the state is
             // `UPDATING` at first: with `GROUPED`, a signal handler would join the group and write
-            // to the bank.
-            bank.store(STATE, UPDATING);
+            // to the buffer.
+            buffer.store(STATE, UPDATING);
             barrier::light();
             // The gauge gate also controls the fast path of groups.
-            if bank.is_gate_open::<GAUGE_GATE>() {
+            if buffer.is_gate_open::<GAUGE_GATE>() {
                 compiler_fence(Ordering::SeqCst);
-                leave(bank, GROUPED);
-                return Group { bank, not_send: PhantomData };
+                leave(buffer, GROUPED);
+                return Group { buffer, not_send: PhantomData };
             }
-            leave(bank, 0);
+            leave(buffer, 0);
         }
         open_slow()
     }
 
-    /// Adds to a counter. Returns `false` without an effect if the update must take the general
-    /// path.
+    /// Adds to a counter. Returns `false` without an effect if the update must take the slow path.
     #[inline(always)]
     pub fn try_add(&self, slot: u32, n: u64) -> bool {
-        let is_admitted = self.bank.gate_admits::<SCALAR_GATE>(slot.into());
+        let is_admitted = self.buffer.gate_admits::<SCALAR_GATE>(slot.into());
         if is_admitted {
             self.add(slot as usize, n);
         }
@@ -72,13 +71,13 @@ impl Group {
     #[inline(always)]
     fn add(&self, slot: usize, n: u64) {
         #[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
-        scalars::add_in_one_instruction(self.bank, slot, n);
+        scalars::add_in_one_instruction(self.buffer, slot, n);
         #[cfg(not(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom)))))]
         {
-            self.bank.store(STATE, UPDATING);
+            self.buffer.store(STATE, UPDATING);
             compiler_fence(Ordering::SeqCst);
-            scalars::add(self.bank, slot, n);
-            leave(self.bank, GROUPED);
+            scalars::add(self.buffer, slot, n);
+            leave(self.buffer, GROUPED);
         }
     }
 
@@ -87,7 +86,7 @@ impl Group {
     pub fn try_record(&self, slot: u32, value: u64, n: u64) -> bool {
         let is_admitted = self.try_enter_histogram(slot);
         if is_admitted {
-            fast::record(self.bank, slot as usize, value, n, GROUPED);
+            fast::record(self.buffer, slot as usize, value, n, GROUPED);
         }
         is_admitted
     }
@@ -96,8 +95,8 @@ impl Group {
     pub fn try_record_all(&self, slot: u32, values: &[u64]) -> bool {
         let is_admitted = self.try_enter_histogram(slot);
         if is_admitted {
-            fast::record_batch(self.bank, slot as usize, values);
-            leave(self.bank, GROUPED);
+            fast::record_batch(self.buffer, slot as usize, values);
+            leave(self.buffer, GROUPED);
         }
         is_admitted
     }
@@ -106,10 +105,10 @@ impl Group {
     /// set the state back to `GROUPED`.
     #[inline(always)]
     fn try_enter_histogram(&self, slot: u32) -> bool {
-        let is_admitted = self.bank.gate_admits::<HISTOGRAM_GATE>(slot.into());
+        let is_admitted = self.buffer.gate_admits::<HISTOGRAM_GATE>(slot.into());
         if is_admitted {
             // Prevents a signal handler from writing the journal.
-            self.bank.store(STATE, UPDATING);
+            self.buffer.store(STATE, UPDATING);
             compiler_fence(Ordering::SeqCst);
         }
         is_admitted
@@ -125,10 +124,7 @@ impl Group {
         // after the flip, and any thread that observes the flip also observes the group's changes
         // to gauges. Clearing the state is then enough.
         barrier::light();
-        match self.bank.is_gate_open::<GAUGE_GATE>() {
-            true => leave(self.bank, 0),
-            false => close_slow(),
-        }
+        if self.buffer.is_gate_open::<GAUGE_GATE>() { leave(self.buffer, 0) } else { close_slow() }
     }
 }
 
@@ -142,42 +138,44 @@ extern "C" fn open_slow() -> Group {
     // the thread stays in the epoch after this function returns.
     let access = Access::enter_for(SectionKind::Group);
     let Target { active, epoch } = access.target;
-    let mut bank = Cells::placeholder();
+    let mut buffer = ArenaPtr::placeholder();
     LOCAL.with(|local| match (access.exit.get(), active) {
         // An outermost group that opens during a cut is staged.
-        (Exit::State(0), Some(_)) if access.is_cutting && !is_weak(Site::Stage) => {
+        (Exit::State(0), Some(_)) if access.is_cutting && !is_weakened(Site::Stage) => {
             access.exit.set(Exit::State(STAGED));
         }
-        // Any other outermost group writes its bank directly.
+        // Any other outermost group writes its buffer directly.
         (Exit::State(0), Some(active)) => {
             access.exit.set(Exit::State(GROUPED));
-            bank = active.bank;
+            buffer = active.buffer;
         }
         // The thread already has a group open.
         (_, Some(active)) => {
             local.nested_groups.set(local.nested_groups.get() + 1);
             // Closing the gauge gate makes the outermost group close by the slow path, which tracks
             // the nesting depth.
-            active.bank.store(GAUGE_GATE, 0);
+            active.buffer.store(GAUGE_GATE, 0);
         }
-        // The thread is a guest: it has no bank of its own to write.
+        // The thread has no buffer of its own to write.
         (_, None) => {
             access.exit.set(Exit::Nothing);
-            local.guest_groups.set((local.guest_groups.get().0 + 1, epoch));
+            let depth = local.shardless_groups.get().depth + 1;
+            local.shardless_groups.set(ShardlessGroups { depth, epoch });
         }
     });
-    Group { bank, not_send: PhantomData }
+    Group { buffer, not_send: PhantomData }
 }
 
 #[cold]
 #[inline(never)]
 extern "C" fn close_slow() {
     LOCAL.with(|local| {
-        if let (depth @ 1.., epoch) = local.guest_groups.get() {
-            local.guest_groups.set((depth - 1, epoch));
+        let ShardlessGroups { depth, epoch } = local.shardless_groups.get();
+        if depth > 0 {
+            local.shardless_groups.set(ShardlessGroups { depth: depth - 1, epoch });
             if depth == 1 {
                 report_if_torn(Target { active: None, epoch });
-                domain().guests.leave(epoch, SectionKind::Group);
+                domain().shardless.leave(epoch, SectionKind::Group);
             }
         } else if let Some(remaining) = local.nested_groups.get().checked_sub(1) {
             local.nested_groups.set(remaining);
@@ -188,10 +186,10 @@ extern "C" fn close_slow() {
 }
 
 /// Ends the thread's outermost group. A staged group writes its updates now, to the current epoch.
-fn close_outermost(local: &Local, active: ActiveBank) {
-    let state = active.bank.load(STATE);
+fn close_outermost(local: &Local, active: ActiveBuffer) {
+    let state = active.buffer.load(STATE);
     let target = Target { active: Some(active), epoch: active.epoch() };
-    active.bank.store(STATE, UPDATING);
+    active.buffer.store(STATE, UPDATING);
     if state == GROUPED {
         report_if_torn(target);
     } else {
@@ -204,14 +202,14 @@ fn close_outermost(local: &Local, active: ActiveBank) {
             target.write_staged(active, ends_staged_group);
         }
     }
-    leave(active.bank, 0);
+    leave(active.buffer, 0);
     if let Ownership::Orphaned(shard) = local.ownership.get() {
         local.release_shard(shard);
     }
 }
 
 fn report_if_torn(target: Target) {
-    if has_flipped(target) && !is_weak(Site::Straddle) {
+    if has_flipped(target) && !is_weakened(Site::ReportTorn) {
         target.report(TORN);
     }
 }

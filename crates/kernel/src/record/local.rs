@@ -1,4 +1,4 @@
-//! The calling thread's state: its shard, its current bank and its open groups. These terms are
+//! The calling thread's state: its shard, its current buffer and its open groups. These terms are
 //! defined in the [crate documentation](crate).
 //!
 //! The state has no destructor, so it can be used at any time: in the allocator, in a signal
@@ -8,10 +8,12 @@ use crate::domain::domain;
 use crate::epoch::Epoch;
 use crate::platform;
 use crate::shard::{Shard, close_gates};
-use crate::storage::Cells;
-use crate::storage::layout::{Extent, GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, UPDATING};
+use crate::storage::ArenaPtr;
+use crate::storage::layout::{
+    GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, SlotCounts, UPDATING,
+};
 use crate::sync::barrier::{Mode, mode};
-use crate::sync::weaken::{Site, is_weak, order};
+use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU64, Ordering, fence};
 use std::cell::Cell;
 use std::sync::atomic::compiler_fence;
@@ -21,43 +23,49 @@ const UPDATES_BEFORE_RETRY: u32 = 1024;
 
 /// The exit token of a thread without a shard. An *exit token* is the argument that [`exit_hook`]
 /// receives. For a thread with a shard, it is the shard's index plus one.
-const NO_SHARD: usize = 0;
+const NO_SHARD_TOKEN: usize = 0;
 
 /// Whether the thread has a shard.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ownership {
     /// The thread has no shard, and tries to get one after this many updates.
-    Wanted(u32),
+    RetryAfter(u32),
     Owns(&'static Shard),
     /// The thread is exiting with a group open, and releases its shard when the group closes.
     Orphaned(&'static Shard),
-    /// The thread is exiting, and makes any further updates as a guest.
+    /// The thread is exiting, and makes any further updates as a shardless writer.
     Ended,
 }
 
 #[derive(Debug)]
 pub(super) struct Local {
-    /// The bank that the thread entered last, or [`Cells::placeholder`].
-    pub(super) bank: Cell<Cells>,
+    /// The buffer that the thread entered last, or [`ArenaPtr::placeholder`].
+    pub(super) buffer: Cell<ArenaPtr>,
     pub(super) ownership: Cell<Ownership>,
-    /// Whether the thread is choosing a shard or a bank. A signal handler that interrupts the
+    /// Whether the thread is choosing a shard or a buffer. A signal handler that interrupts the
     /// choice must not make a choice of its own.
     is_choosing: Cell<bool>,
     /// The number of groups that are open inside the outermost one.
     pub(super) nested_groups: Cell<u32>,
-    /// The number of groups that the thread has open as a guest (without a bank of its own), and
-    /// the number of the epoch in which those groups opened.
-    pub(super) guest_groups: Cell<(u32, u64)>,
+    pub(super) shardless_groups: Cell<ShardlessGroups>,
+}
+
+/// The groups that a thread has open without using a shard.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ShardlessGroups {
+    pub(super) depth: u32,
+    /// The number of the epoch in which the groups opened.
+    pub(super) epoch: u64,
 }
 
 macro_rules! new_local {
     () => {
         Local {
-            bank: Cell::new(Cells::placeholder()),
-            ownership: Cell::new(Ownership::Wanted(0)),
+            buffer: Cell::new(ArenaPtr::placeholder()),
+            ownership: Cell::new(Ownership::RetryAfter(0)),
             is_choosing: Cell::new(false),
             nested_groups: Cell::new(0),
-            guest_groups: Cell::new((0, 0)),
+            shardless_groups: Cell::new(ShardlessGroups { depth: 0, epoch: 0 }),
         }
     };
 }
@@ -68,47 +76,49 @@ thread_local!(pub(super) static LOCAL: Local = const { new_local!() });
 loom::thread_local!(pub(super) static LOCAL: Local = new_local!());
 
 #[inline(always)]
-pub(super) fn current_bank() -> Cells {
-    LOCAL.with(|local| local.bank.get())
+pub(super) fn current_buffer() -> ArenaPtr {
+    LOCAL.with(|local| local.buffer.get())
 }
 
-/// Sets the bank's [`STATE`] after an update or a group. The release ordering publishes the
+/// Sets the buffer's [`STATE`] after an update or a group. The release ordering publishes the
 /// thread's writes to the cut.
 #[inline(always)]
-pub(super) fn leave(bank: Cells, state: u64) {
-    bank.word(STATE).store(state, order(Site::Leave, Ordering::Release));
+pub(super) fn leave(buffer: ArenaPtr, state: u64) {
+    buffer.word(STATE).store(state, order(Site::Leave, Ordering::Release));
 }
 
 /// The slots that a thread may use in its shard.
-pub(super) fn usable_slots(shard: &Shard) -> Extent {
-    let open = domain().opened_extent();
-    Extent {
-        scalars: open.scalars.min(shard.arena.opened_scalars()),
-        histograms: open.histograms.min(shard.arena.opened_histograms()),
+pub(super) fn usable_slots(shard: &Shard) -> SlotCounts {
+    let committed = domain().committed_slots();
+    SlotCounts {
+        scalars: committed.scalars.min(shard.arena.committed_scalars()),
+        histograms: committed.histograms.min(shard.arena.committed_histograms()),
     }
 }
 
-/// A bank that the thread has entered.
+/// A buffer that the thread has entered.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ActiveBank {
+pub(super) struct ActiveBuffer {
     pub(super) shard: &'static Shard,
-    pub(super) bank: Cells,
+    pub(super) buffer: ArenaPtr,
 }
 
-impl ActiveBank {
-    /// The number of the bank's epoch.
+impl ActiveBuffer {
+    /// The number of the buffer's epoch.
     pub(super) fn epoch(self) -> u64 {
-        self.shard.stamp(self.shard.index_of(self.bank))
+        self.shard.stamp(self.shard.index_of(self.buffer))
     }
 }
 
 impl Local {
-    /// The shard and the current bank, if the thread has both.
-    pub(super) fn active(&self) -> Option<ActiveBank> {
-        let bank = self.bank.get();
+    /// The shard and the current buffer, if the thread has both.
+    pub(super) fn active(&self) -> Option<ActiveBuffer> {
+        let buffer = self.buffer.get();
         match self.ownership.get() {
-            Ownership::Owns(shard) | Ownership::Orphaned(shard) if bank != Cells::placeholder() => {
-                Some(ActiveBank { shard, bank })
+            Ownership::Owns(shard) | Ownership::Orphaned(shard)
+                if buffer != ArenaPtr::placeholder() =>
+            {
+                Some(ActiveBuffer { shard, buffer })
             }
             _ => None,
         }
@@ -133,9 +143,11 @@ impl Local {
         match self.ownership.get() {
             Ownership::Owns(shard) | Ownership::Orphaned(shard) => return Some(shard),
             Ownership::Ended => return None,
-            Ownership::Wanted(0) => self.ownership.set(Ownership::Wanted(UPDATES_BEFORE_RETRY)),
-            Ownership::Wanted(remaining) => {
-                self.ownership.set(Ownership::Wanted(remaining - 1));
+            Ownership::RetryAfter(0) => {
+                self.ownership.set(Ownership::RetryAfter(UPDATES_BEFORE_RETRY))
+            }
+            Ownership::RetryAfter(remaining) => {
+                self.ownership.set(Ownership::RetryAfter(remaining - 1));
                 return None;
             }
         }
@@ -148,7 +160,7 @@ impl Local {
             }
             // Install the exit hook before taking a shard. If the hook cannot be installed, take no
             // shard, because it would never be released.
-            if !platform::thread::on_exit(exit_hook, NO_SHARD) {
+            if !platform::thread::on_exit(exit_hook, NO_SHARD_TOKEN) {
                 return None;
             }
         }
@@ -161,7 +173,7 @@ impl Local {
     }
 
     /// Restores the ownership of the shard that the exit token names. If a group is open in that
-    /// shard, also makes the group's bank the current bank.
+    /// shard, also makes the group's buffer the current buffer.
     ///
     /// macOS frees the thread-locals of an exiting thread before it runs the destructors of pthread
     /// keys that were created later. Those destructors, including the exit hook, then find a
@@ -171,41 +183,44 @@ impl Local {
         let index = token.checked_sub(1)?;
         let shard = domain().shards.iter().find(|shard| shard.index == index)?;
         self.ownership.set(Ownership::Owns(shard));
-        if let Some(bank) = shard.arena.banks.into_iter().find(|bank| bank.load(STATE) != 0) {
-            self.bank.set(bank);
+        if let Some(buffer) = shard.arena.buffers.into_iter().find(|buffer| buffer.load(STATE) != 0)
+        {
+            self.buffer.set(buffer);
         }
         Some(shard)
     }
 
-    /// Enters the bank of the current epoch, and opens the gates that the epoch allows.
+    /// Enters the buffer of the current epoch, and opens the gates that the epoch allows.
     ///
-    /// Returns `None` if the thread has no shard, or if both banks hold earlier epochs because a
+    /// Returns `None` if the thread has no shard, or if both buffers hold earlier epochs because a
     /// cut gave up on this thread.
-    pub(super) fn enter(&self) -> Option<(ActiveBank, Epoch)> {
+    pub(super) fn enter(&self) -> Option<(ActiveBuffer, Epoch)> {
         self.without_reentry(|| {
             let shard = self.get_or_acquire_shard()?;
             loop {
                 let epoch = domain().epoch.load();
-                // Use the bank that is stamped with this epoch, or else take a free bank. Prefer
-                // the bank that was used last, so that the other bank's pages need not be resident.
-                let current = shard.index_of(self.bank.get());
-                let banks = || [current, 1 - current].into_iter();
-                let index = banks()
-                    .find(|&bank| shard.stamp(bank) == epoch.number())
-                    .or_else(|| banks().find(|&bank| shard.take_bank(bank, epoch.number())))?;
-                let bank = shard.arena.banks[index];
-                bank.store(STATE, UPDATING);
+                // Use the buffer that is stamped with this epoch, or else take a free buffer.
+                // Prefer the buffer that was used last, so that the other buffer's pages need not
+                // be resident.
+                let current = shard.index_of(self.buffer.get());
+                let buffers = || [current, 1 - current].into_iter();
+                let index =
+                    buffers().find(|&buffer| shard.stamp(buffer) == epoch.number()).or_else(
+                        || buffers().find(|&buffer| shard.take_buffer(buffer, epoch.number())),
+                    )?;
+                let buffer = shard.arena.buffers[index];
+                buffer.store(STATE, UPDATING);
                 compiler_fence(Ordering::SeqCst);
-                self.bank.set(bank);
-                open_gates(shard, bank, epoch);
+                self.buffer.set(buffer);
+                open_gates(shard, buffer, epoch);
                 // Pairs with the cut's fences: either the cut sees the stamp, the state and the
                 // gates, or this thread sees the cut's store to the epoch.
                 fence(Ordering::SeqCst);
-                if domain().epoch.load() == epoch || is_weak(Site::Recheck) {
-                    return Some((ActiveBank { shard, bank }, epoch));
+                if domain().epoch.load() == epoch || is_weakened(Site::Recheck) {
+                    return Some((ActiveBuffer { shard, buffer }, epoch));
                 }
-                close_gates(bank);
-                leave(bank, 0);
+                close_gates(buffer);
+                leave(buffer, 0);
             }
         })
     }
@@ -213,32 +228,32 @@ impl Local {
     /// Releases the shard, so that another thread can claim it.
     pub(super) fn release_shard(&self, shard: &Shard) {
         self.ownership.set(Ownership::Ended);
-        self.bank.set(Cells::placeholder());
+        self.buffer.set(ArenaPtr::placeholder());
         compiler_fence(Ordering::SeqCst);
         shard.release();
     }
 }
 
-/// Enables the fast paths of `bank`, unless the process is in [`Mode::Fence`] or a cut is closing
+/// Enables the fast paths of `buffer`, unless the process is in [`Mode::Fence`] or a cut is closing
 /// the gates. While a cut is running, the gauge gate stays closed.
-fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
+fn open_gates(shard: &Shard, buffer: ArenaPtr, epoch: Epoch) {
     if mode() == Mode::Fence || epoch.is_closing() {
         return;
     }
     let Some(shared) = domain().shared() else { return };
-    let Extent { scalars, histograms } = usable_slots(shard);
-    bank.store(SCALAR_GATE, scalars as u64);
-    bank.store(HISTOGRAM_GATE, histograms as u64);
+    let SlotCounts { scalars, histograms } = usable_slots(shard);
+    buffer.store(SCALAR_GATE, scalars as u64);
+    buffer.store(HISTOGRAM_GATE, histograms as u64);
     if !epoch.is_cutting() {
-        bank.set_gauges(shared.gauges);
-        bank.store(GAUGE_GATE, scalars as u64);
+        buffer.set_gauges(shared.gauges);
+        buffer.store(GAUGE_GATE, scalars as u64);
     }
 }
 
 /// Runs at the exit of each thread that has tried to get a shard.
 fn exit_hook(token: usize) {
     LOCAL.with(|local| {
-        if let Ownership::Wanted(_) = local.ownership.get() {
+        if let Ownership::RetryAfter(_) = local.ownership.get() {
             local.without_reentry(|| local.recover_shard(token));
         }
     });
@@ -249,8 +264,8 @@ fn exit_hook(token: usize) {
 #[cfg(all(test, target_os = "linux", not(tachometer_loom)))]
 pub(crate) fn lose_thread_locals() {
     LOCAL.with(|local| {
-        local.bank.set(Cells::placeholder());
-        local.ownership.set(Ownership::Wanted(0));
+        local.buffer.set(ArenaPtr::placeholder());
+        local.ownership.set(Ownership::RetryAfter(0));
     });
 }
 
@@ -260,12 +275,12 @@ pub fn end_thread() {
         let Ownership::Owns(shard) = local.ownership.get() else {
             return local.ownership.set(Ownership::Ended);
         };
-        match local.active().filter(|active| active.bank.load(STATE) != 0) {
+        match local.active().filter(|active| active.buffer.load(STATE) != 0) {
             None => local.release_shard(shard),
             Some(active) => {
                 local.ownership.set(Ownership::Orphaned(shard));
                 // Make the group close by the slow path, which releases the shard.
-                active.bank.store(GAUGE_GATE, 0);
+                active.buffer.store(GAUGE_GATE, 0);
             }
         }
     });
@@ -277,7 +292,7 @@ pub fn end_thread() {
 pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
     let slot = slot as usize;
-    (slot < shard.arena.opened_histograms()).then(|| shard.sampling.word(8 * slot))
+    (slot < shard.arena.committed_histograms()).then(|| shard.sampling.word(8 * slot))
 }
 
 /// The state of a thread, which a loom model prepares before it spawns the thread.
@@ -295,12 +310,12 @@ impl ThreadState {
     /// Exchanges this state with the state of the calling thread.
     pub fn swap(&mut self) {
         LOCAL.with(|local| {
-            let Local { bank, ownership, is_choosing, nested_groups, guest_groups } = &self.0;
-            local.bank.swap(bank);
+            let Local { buffer, ownership, is_choosing, nested_groups, shardless_groups } = &self.0;
+            local.buffer.swap(buffer);
             local.ownership.swap(ownership);
             local.is_choosing.swap(is_choosing);
             local.nested_groups.swap(nested_groups);
-            local.guest_groups.swap(guest_groups);
+            local.shardless_groups.swap(shardless_groups);
         });
     }
 }

@@ -1,6 +1,6 @@
-//! Recording: how a thread writes an update to its *bank*, the buffer for its recent changes.
+//! Recording: how a thread writes an update to its buffer.
 //!
-//! [`fast`] has the inlined fast paths, and [`access`] the slower *general path*, which handles
+//! [`fast`] has the inlined fast paths, and [`access`] the slow path, which handles
 //! every case. [`group`] makes several updates atomic, and [`local`] holds the thread's own state.
 //! The other terms, the protocol and its proof are in the documentation of [the crate](crate).
 //!

@@ -17,8 +17,8 @@ pub(crate) fn prepare_thread() -> Option<&'static Shard> {
     LOCAL.with(|local| {
         // A thread that failed to get a shard normally counts down a number of updates before it
         // tries again. Set the countdown to zero, so that the thread tries now.
-        if let Ownership::Wanted(_) = local.ownership.get() {
-            local.ownership.set(Ownership::Wanted(0));
+        if let Ownership::RetryAfter(_) = local.ownership.get() {
+            local.ownership.set(Ownership::RetryAfter(0));
         }
         local.without_reentry(|| local.get_or_acquire_shard())
     })

@@ -1,28 +1,28 @@
 //! *Sparse updates*, for counters that are too numerous and too rarely updated to justify memory in
 //! every thread's shard.
 //!
-//! A sparse update is an atomic addition to a *shared bank*, the buffer that all threads share in
-//! one epoch. The thread still enters its own bank, as for any update, so a cut waits for the
-//! thread. The cut drains a shared bank only after it has waited for all threads of that epoch. So
-//! the claims in the [crate documentation](crate) hold for sparse updates too.
+//! A sparse update is an atomic addition to the buffer that all threads share in one epoch. The
+//! thread still enters its own buffer, as for any update, so a cut waits for the thread. The cut
+//! drains a shared buffer only after it has waited for all threads of that epoch. So the claims in
+//! the [crate documentation](crate) hold for sparse updates too.
 //!
-//! A slot can receive both sparse and regular updates, because the cut adds up all banks.
+//! A slot can receive both sparse and regular updates, because the cut adds up all buffers.
 
 use super::access::{Access, Exit, Target};
 use super::fast::Entry;
 use super::local::LOCAL;
-use crate::bank::scalars;
+use crate::buffer::scalars;
 use crate::domain::domain;
 use crate::storage::layout::STAGED;
 use crate::update::Update;
 
-/// Applies `updates` atomically, adding to a shared bank, and returns the number of their epoch.
+/// Applies `updates` atomically, adding to a shared buffer, and returns the number of their epoch.
 ///
 /// Returns `None` without an effect if the thread has a staged group open. Such a group holds its
-/// updates back until it closes, and then writes them to the thread's own bank.
+/// updates back until it closes, and then writes them to the thread's own buffer.
 #[inline]
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
-    // Enter by the fast path (`entry`) if possible, and otherwise by the general path (`access`).
+    // Enter by the fast path (`entry`) if possible, and otherwise by the slow path (`access`).
     // Either guard keeps the thread inside the update until this function returns.
     let entry = Entry::try_enter();
     let active = entry.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
@@ -36,19 +36,19 @@ pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
         return None;
     }
     let Some(shared) = domain().shared() else { return Some(target.epoch) };
-    let bank = shared.bank(target.epoch);
-    let open_slots = shared.arena.opened_scalars();
+    let buffer = shared.buffer(target.epoch);
+    let committed_slots = shared.arena.committed_scalars();
     for update in updates {
         match update {
-            Update::Add { slot, n } if (slot as usize) < open_slots => {
-                scalars::add_shared(bank, slot as usize, n);
+            Update::Add { slot, n } if (slot as usize) < committed_slots => {
+                scalars::add_shared(buffer, slot as usize, n);
             }
-            Update::AddFloat { slot, value } if (slot as usize) < open_slots => {
-                scalars::add_float_shared(bank, slot as usize, value);
+            Update::AddFloat { slot, value } if (slot as usize) < committed_slots => {
+                scalars::add_float_shared(buffer, slot as usize, value);
             }
-            // Other updates are applied as usual. `false` means that no staged group is closing.
+            // Other updates are applied as usual.
             _ if entry.as_ref().is_some_and(|entry| entry.try_apply(update)) => {}
-            _ => target.write(update, false),
+            _ => target.write(update, /* ends_staged_group */ false),
         }
     }
     Some(target.epoch)

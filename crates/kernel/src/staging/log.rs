@@ -9,7 +9,7 @@ use crate::update::{GaugeChange, Traced, Update};
 use std::cell::Cell;
 
 /// The length in words of the largest entry, which is one with an exemplar.
-pub(super) const LONGEST_ENTRY: usize = 5;
+pub(super) const MAX_ENTRY_WORDS: usize = 5;
 
 /// The meaning of an entry's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +67,8 @@ impl Header {
     }
 
     fn decode(word: u64) -> Header {
-        let (slot, extra) = ((word >> 32) as u32, word as u32 as usize >> 8);
+        let slot = (word >> 32) as u32;
+        let extra = word as u32 as usize >> 8;
         Header { kind: Kind::ALL[usize::from(word as u8)], slot, extra }
     }
 }
@@ -175,7 +176,8 @@ impl Log {
         for (word, value) in free[1..].iter().zip(data) {
             word.set(*value);
         }
-        (self.last, self.len) = (self.len, self.len + free.len());
+        self.last = self.len;
+        self.len += free.len();
         true
     }
 

@@ -8,12 +8,12 @@ fn staging() -> Staging {
     Staging::new(Arena::create(crate::sizes::shard_plan(usize::MAX), |arena| arena).unwrap())
 }
 
-/// A staging area that has been lent the large log.
+/// A staging area that has a large log.
 fn with_large_log() -> Staging {
     let staging = staging();
     // Overflowing the small log requests the large log.
     while staging.push(value(0, 0)) {}
-    staging.lend();
+    staging.allocate_if_requested();
     drain(&staging);
     staging
 }
@@ -96,7 +96,7 @@ fn random_updates_match_a_plain_list() {
             assert!(staging.push(update));
             push_to_model(&mut expected, update);
         }
-        assert_eq!(staging.loan.load(Ordering::Relaxed) == IN_USE, len >= 3_000);
+        assert_eq!(staging.large_state.load(Ordering::Relaxed) == IN_USE, len >= 3_000);
         for update in &expected {
             if let Update::Gauge { slot, change } = *update {
                 assert_eq!(staging.gauge_change(slot), Some(change));
@@ -140,17 +140,17 @@ fn finding_a_scalar_takes_few_steps_however_many_are_staged() {
 
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
-fn the_large_log_is_lent_on_request_and_freed_when_idle() {
+fn the_large_log_is_allocated_on_request_and_freed_when_idle() {
     let staging = staging();
     // 5,000 values fit only in the large log.
     let push_large_group = || (0..5_000).all(|n| staging.push(value(1, n)));
     let run_cuts = |count| (0..count).for_each(|_| staging.trim());
     for _ in 0..2 {
-        // Nothing is lent until a group that does not fit has requested the large log.
-        staging.lend();
+        // Nothing is allocated until a group that does not fit has requested the large log.
+        staging.allocate_if_requested();
         assert!(staging.large.get().is_none() && !push_large_group());
         drain(&staging);
-        staging.lend();
+        staging.allocate_if_requested();
         run_cuts(MAX_IDLE_CUTS - 1);
         assert!(push_large_group());
         // The log is not freed while it holds updates, and draining it restarts the countdown.

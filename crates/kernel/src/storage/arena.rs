@@ -1,14 +1,14 @@
-//! An *arena* is a reservation of address space that holds two [banks](super::layout). It tracks
-//! how much of that space is *open* (writable).
+//! An *arena* is a reservation of address space that holds two [buffers](super::layout). It tracks
+//! how much of that space is committed (writable).
 //!
-//! Memory is opened before anything can refer to it, so an update never needs a system call to
-//! access it. The parts of an arena only grow, and opening is idempotent, so several threads may
+//! Memory is committed before anything can refer to it, so an update never needs a system call to
+//! access it. The parts of an arena only grow, and committing is idempotent, so several threads may
 //! grow it at once.
 
-use super::Cells;
+use super::ArenaPtr;
 use super::layout::{
-    ALIGNMENT, Extent, HEADER_BYTES, JOURNAL, JOURNAL_BYTES, LINE, POOL_UNIT, cell_offset,
-    head_link_offset, mark_offset,
+    ALIGNMENT, HEADER_BYTES, JOURNAL, JOURNAL_BYTES, POOL_UNIT, SLOTS_PER_LINE, SlotCounts,
+    cell_offset, descriptor_link_offset, mark_offset,
 };
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
@@ -24,24 +24,24 @@ const PREFIX_BYTES: usize = 32 << 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     /// The maximum number of slots of each class.
-    pub(crate) capacity: Extent,
-    /// How many *columns* follow the banks. A column is an array with one word for each slot:
+    pub(crate) capacity: SlotCounts,
+    /// How many *columns* follow the buffers. A column is an array with one word for each slot:
     /// `columns.scalars` columns have a word for each scalar, and `columns.histograms` columns have
     /// a word for each histogram. One of the two numbers is zero.
-    pub(crate) columns: Extent,
-    /// The size of each bank's *pool*, from which histogram buckets and exemplars are allocated.
+    pub(crate) columns: SlotCounts,
+    /// The size of each buffer's pool, from which histogram buckets and exemplars are allocated.
     pub(crate) pool_bytes: usize,
-    /// Whether each bank has a journal, in which histogram values are buffered.
+    /// Whether each buffer has a journal of histogram values.
     pub(crate) has_journal: bool,
 }
 
 impl Plan {
     /// Returns a plan for an arena of `bytes` bytes, in which the pools get all space that the
     /// other parts do not need.
-    pub(crate) fn within(bytes: usize, capacity: Extent, columns: Extent) -> Plan {
-        let bare = Plan { capacity, columns, pool_bytes: 0, has_journal: false };
-        let pool_bytes = bytes.saturating_sub(bare.bytes()) / 2 / POOL_UNIT * POOL_UNIT;
-        Plan { pool_bytes, ..bare }
+    pub(crate) fn within(bytes: usize, capacity: SlotCounts, columns: SlotCounts) -> Plan {
+        let without_pools = Plan { capacity, columns, pool_bytes: 0, has_journal: false };
+        let pool_bytes = bytes.saturating_sub(without_pools.bytes()) / 2 / POOL_UNIT * POOL_UNIT;
+        Plan { pool_bytes, ..without_pools }
     }
 
     /// The address space to reserve.
@@ -49,17 +49,17 @@ impl Plan {
         self.column_offset(self.columns.scalars + self.columns.histograms)
     }
 
-    /// The number of unused bytes before a bank's journal.
+    /// The number of unused bytes before a buffer's journal.
     ///
-    /// The journal is at a fixed offset, after an array of links that has room for the process-wide
-    /// limit of `MAX_HISTOGRAMS`. If this plan's capacity is lower, the end of that array is unused
-    /// and can hold a small pool.
+    /// The journal is at a fixed offset, after an array of links that has space for the
+    /// process-wide limit of `MAX_HISTOGRAMS`. If this plan's capacity is lower, the end of that
+    /// array is unused and can hold a small pool.
     pub(crate) const fn gap_bytes(self) -> usize {
         JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
     }
 
     const fn gap_start(self) -> usize {
-        head_link_offset(self.capacity.histograms).next_multiple_of(ALIGNMENT)
+        descriptor_link_offset(self.capacity.histograms).next_multiple_of(ALIGNMENT)
     }
 
     const fn is_pool_in_gap(self) -> bool {
@@ -70,33 +70,34 @@ impl Plan {
         if self.is_pool_in_gap() { self.gap_start() } else { cell_offset(self.capacity.scalars) }
     }
 
-    /// The offset, within a bank, at which the bank ends if `open_bytes` of its pool are open.
-    pub(crate) const fn bank_end(self, open_bytes: usize) -> usize {
-        cell_offset(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { open_bytes }
+    /// The offset, within a buffer, at which the buffer ends if `committed_bytes` of its pool are
+    /// committed.
+    pub(crate) const fn buffer_end(self, committed_bytes: usize) -> usize {
+        cell_offset(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { committed_bytes }
     }
 
-    /// The offset of a bank. The structure that owns the arena lies before the first bank.
-    const fn bank_offset(self, index: usize) -> usize {
-        ALIGNMENT + index * self.bank_end(self.pool_bytes).next_multiple_of(ALIGNMENT)
+    /// The offset of a buffer. The structure that owns the arena lies before the first buffer.
+    const fn buffer_offset(self, index: usize) -> usize {
+        ALIGNMENT + index * self.buffer_end(self.pool_bytes).next_multiple_of(ALIGNMENT)
     }
 
-    /// The offset of a column. The columns follow the second bank.
+    /// The offset of a column. The columns follow the second buffer.
     const fn column_offset(self, index: usize) -> usize {
         // An arena has columns either for scalars or for histograms, so all have the same size.
         let words = match self.columns.scalars {
             0 => self.capacity.histograms,
             _ => self.capacity.scalars,
         };
-        self.bank_offset(2) + index * (8 * words).next_multiple_of(ALIGNMENT)
+        self.buffer_offset(2) + index * (8 * words).next_multiple_of(ALIGNMENT)
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct Arena {
-    base: Cells,
+    base: ArenaPtr,
     pub(crate) plan: Plan,
-    pub(crate) banks: [Cells; 2],
-    // How much is open: the numbers of scalar and histogram slots, and the bytes of each pool.
+    pub(crate) buffers: [ArenaPtr; 2],
+    // How much is committed: the numbers of scalar and histogram slots, and the bytes of each pool.
     // Stores use release and loads use acquire ordering, so a thread that observes a size may
     // access that much memory.
     scalars: AtomicUsize,
@@ -117,115 +118,123 @@ impl Arena {
                 size_of::<T>() <= OWNER_BYTES || cfg!(any(tachometer_loom, tachometer_portable))
             )
         };
-        let base = Cells::reserve(plan.bytes())?;
-        let banks = [0, 1].map(|index| base.at(plan.bank_offset(index)));
+        let base = ArenaPtr::reserve(plan.bytes())?;
+        let buffers = [0, 1].map(|index| base.byte_add(plan.buffer_offset(index)));
         let [scalars, histograms, pool_bytes] = [0; 3].map(AtomicUsize::new);
-        let arena = Arena { base, plan, banks, scalars, histograms, pool_bytes };
-        if !(base.open(0..PREFIX_BYTES) && arena.open_headers()) {
+        let arena = Arena { base, plan, buffers, scalars, histograms, pool_bytes };
+        if !(base.commit(0..PREFIX_BYTES) && arena.commit_headers()) {
             base.unreserve(plan.bytes());
             return None;
         }
-        banks[0].exclude_from_forks(plan.bytes() - plan.bank_offset(0));
+        buffers[0].exclude_from_forks(plan.bytes() - plan.buffer_offset(0));
         Some(base.place(owner(arena)))
     }
 
-    fn open_headers(&self) -> bool {
-        self.banks.iter().all(|bank| bank.open(0..HEADER_BYTES))
+    fn commit_headers(&self) -> bool {
+        self.buffers.iter().all(|buffer| buffer.commit(0..HEADER_BYTES))
     }
 
-    /// Returns an array of `LEN` words for the owner's private use, which lies before the banks.
-    /// There is room for only one such array.
+    /// Returns an array of `LEN` words for the owner's private use, which lies before the buffers.
+    /// There is space for only one such array.
     pub(crate) fn scratch<const LEN: usize>(&self) -> &'static [Cell<u64>] {
         const { assert!(OWNER_BYTES + 8 * LEN <= PREFIX_BYTES) };
         self.base.scratch(OWNER_BYTES, LEN)
     }
 
     /// Returns one of the [columns](Plan::columns).
-    pub(crate) fn column(&self, index: usize) -> Cells {
-        self.base.at(self.plan.column_offset(index))
+    pub(crate) fn column(&self, index: usize) -> ArenaPtr {
+        self.base.byte_add(self.plan.column_offset(index))
     }
 
-    /// The number of scalar slots that are open.
+    /// The number of scalar slots that are committed.
     #[inline]
-    pub(crate) fn opened_scalars(&self) -> usize {
+    pub(crate) fn committed_scalars(&self) -> usize {
         self.scalars.load(Ordering::Acquire)
     }
 
-    /// The number of histogram slots that are open. If it is not zero, the journal is open too.
+    /// The number of histogram slots that are committed. If it is not zero, the journal is
+    /// committed too.
     #[inline]
-    pub(crate) fn opened_histograms(&self) -> usize {
+    pub(crate) fn committed_histograms(&self) -> usize {
         self.histograms.load(Ordering::Acquire)
     }
 
-    /// The bytes of each pool that are open.
-    pub(crate) fn opened_pool_bytes(&self) -> usize {
+    /// The bytes of each pool that are committed.
+    pub(crate) fn committed_pool_bytes(&self) -> usize {
         self.pool_bytes.load(Ordering::Acquire)
     }
 
-    /// Opens the first slots of each class, up to the arena's capacity. Returns `false` if the
+    /// Commits the first slots of each class, up to the arena's capacity. Returns `false` if the
     /// system has no memory.
-    pub(crate) fn open_slots(&self, wanted: Extent) -> bool {
+    pub(crate) fn commit_slots(&self, slots: SlotCounts) -> bool {
         let Plan { capacity, columns, has_journal, .. } = self.plan;
-        let open_columns =
-            |count, from, to| (0..count).all(|index| self.column(index).open(8 * from..8 * to));
-        let scalars = wanted.scalars.next_multiple_of(LINE).min(capacity.scalars);
-        let histograms = wanted.histograms.min(capacity.histograms);
+        let commit_columns =
+            |count, from, to| (0..count).all(|index| self.column(index).commit(8 * from..8 * to));
+        let scalars = slots.scalars.next_multiple_of(SLOTS_PER_LINE).min(capacity.scalars);
+        let histograms = slots.histograms.min(capacity.histograms);
         let journal = JOURNAL..JOURNAL + usize::from(has_journal) * JOURNAL_BYTES;
-        self.grow(&self.scalars, scalars, |bank, from| {
-            bank.open(mark_offset(from)..mark_offset(scalars))
-                && bank.open(cell_offset(from)..cell_offset(scalars))
-                && open_columns(columns.scalars, from, scalars)
-        }) && self.grow(&self.histograms, histograms, |bank, from| {
-            bank.open(head_link_offset(from)..head_link_offset(histograms))
-                && bank.open(journal.clone())
-                && open_columns(columns.histograms, from, histograms)
+        self.grow(&self.scalars, scalars, |buffer, from| {
+            buffer.commit(mark_offset(from)..mark_offset(scalars))
+                && buffer.commit(cell_offset(from)..cell_offset(scalars))
+                && commit_columns(columns.scalars, from, scalars)
+        }) && self.grow(&self.histograms, histograms, |buffer, from| {
+            buffer.commit(descriptor_link_offset(from)..descriptor_link_offset(histograms))
+                && buffer.commit(journal.clone())
+                && commit_columns(columns.histograms, from, histograms)
         })
     }
 
-    /// Opens `bytes` of each pool, up to the pool's size. Returns `false` if the system has no
+    /// Commits `bytes` of each pool, up to the pool's size. Returns `false` if the system has no
     /// memory.
-    pub(crate) fn open_pool(&self, bytes: usize) -> bool {
+    pub(crate) fn commit_pool(&self, bytes: usize) -> bool {
         let (start, bytes) = (self.plan.pool_start(), bytes.min(self.plan.pool_bytes));
-        self.grow(&self.pool_bytes, bytes, |bank, from| bank.open(start + from..start + bytes))
+        self.grow(&self.pool_bytes, bytes, |buffer, from| {
+            buffer.commit(start + from..start + bytes)
+        })
     }
 
-    /// Opens the whole arena, which then takes only one of the process's limited number of memory
+    /// Commits the whole arena, which then takes only one of the process's limited number of memory
     /// mappings.
-    pub(crate) fn open_all(&self) -> bool {
-        self.base.open(0..self.plan.bytes())
-            && self.open_slots(self.plan.capacity)
-            && self.open_pool(self.plan.pool_bytes)
+    pub(crate) fn commit_all(&self) -> bool {
+        self.base.commit(0..self.plan.bytes())
+            && self.commit_slots(self.plan.capacity)
+            && self.commit_pool(self.plan.pool_bytes)
     }
 
-    /// Raises `size` to `to`, after `open` has succeeded for both banks. `open` receives the bank
-    /// and the old size.
-    fn grow(&self, size: &AtomicUsize, to: usize, open: impl Fn(Cells, usize) -> bool) -> bool {
+    /// Raises `size` to `to`, after `commit` has succeeded for both buffers. `commit` receives the
+    /// buffer and the old size.
+    fn grow(
+        &self,
+        size: &AtomicUsize,
+        to: usize,
+        commit: impl Fn(ArenaPtr, usize) -> bool,
+    ) -> bool {
         let from = size.load(Ordering::Acquire);
         if from >= to {
             return true;
         }
-        let is_open = self.banks.iter().all(|&bank| open(bank, from));
-        if is_open {
+        let is_committed = self.buffers.iter().all(|&buffer| commit(buffer, from));
+        if is_committed {
             size.fetch_max(to, Ordering::Release);
         }
-        is_open
+        is_committed
     }
 
-    /// Zeroes the banks and columns, in a forked child that has one thread. Zeroing also closes the
-    /// memory, so everything that was open is then opened again.
+    /// Zeroes the buffers and columns, in a forked child that has one thread. Zeroing also
+    /// decommits the memory, so everything that was committed is then committed again.
     pub(crate) fn wipe(&self) {
         let [scalars, histograms, pool_bytes] = [&self.scalars, &self.histograms, &self.pool_bytes]
             .map(|size| size.swap(0, Ordering::Relaxed));
-        self.banks[0].reset(self.plan.bytes() - self.plan.bank_offset(0));
-        // Reopen a fully open arena in one piece. Opening thousands of arenas in parts would use up
-        // the memory mappings of the process.
-        let was_fully_open = Extent { scalars, histograms } == self.plan.capacity
+        self.buffers[0].reset(self.plan.bytes() - self.plan.buffer_offset(0));
+        // Recommit a fully committed arena in one piece. Committing thousands of arenas in parts
+        // would use up the memory mappings of the process.
+        let was_fully_committed = SlotCounts { scalars, histograms } == self.plan.capacity
             && pool_bytes == self.plan.pool_bytes;
-        if was_fully_open && self.open_all() {
+        if was_fully_committed && self.commit_all() {
             return;
         }
-        self.open_headers();
-        self.open_slots(Extent { scalars, histograms });
-        self.open_pool(pool_bytes);
+        self.commit_headers();
+        self.commit_slots(SlotCounts { scalars, histograms });
+        self.commit_pool(pool_bytes);
     }
 }

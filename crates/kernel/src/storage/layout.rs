@@ -1,29 +1,28 @@
-//! The byte offsets of the parts of a *bank*, the buffer for the updates of one epoch. A zeroed
-//! bank is empty.
+//! The byte offsets of the parts of a buffer, which holds the updates of one epoch. A zeroed
+//! buffer is empty.
 //!
 //! ```text
-//! 0           header: the state, the gates and the journal's position share the first cache line
-//! EMPTY_HEAD  never written: the target of a null link
-//! MARKS       one byte for each line of scalars
-//! HEAD_LINKS  one link for each histogram
-//! JOURNAL     a ring of histogram values
-//! CELLS       one word for each scalar
-//! pool        heads, blocks of buckets, exemplars and an enlarged journal
+//! 0                 header: the state, the gates and the journal's position share a cache line
+//! EMPTY_DESCRIPTOR  never written: the target of a null link
+//! MARKS             one byte for each cache line of scalars
+//! DESCRIPTOR_LINKS  one link for each histogram
+//! JOURNAL           a ring of histogram values
+//! CELLS             one word for each scalar
+//! pool              descriptors, blocks of buckets, exemplars and an enlarged journal
 //! ```
 //!
-//! If the pool is small, it lies in the unused part of `HEAD_LINKS` instead of after `CELLS`.
+//! If the pool is small, it lies in the unused part of `DESCRIPTOR_LINKS` instead of after `CELLS`.
 //!
-//! A *scalar* is a counter or a gauge, and a *line* is [`LINE`] adjacent scalars. A *link* is the
-//! offset of an allocation in the pool. A *block* holds a histogram's buckets for one power of two.
-//! A histogram's *head* holds its minimum, its maximum and a *directory* of its blocks. That head
-//! is unrelated to the journal's head, which is the position of the next write.
+//! A scalar is a counter or a gauge, and a link is the offset of an allocation in the pool. A
+//! histogram's descriptor holds its minimum, its maximum and a directory of its blocks of buckets,
+//! one for each power-of-two range.
 
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 
 /// Whether this is a build for the loom models, which use smaller sizes.
 const IS_LOOM: bool = cfg!(tachometer_loom);
 
-/// The thread's state in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
+/// The thread's state in this buffer: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
 pub(crate) const STATE: usize = 0;
 /// The gate for counters. A *gate* is a word that holds a slot limit: a metric may use the fast
 /// path only if its slot is less than the limit. A gate that holds zero is closed.
@@ -36,8 +35,8 @@ pub(crate) const HISTOGRAM_GATE: usize = 24;
 pub(crate) const JOURNAL_HEAD: usize = 32;
 /// The journal position up to which the thread may write without reloading the tail.
 pub(crate) const JOURNAL_END: usize = 40;
-/// The link to the newest head in the pool, which starts the list of all heads.
-pub(crate) const NEWEST_HEAD: usize = 48;
+/// The link to the newest descriptor in the pool, which starts the list of all descriptors.
+pub(crate) const NEWEST_DESCRIPTOR: usize = 48;
 /// The address of the array of gauges, which all threads share.
 #[cfg_attr(tachometer_portable, allow(dead_code, reason = "only the fast path needs it"))]
 pub(crate) const GAUGES: usize = 56;
@@ -60,57 +59,58 @@ pub(crate) const JOURNAL_RING: usize = 96;
 
 /// The thread is in the middle of an update.
 pub(crate) const UPDATING: u64 = 1 << 30;
-/// The thread has a group open whose updates go straight to this bank.
+/// The thread has a group open whose updates go straight to this buffer.
 pub(crate) const GROUPED: u64 = 1 << 29;
 /// The thread has a group open whose updates are held back until it closes.
 pub(crate) const STAGED: u64 = 1 << 28;
 
-/// A group wrote this bank both before and after the flip.
+/// A group wrote this buffer both before and after the flip.
 pub(crate) const TORN: u64 = 1;
 /// A [`STAGED`] group was open across the flip, and belongs to the next epoch.
 pub(crate) const DEFERRED: u64 = 2;
 
 /// The number of positions that a value's highest set bit can have. A directory has one entry for
 /// each position.
-pub(crate) const POSITIONS: usize = if IS_LOOM { 3 } else { 64 };
-/// The offset of the directory within a head.
+pub(crate) const BIT_POSITIONS: usize = if IS_LOOM { 3 } else { 64 };
+/// The offset of the directory within a descriptor.
 pub(crate) const DIRECTORY: usize = if IS_LOOM { 40 } else { 64 };
 /// The size of one entry of the directory.
 pub(crate) const ENTRY_BYTES: usize = 16;
-/// The size of a head, including its directory.
-pub(crate) const HEAD_BYTES: usize = DIRECTORY + ENTRY_BYTES * POSITIONS;
-/// The size of a bucket's count in a thread's own bank, where counts are narrower than in a shared
-/// bank. The loom model supports only whole words.
-pub(crate) const NARROW_BYTES: usize = if IS_LOOM { 8 } else { 4 };
+/// The size of a descriptor, including its directory.
+pub(crate) const DESCRIPTOR_BYTES: usize = DIRECTORY + ENTRY_BYTES * BIT_POSITIONS;
+/// The size of a bucket's count in a thread's own buffer, where counts are narrower than in a
+/// shared buffer. The loom model supports only whole words.
+pub(crate) const LOCAL_COUNT_BYTES: usize = if IS_LOOM { 8 } else { 4 };
 /// Allocations from the pool are multiples of this.
 pub(crate) const POOL_UNIT: usize = if IS_LOOM { 8 } else { 64 };
-/// The offset of a head that is never written. Links are relative to this offset, so a null link
-/// leads to a head without blocks.
-pub(crate) const EMPTY_HEAD: usize = if IS_LOOM { 104 } else { 128 };
+/// The offset of a descriptor that is never written. Links are relative to this offset, so a null
+/// link leads to a descriptor without blocks.
+pub(crate) const EMPTY_DESCRIPTOR: usize = if IS_LOOM { 104 } else { 128 };
 
 /// The number of scalars that share a mark: one cache line of cells.
-pub(crate) const LINE: usize = if IS_LOOM { 2 } else { 8 };
+pub(crate) const SLOTS_PER_LINE: usize = if IS_LOOM { 2 } else { 8 };
 /// The size of a mark, which shows that a line of scalars has changed.
 pub(crate) const MARK_BYTES: usize = if IS_LOOM { 8 } else { 1 };
-/// The size of the part before the marks: the header and [`EMPTY_HEAD`].
-pub(crate) const HEADER_BYTES: usize = EMPTY_HEAD + HEAD_BYTES;
+/// The size of the part before the marks: the header and [`EMPTY_DESCRIPTOR`].
+pub(crate) const HEADER_BYTES: usize = EMPTY_DESCRIPTOR + DESCRIPTOR_BYTES;
 const MARKS: usize = HEADER_BYTES;
 
 /// A multiple of every page size.
 pub(crate) const ALIGNMENT: usize = if IS_LOOM { 8 } else { 64 << 10 };
-/// Padding that makes the parts of a bank begin at different offsets within a page, so that their
+/// Padding that makes the parts of a buffer begin at different offsets within a page, so that their
 /// first words do not compete for one set of the CPU's cache.
 const STAGGER: usize = if IS_LOOM { 0 } else { 1024 };
 
-pub(crate) const HEAD_LINKS: usize = mark_offset(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
-pub(crate) const JOURNAL: usize = HEAD_LINKS + 8 * MAX_HISTOGRAMS + STAGGER;
+pub(crate) const DESCRIPTOR_LINKS: usize =
+    mark_offset(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
+pub(crate) const JOURNAL: usize = DESCRIPTOR_LINKS + 8 * MAX_HISTOGRAMS + STAGGER;
 pub(crate) const JOURNAL_BYTES: usize = if IS_LOOM { 32 } else { 512 << 10 };
 pub(crate) const CELLS: usize = JOURNAL + JOURNAL_BYTES + STAGGER;
 
 /// The offset of a scalar's mark.
 #[inline(always)]
 pub(crate) const fn mark_offset(slot: usize) -> usize {
-    MARKS + slot / LINE * MARK_BYTES
+    MARKS + slot / SLOTS_PER_LINE * MARK_BYTES
 }
 
 /// The offset of a scalar's cell.
@@ -119,26 +119,25 @@ pub(crate) const fn cell_offset(slot: usize) -> usize {
     CELLS + 8 * slot
 }
 
-/// The offset of the link to a histogram's head.
+/// The offset of the link to a histogram's descriptor.
 #[inline(always)]
-pub(crate) const fn head_link_offset(slot: usize) -> usize {
-    HEAD_LINKS + 8 * slot
+pub(crate) const fn descriptor_link_offset(slot: usize) -> usize {
+    DESCRIPTOR_LINKS + 8 * slot
 }
 
 /// A number of scalar slots and a number of histogram slots.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Extent {
+pub(crate) struct SlotCounts {
     pub(crate) scalars: usize,
     pub(crate) histograms: usize,
 }
 
-impl Extent {
+impl SlotCounts {
     /// The capacity when there is enough address space.
-    pub(crate) const LARGE: Extent = Extent { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
+    pub(crate) const LARGE: SlotCounts =
+        SlotCounts { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
     /// The capacity when the address space of a shard, or of the process, is limited.
-    pub(crate) const MEDIUM: Extent =
-        if IS_LOOM { Extent::LARGE } else { Extent { scalars: 1 << 20, histograms: 1 << 17 } };
-    /// The capacity when there is too little address space for [`Extent::MEDIUM`].
-    pub(crate) const SMALL: Extent =
-        if IS_LOOM { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
+    pub(crate) const MEDIUM: SlotCounts = SlotCounts { scalars: 1 << 20, histograms: 1 << 17 };
+    /// The capacity when there is too little address space for [`SlotCounts::MEDIUM`].
+    pub(crate) const SMALL: SlotCounts = SlotCounts { scalars: 1 << 17, histograms: 1 << 13 };
 }

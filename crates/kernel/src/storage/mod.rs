@@ -1,27 +1,27 @@
 //! The memory that threads record in.
 //!
-//! [`Cells`] does the pointer arithmetic, [`layout`] defines the offsets, and an [`arena`] is a
-//! reserved range of address space that holds two *banks*. A bank is a buffer for the updates of
+//! [`ArenaPtr`] does the pointer arithmetic, [`layout`] defines the offsets, and an [`arena`] is a
+//! reserved range of address space that holds two buffers. Each buffer holds the updates of
 //! one epoch; see the [crate documentation](crate).
 
 pub(crate) mod arena;
-#[cfg(not(any(tachometer_loom, tachometer_portable)))]
-mod cells;
 pub(crate) mod layout;
 #[cfg(tachometer_loom)]
 pub(crate) mod modelled;
+#[cfg(not(any(tachometer_loom, tachometer_portable)))]
+mod native;
 #[cfg(tachometer_portable)]
 mod portable;
 
 use crate::sync::Ordering;
-#[cfg(not(any(tachometer_loom, tachometer_portable)))]
-pub(crate) use cells::Cells;
 #[cfg(tachometer_loom)]
-pub(crate) use modelled::Cells;
+pub(crate) use modelled::ArenaPtr;
+#[cfg(not(any(tachometer_loom, tachometer_portable)))]
+pub(crate) use native::ArenaPtr;
 #[cfg(tachometer_portable)]
-pub(crate) use portable::Cells;
+pub(crate) use portable::ArenaPtr;
 
-impl Cells {
+impl ArenaPtr {
     /// A relaxed load.
     #[inline(always)]
     pub(crate) fn load(self, offset: usize) -> u64 {
@@ -31,8 +31,8 @@ impl Cells {
     /// A relaxed load of a word that no other thread is writing. A loom model fails if there is a
     /// concurrent write.
     #[inline(always)]
-    pub(crate) fn load_stable(self, offset: usize) -> u64 {
-        if cfg!(tachometer_loom) { self.read_own(offset) } else { self.load(offset) }
+    pub(crate) fn load_exclusive(self, offset: usize) -> u64 {
+        if cfg!(tachometer_loom) { self.load_unsync(offset) } else { self.load(offset) }
     }
 
     /// Whether the [gate](layout::SCALAR_GATE) at offset `GATE` holds a limit greater than `value`.
@@ -50,7 +50,7 @@ impl Cells {
         self.gate_admits::<GATE>(0)
     }
 
-    /// Whether the bank's state is zero, meaning that no update or group is in progress. The load
+    /// Whether the buffer's state is zero, meaning that no update or group is in progress. The load
     /// is relaxed.
     #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
@@ -67,15 +67,15 @@ impl Cells {
     /// Adds to a word that no other thread is writing. This needs no atomic read-modify-write, so
     /// on x86-64 it compiles to one instruction without a lock prefix.
     #[inline(always)]
-    pub(crate) fn bump(self, offset: usize, n: u64) {
-        self.store(offset, self.load_stable(offset).wrapping_add(n));
+    pub(crate) fn add_exclusive(self, offset: usize, n: u64) {
+        self.store(offset, self.load_exclusive(offset).wrapping_add(n));
     }
 
     /// Returns the value of a word that no other thread is writing, and sets the word to zero. A
     /// word that is zero is not written, so its page need not be resident.
     #[inline(always)]
     pub(crate) fn take(self, offset: usize) -> u64 {
-        let value = self.load_stable(offset);
+        let value = self.load_exclusive(offset);
         if value != 0 {
             self.store(offset, 0);
         }

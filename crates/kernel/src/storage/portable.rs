@@ -1,11 +1,11 @@
-//! [`Cells`] in safe Rust, for targets that cannot reserve address space.
+//! [`ArenaPtr`] in safe Rust, for targets that cannot reserve address space.
 //!
-//! A reservation is a table of pages, which are allocated on the heap when they are opened and are
-//! never freed. This back end has no [asymmetric barrier](crate::sync::barrier), which the fast
-//! paths need. So the *gates* that enable those paths never open, and every update takes the slower
-//! general path.
+//! A reservation is a table of pages, which are allocated on the heap when they are committed and
+//! are never freed. This back end has no [asymmetric barrier](crate::sync::barrier), which the fast
+//! paths need. So the *gates* that enable those paths never open, and every update takes the slow
+//! path.
 //!
-//! The methods are documented in the native back end, `cells.rs`.
+//! The methods are documented in the native back end, `native.rs`.
 
 #![forbid(unsafe_code)]
 
@@ -16,32 +16,32 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const PAGE_BYTES: usize = 64 << 10;
 
-/// The words of one page of memory, which are allocated when the page is opened.
+/// The words of one page of memory, which are allocated when the page is committed.
 type LazyPage = OnceLock<Box<[AtomicU64]>>;
 
-/// The header of the bank that [`Cells::placeholder`] returns.
+/// The header of the buffer that [`ArenaPtr::placeholder`] returns.
 static PLACEHOLDER: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 #[derive(Clone, Copy)]
-pub(crate) struct Cells {
-    /// The pages of the whole reservation. Empty for [`Cells::placeholder`].
+pub(crate) struct ArenaPtr {
+    /// The pages of the whole reservation. Empty for [`ArenaPtr::placeholder`].
     pages: &'static [LazyPage],
     /// The offset of this position from the start of the reservation, in bytes.
     start: usize,
 }
 
-impl PartialEq for Cells {
-    fn eq(&self, other: &Cells) -> bool {
+impl PartialEq for ArenaPtr {
+    fn eq(&self, other: &ArenaPtr) -> bool {
         self.start == other.start
             && (std::ptr::eq(self.pages, other.pages)
                 || self.pages.is_empty() && other.pages.is_empty())
     }
 }
 
-impl std::fmt::Debug for Cells {
+impl std::fmt::Debug for ArenaPtr {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Cells").field("start", &self.start).finish_non_exhaustive()
+        f.debug_struct("ArenaPtr").field("start", &self.start).finish_non_exhaustive()
     }
 }
 
@@ -63,22 +63,22 @@ fn allocate<T: Default>(len: usize) -> Option<Box<[T]>> {
 }
 
 /// The bit position, within its word, of the 32-bit count at `offset`.
-fn narrow_shift(offset: usize) -> usize {
+fn u32_shift(offset: usize) -> usize {
     offset % 8 * 8
 }
 
-impl Cells {
-    pub(crate) const fn placeholder() -> Cells {
-        Cells { pages: &[], start: 0 }
+impl ArenaPtr {
+    pub(crate) const fn placeholder() -> ArenaPtr {
+        ArenaPtr { pages: &[], start: 0 }
     }
 
-    pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
-        Some(Cells { pages: Box::leak(allocate(bytes.div_ceil(PAGE_BYTES))?), start: 0 })
+    pub(crate) fn reserve(bytes: usize) -> Option<ArenaPtr> {
+        Some(ArenaPtr { pages: Box::leak(allocate(bytes.div_ceil(PAGE_BYTES))?), start: 0 })
     }
 
-    pub(crate) fn open(self, range: Range<usize>) -> bool {
+    pub(crate) fn commit(self, range: Range<usize>) -> bool {
         // Use `set` instead of `get_or_init`, so that no thread waits while another allocates. If
-        // `set` fails, another thread has opened the page.
+        // `set` fails, another thread has committed the page.
         self.pages_in(range).iter().all(|page| {
             page.get().is_some() || allocate(PAGE_BYTES / 8).map(|new| page.set(new)).is_some()
         })
@@ -107,8 +107,8 @@ impl Cells {
         vec![Cell::new(0); len].leak()
     }
 
-    pub(crate) fn at(self, offset: usize) -> Cells {
-        Cells { start: self.start + offset, ..self }
+    pub(crate) fn byte_add(self, offset: usize) -> ArenaPtr {
+        ArenaPtr { start: self.start + offset, ..self }
     }
 
     /// The word that contains the byte at `offset`.
@@ -116,31 +116,31 @@ impl Cells {
     pub(crate) fn word(self, offset: usize) -> &'static AtomicU64 {
         let position = self.start + offset;
         match self.pages.get(position / PAGE_BYTES) {
-            Some(page) => &page.get().expect("the page is open")[position % PAGE_BYTES / 8],
-            // Only `Cells::placeholder` has no pages.
+            Some(page) => &page.get().expect("the page is committed")[position % PAGE_BYTES / 8],
+            // Only `ArenaPtr::placeholder` has no pages.
             None => &PLACEHOLDER[position / 8],
         }
     }
 
-    pub(crate) fn read_own(self, offset: usize) -> u64 {
+    pub(crate) fn load_unsync(self, offset: usize) -> u64 {
         self.load(offset)
     }
 
-    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
-        let has_capacity = self.load_narrow(offset) < 1 << 31;
+    pub(crate) fn try_add_u32(self, offset: usize, n: u32) -> bool {
+        let has_capacity = self.load_u32(offset) < 1 << 31;
         if has_capacity {
-            self.bump(offset, u64::from(n) << narrow_shift(offset));
+            self.add_exclusive(offset, u64::from(n) << u32_shift(offset));
         }
         has_capacity
     }
 
-    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
-        self.load(offset) >> narrow_shift(offset) & u64::from(u32::MAX)
+    pub(crate) fn load_u32(self, offset: usize) -> u64 {
+        self.load(offset) >> u32_shift(offset) & u64::from(u32::MAX)
     }
 
-    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
-        let count = self.load_narrow(offset);
-        self.store(offset, self.load(offset) - (count << narrow_shift(offset)));
+    pub(crate) fn take_u32(self, offset: usize) -> u64 {
+        let count = self.load_u32(offset);
+        self.store(offset, self.load(offset) - (count << u32_shift(offset)));
         count
     }
 
@@ -150,11 +150,11 @@ impl Cells {
         self.word(offset).fetch_or(mark.to_le(), Ordering::Relaxed);
     }
 
-    pub(crate) fn gauges(self) -> Cells {
+    pub(crate) fn gauges(self) -> ArenaPtr {
         unreachable!("gates never open in the portable back end")
     }
 
-    pub(crate) fn set_gauges(self, _: Cells) {}
+    pub(crate) fn set_gauges(self, _: ArenaPtr) {}
 
     pub(crate) fn prefetch_for_write<const START: usize>(self, _: usize) {}
 

@@ -16,7 +16,7 @@
 #[cfg(tachometer_loom)]
 pub(crate) mod modelled;
 
-use super::weaken::{Site, is_weak};
+use super::weaken::{Site, is_weakened};
 use super::{Ordering, fence};
 #[cfg(not(tachometer_loom))]
 use crate::platform::barrier as system;
@@ -36,7 +36,7 @@ pub enum Mode {
 }
 
 impl Mode {
-    /// The name that the engine's own metrics and status show.
+    /// The name that appears in the self-monitoring metrics and in the status.
     pub fn name(self) -> &'static str {
         match self {
             Mode::Membarrier => "membarrier",
@@ -86,7 +86,7 @@ pub(crate) fn light_in_any_mode() {
 /// because a sandbox now forbids it. The process is then in [`Mode::Fence`], and the updates that
 /// passed a gate earlier have had [`STORE_BUFFER_DELAY`] to become visible.
 pub(crate) fn heavy() -> bool {
-    if is_weak(Site::HeavyBarrier) {
+    if is_weakened(Site::HeavyBarrier) {
         return true;
     }
     fence(Ordering::SeqCst);
@@ -105,7 +105,7 @@ pub(crate) fn heavy() -> bool {
 /// Registers the process for `membarrier` without deciding the mode. The registration can sleep.
 pub(crate) fn prepare() {
     if MODE.load(Ordering::Relaxed) == UNKNOWN {
-        advance(UNKNOWN, if system::register() { AVAILABLE } else { FENCE });
+        transition(UNKNOWN, if system::register() { AVAILABLE } else { FENCE });
     }
 }
 
@@ -119,23 +119,23 @@ pub fn mode() -> Mode {
         match MODE.load(Ordering::Relaxed) {
             MEMBARRIER => return Mode::Membarrier,
             FENCE => return Mode::Fence,
-            AVAILABLE => advance(AVAILABLE, MEMBARRIER),
+            AVAILABLE => transition(AVAILABLE, MEMBARRIER),
             _ => prepare(),
         }
     }
 }
 
-/// Chooses the mode before the first update. Returns `false` if `wanted` is not available, or if
+/// Chooses the mode before the first update. Returns `false` if `requested` is not available, or if
 /// the other mode is already in effect.
-pub fn choose(wanted: Mode) -> bool {
-    if wanted == Mode::Fence {
-        advance(UNKNOWN, FENCE);
-        advance(AVAILABLE, FENCE);
+pub fn choose(requested: Mode) -> bool {
+    if requested == Mode::Fence {
+        transition(UNKNOWN, FENCE);
+        transition(AVAILABLE, FENCE);
     }
-    mode() == wanted
+    mode() == requested
 }
 
 /// Sets [`MODE`] to `to` if it is still `from`.
-fn advance(from: u8, to: u8) {
+fn transition(from: u8, to: u8) {
     let _ = MODE.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed);
 }

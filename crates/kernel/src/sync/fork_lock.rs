@@ -23,17 +23,17 @@ pub trait AcrossForks: Sync {
 pub struct ForkLock<T: 'static> {
     inner: Mutex<T>,
     /// The guard of `inner`, between the calls to `hold` and `unlock`.
-    held: UnsafeCell<Option<Held<'static, T>>>,
+    fork_guard: UnsafeCell<Option<Held<'static, T>>>,
 }
 
-// SAFETY: `held` is accessed only by `hold` and `unlock`, both while the forking thread holds
+// SAFETY: `fork_guard` is accessed only by `hold` and `unlock`, both while the forking thread holds
 // `inner`.
 unsafe impl<T: Send> Sync for ForkLock<T> {}
 
 impl<T> ForkLock<T> {
     /// Creates an unlocked mutex.
     pub const fn new(value: T) -> Self {
-        ForkLock { inner: Mutex::new(value), held: UnsafeCell::new(None) }
+        ForkLock { inner: Mutex::new(value), fork_guard: UnsafeCell::new(None) }
     }
 
     /// Takes the lock.
@@ -46,11 +46,11 @@ impl<T: Send> AcrossForks for ForkLock<T> {
     fn hold(&'static self) {
         let guard = self.lock();
         // SAFETY: we hold the lock, so access is exclusive.
-        unsafe { *self.held.get() = Some(guard) };
+        unsafe { *self.fork_guard.get() = Some(guard) };
     }
 
     fn unlock(&'static self) {
         // SAFETY: the calling thread has held the lock since `hold`.
-        drop(unsafe { (*self.held.get()).take() });
+        drop(unsafe { (*self.fork_guard.get()).take() });
     }
 }

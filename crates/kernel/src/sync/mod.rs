@@ -30,7 +30,7 @@ pub use std::sync::atomic::Ordering;
 
 /// One iteration of a spin loop. Under loom it lets another thread run.
 #[inline]
-pub(crate) fn relax() {
+pub(crate) fn spin_loop() {
     #[cfg(not(tachometer_loom))]
     std::hint::spin_loop();
     #[cfg(tachometer_loom)]

@@ -27,48 +27,48 @@ pub enum Site {
     KeepClosed,
     /// The release store that ends an update or a group.
     Leave,
-    /// Checking that the epoch is unchanged after a thread has entered its bank by the slow path.
+    /// Checking that the epoch is unchanged after a thread has entered its buffer by the slow path.
     Recheck,
-    /// The release store that returns a drained bank to its thread.
-    FreeBank,
+    /// The release store that returns a drained buffer to its thread.
+    FreeBuffer,
     /// The release and acquire by which a shard passes to another thread.
     HandOver,
     /// The release that links a new shard into the list.
     Register,
-    /// Checking that the epoch is unchanged after a guest has entered it.
-    GuestRecheck,
-    /// The release by which a guest leaves.
-    GuestLeave,
+    /// Checking that the epoch is unchanged after a shardless writer has entered it.
+    ShardlessRecheck,
+    /// The release by which a shardless writer leaves.
+    ShardlessLeave,
     /// The dirty mark from which the cut finds the scalars that changed.
     Mark,
     /// The release store that publishes journal entries.
     JournalHead,
     /// The release store that frees journal entries.
     JournalTail,
-    /// The release that publishes a histogram's newly allocated header or block of buckets.
+    /// The release that publishes a histogram's newly allocated descriptor or block of buckets.
     BlockPublish,
     /// Saving a gauge's value before the first write of a new epoch.
     SaveGauge,
     /// Amending the saved value of a gauge for a staged group that is closing.
     AmendGauge,
     /// Reporting a group that was open across a flip.
-    Straddle,
+    ReportTorn,
     /// Staging the groups that open during a cut.
     Stage,
-    /// Lending a large staging log to a thread whose group was too large to be staged.
-    LendStaging,
-    /// Adding to a float cell of a shared bank in one atomic step.
+    /// Allocating a large staging log for a thread whose group was too large to be staged.
+    LargeStaging,
+    /// Adding to a float cell of a shared buffer in one atomic step.
     SharedFloat,
-    /// Reading the banks that earlier cuts could not drain.
-    EarlierBanks,
-    /// Subtracting the deltas that an earlier cut added provisionally from undrained banks.
+    /// Reading the buffers that earlier cuts could not drain.
+    EarlierBuffers,
+    /// Subtracting the deltas that an earlier cut added provisionally from undrained buffers.
     RollBack,
     /// Adding all values that were read from journals before a cut ends.
     Flush,
     /// Merging a histogram into the target's saved counts as well as its current counts. After an
     /// incomplete cut, the next cut restores the saved counts.
     MergeSaved,
-    /// The extra flip by which a cut reaches a shared bank that an earlier cut could not drain.
+    /// The extra flip by which a cut reaches a shared buffer that an earlier cut could not drain.
     SharedPending,
     /// Revoking a lease.
     Lease,
@@ -95,21 +95,21 @@ pub enum Site {
 
 #[cfg(tachometer_loom)]
 thread_local! {
-    static WEAK: std::cell::Cell<Site> = const { std::cell::Cell::new(Site::None) };
+    static WEAKENED_SITE: std::cell::Cell<Site> = const { std::cell::Cell::new(Site::None) };
 }
 
 /// Weakens one site for the models that this thread runs from now on. Loom runs all threads of a
 /// model on the calling thread.
 #[cfg(tachometer_loom)]
 pub fn set(site: Site) {
-    WEAK.set(site);
+    WEAKENED_SITE.set(site);
 }
 
 /// Whether `site` is to be weakened now.
 #[inline(always)]
-pub(crate) fn is_weak(site: Site) -> bool {
+pub(crate) fn is_weakened(site: Site) -> bool {
     #[cfg(tachometer_loom)]
-    return WEAK.get() == site;
+    return WEAKENED_SITE.get() == site;
     #[cfg(not(tachometer_loom))]
     {
         let _ = site;
@@ -120,5 +120,5 @@ pub(crate) fn is_weak(site: Site) -> bool {
 /// The ordering `strong`, or `Relaxed` if a mutation test has weakened `site`.
 #[inline(always)]
 pub(crate) fn order(site: Site, strong: Ordering) -> Ordering {
-    if is_weak(site) { Ordering::Relaxed } else { strong }
+    if is_weakened(site) { Ordering::Relaxed } else { strong }
 }

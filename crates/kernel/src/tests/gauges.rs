@@ -6,7 +6,7 @@ use super::*;
 use crate::epoch::EpochCell;
 use crate::shared::Shared;
 use crate::storage::arena::Plan;
-use crate::storage::layout::Extent;
+use crate::storage::layout::SlotCounts;
 use crate::sync::AtomicU64;
 
 #[test]
@@ -41,14 +41,14 @@ fn a_cut_has_the_gauges_as_of_its_flip() {
 
 #[test]
 fn only_a_group_amends_a_saved_gauge() {
-    let plan = Plan::within(16 << 20, Extent::SMALL, Shared::COLUMNS);
+    let plan = Plan::within(16 << 20, SlotCounts::SMALL, Shared::COLUMNS);
     let shared = Shared::create(plan).unwrap();
-    assert!(shared.arena.open_slots(Extent { scalars: 8, histograms: 0 }));
+    assert!(shared.arena.commit_slots(SlotCounts { scalars: 8, histograms: 0 }));
     let cell = EpochCell(AtomicU64::new(0));
     // Changes the gauge in slot 3 from within `epoch`. Returns its value at the end of epoch 1, and
     // its current value.
     let change = |epoch, gauge_change, must_be_in_epoch| {
-        assert!(shared.change_gauge((&cell, epoch), 3, gauge_change, must_be_in_epoch));
+        assert!(shared.change_gauge(&cell, epoch, 3, gauge_change, must_be_in_epoch));
         [shared.gauge_at_end(1, 3), shared.gauge(3)].map(f64::from_bits)
     };
     assert_eq!(change(1, GaugeChange::Add(1.0), true), [1.0, 1.0]);

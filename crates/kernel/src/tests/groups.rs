@@ -1,8 +1,9 @@
-//! Tests of groups, especially those that are open when a cut *flips* (switches to the next epoch).
+//! Tests of groups, especially those that are open when a cut flips (switches to the next epoch).
 //!
-//! A *direct* group writes its thread's bank at once, and is *torn* if it is open across a flip. A
-//! *staged* group holds its updates back until it closes, and is *deferred* if it is open across a
-//! flip. `Cut::stragglers` counts the threads that a cut gave up on, or whose groups it left torn.
+//! A *direct* group writes its thread's buffer at once, and is *torn* if it is open across a flip.
+//! A *staged* group holds its updates back until it closes, and is *deferred* if it is open across
+//! a flip. `Cut::stragglers` counts the threads that a cut gave up on, or whose groups it left
+//! torn.
 
 use super::*;
 use crate::Usage;
@@ -10,12 +11,12 @@ use crate::shared::SectionKind;
 use crate::staging::MAX_IDLE_CUTS;
 use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, STAGED, STATE, TORN};
 
-/// More updates than a thread can stage before a cut has lent it a large staging log.
+/// More updates than a thread can stage before a cut has given it a large staging log.
 const MANY: u64 = 4_000;
 
-/// The state of the calling thread's current bank. The state of its other bank is zero.
+/// The state of the calling thread's current buffer. The state of its other buffer is zero.
 fn state() -> u64 {
-    own_shard().arena.banks.iter().map(|bank| bank.load(STATE)).sum()
+    local_shard().arena.buffers.iter().map(|buffer| buffer.load(STATE)).sum()
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn a_direct_group_uses_the_fast_paths() {
             assert_eq!(record::try_change_gauge(0, GaugeChange::Set(1)), has_fast_paths());
         }
         assert!(cut().is_complete());
-        // Each group adds 10 by the general path. With fast paths, it also adds 2 and records the
+        // Each group adds 10 by the slow path. With fast paths, it also adds 2 and records the
         // values 3, 4, 4, 5 and 6.
         let expected = if has_fast_paths() { (24, (10, 44)) } else { (20, (0, 0)) };
         assert_eq!((total(counter), count_and_sum(histogram)), expected);
@@ -69,10 +70,12 @@ fn the_second_group_after_a_registration_uses_the_fast_path_for_the_new_slots() 
 fn nested_groups_stay_open_until_the_last_one_closes() {
     in_new_process(|| {
         let slot = new_scalar();
-        let guest = Worker::guest();
+        let shardless = Worker::shardless();
         // Each worker adds 3 to the same counter.
-        for (worker, sum) in [(guest, 3), (Worker::new(), 6)] {
-            (0..3).for_each(|_| worker.run(open_group));
+        for (worker, sum) in [(shardless, 3), (Worker::new(), 6)] {
+            for _ in 0..3 {
+                worker.run(open_group);
+            }
             for _ in 0..3 {
                 assert_eq!(cut().stragglers, 1);
                 worker.run(move || add(slot, 1));
@@ -88,8 +91,8 @@ fn nested_groups_stay_open_until_the_last_one_closes() {
 fn a_cut_includes_the_updates_that_happened_before_a_torn_group() {
     in_new_process(|| {
         let (cause, effect) = (new_scalar(), new_scalar());
-        let guest = Worker::guest();
-        for (worker, sum) in [(guest, 1), (Worker::new(), 2)] {
+        let shardless = Worker::shardless();
+        for (worker, sum) in [(shardless, 1), (Worker::new(), 2)] {
             worker.run(open_group);
             let (first_epoch, cut) = (epoch(), begin_cut());
             add(cause, 1);
@@ -217,7 +220,9 @@ fn large_groups_are_staged_once_one_has_been_torn() {
         check(5);
 
         // Idle threads return their logs.
-        (0..MAX_IDLE_CUTS).for_each(|_| _ = cut());
+        for _ in 0..MAX_IDLE_CUTS {
+            cut();
+        }
         workers[0].run(begin_update);
         let running = begin_cut();
         workers[1].run(begin_group);
@@ -304,7 +309,7 @@ fn gates_open_again_during_a_long_wait() {
 fn the_flips_of_one_cut_are_limited() {
     in_new_process(|| {
         new_scalar();
-        let (guests, short_timeout) = (&domain().guests, Duration::from_nanos(1));
+        let (shardless, short_timeout) = (&domain().shardless, Duration::from_nanos(1));
         let torn_while_looking_for_a_gap = [vec![DEFERRED; 63], vec![TORN, DEFERRED]].concat();
         // Each case has the flag that a group reports at each flip, the timeout of the cut, and the
         // expected `(stragglers, deferred)`. A cut stops after 64 flips. After its timeout, it
@@ -315,18 +320,19 @@ fn the_flips_of_one_cut_are_limited() {
             (vec![DEFERRED; 2], short_timeout, (0, 1)),
             (torn_while_looking_for_a_gap, FOREVER, (0, 1)),
         ] {
-            // This thread acts as a guest in the middle of an update. After each flip, the cut
-            // waits for the guest, which stores the flag in the shared bank before it leaves.
+            // This thread acts as a shardless writer in the middle of an update. After each flip,
+            // the cut waits for the shardless writer, which stores the flag in the shared buffer
+            // before it leaves.
             let (first, flips) = (epoch(), flags.len() as u64);
-            guests.enter_unchecked(first, SectionKind::Update);
+            shardless.enter_unchecked(first, SectionKind::Update);
             let cut = thread::spawn(move || locks::cut(&mut locks::cutter(), timeout));
             for (old_epoch, flag) in (first..).zip(flags) {
                 wait_for_epoch(old_epoch + 1, &cut);
                 if old_epoch + 1 < first + flips {
-                    guests.enter_unchecked(old_epoch + 1, SectionKind::Update);
+                    shardless.enter_unchecked(old_epoch + 1, SectionKind::Update);
                 }
-                domain().shared().unwrap().pool(old_epoch).bank.store(GROUP_FLAGS, flag);
-                guests.leave(old_epoch, SectionKind::Update);
+                domain().shared().unwrap().pool(old_epoch).buffer.store(GROUP_FLAGS, flag);
+                shardless.leave(old_epoch, SectionKind::Update);
             }
             let cut = cut.join().unwrap();
             assert_eq!((epoch(), (cut.stragglers, cut.deferred)), (first + flips, outcome));

@@ -1,4 +1,4 @@
-//! Tests of reserving address space, *opening* it (making it writable) and releasing its memory.
+//! Tests of reserving address space, and of committing and releasing its memory.
 
 use super::*;
 use crate::histogram::Shape;
@@ -6,7 +6,7 @@ use crate::limits::{ARENA_BYTES, SHARED_ARENA_BYTES};
 use crate::shared::Shared;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    Extent, JOURNAL, POOL_USED, cell_offset, head_link_offset, mark_offset,
+    JOURNAL, POOL_USED, SlotCounts, cell_offset, descriptor_link_offset, mark_offset,
 };
 use crate::sync::Ordering;
 use crate::{Statistic, Usage, statistic};
@@ -15,39 +15,43 @@ use crate::{Statistic, Usage, statistic};
 fn the_parts_of_an_arena_do_not_overlap() {
     let [shard, shared] = [Shard::COLUMNS, Shared::COLUMNS].map(|columns| Plan {
         has_journal: true,
-        ..Plan::within(20 << 20, Extent::SMALL, columns)
+        ..Plan::within(20 << 20, SlotCounts::SMALL, columns)
     });
     assert!([shard, shared].iter().all(|plan| plan.bytes().abs_diff(20 << 20) <= 128 << 10));
     for plan in [shard, shared, Plan { pool_bytes: shard.gap_bytes(), ..shard }] {
         let columns = plan.columns;
         let arena = &*Arena::create(plan, |arena| arena).unwrap();
-        assert!(arena.open_slots(Extent { scalars: 9, histograms: 3 }) && arena.open_pool(64));
-        // Scalars are opened in multiples of eight.
+        assert!(
+            arena.commit_slots(SlotCounts { scalars: 9, histograms: 3 }) && arena.commit_pool(64)
+        );
+        // Scalars are committed in multiples of eight.
         assert_eq!(
-            (arena.opened_scalars(), arena.opened_histograms(), arena.opened_pool_bytes()),
+            (arena.committed_scalars(), arena.committed_histograms(), arena.committed_pool_bytes()),
             (16, 3, 64)
         );
         assert!(
-            arena.open_slots(Extent::LARGE) && arena.open_pool(usize::MAX) && arena.open_pool(0)
+            arena.commit_slots(SlotCounts::LARGE)
+                && arena.commit_pool(usize::MAX)
+                && arena.commit_pool(0)
         );
-        let Extent { scalars, histograms } = Extent::SMALL;
+        let SlotCounts { scalars, histograms } = SlotCounts::SMALL;
         assert_eq!(
-            (arena.opened_scalars(), arena.opened_histograms(), arena.opened_pool_bytes()),
+            (arena.committed_scalars(), arena.committed_histograms(), arena.committed_pool_bytes()),
             (scalars, histograms, plan.pool_bytes)
         );
 
         let pool = plan.pool_start();
-        let starts = [0, mark_offset(0), head_link_offset(0), JOURNAL, cell_offset(0), pool];
+        let starts = [0, mark_offset(0), descriptor_link_offset(0), JOURNAL, cell_offset(0), pool];
         let ends = [
             mark_offset(scalars),
-            head_link_offset(histograms),
+            descriptor_link_offset(histograms),
             JOURNAL + JOURNAL_BYTES,
             cell_offset(scalars),
             pool + plan.pool_bytes,
         ];
         let mut words = Vec::new();
         for offset in starts.into_iter().chain(ends.map(|end| end - 8)) {
-            words.extend(arena.banks.map(|bank| bank.word(offset)));
+            words.extend(arena.buffers.map(|buffer| buffer.word(offset)));
         }
         let len = if columns.scalars > 0 { scalars } else { histograms };
         for column in (0..columns.scalars + columns.histograms).map(|index| arena.column(index)) {
@@ -62,21 +66,23 @@ fn the_parts_of_an_arena_do_not_overlap() {
 }
 
 #[test]
-fn a_fully_open_arena_stays_fully_open_after_it_is_wiped() {
-    let plan = Plan { has_journal: true, ..Plan::within(11 << 20, Extent::SMALL, Shard::COLUMNS) };
+fn an_arena_stays_fully_committed_after_it_is_wiped() {
+    let plan =
+        Plan { has_journal: true, ..Plan::within(11 << 20, SlotCounts::SMALL, Shard::COLUMNS) };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
     let start = std::ptr::from_ref(arena).addr();
     // The number of inaccessible mappings that start within the arena.
-    let closed_mappings = || {
+    let uncommitted_mappings = || {
         let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
-        let closed = maps.lines().filter(|line| line.contains(" ---p "));
-        let starts = closed.map(|line| usize::from_str_radix(line.split('-').next().unwrap(), 16));
-        starts.filter(|at| (start..start + plan.bytes()).contains(at.as_ref().unwrap())).count()
+        let uncommitted = maps.lines().filter(|line| line.contains(" ---p "));
+        let starts =
+            uncommitted.map(|line| usize::from_str_radix(line.split('-').next().unwrap(), 16));
+        starts.filter(|addr| (start..start + plan.bytes()).contains(addr.as_ref().unwrap())).count()
     };
-    assert!(closed_mappings() > 0 && arena.open_all());
-    assert_eq!(closed_mappings(), 0);
+    assert!(uncommitted_mappings() > 0 && arena.commit_all());
+    assert_eq!(uncommitted_mappings(), 0);
     arena.wipe();
-    assert_eq!(closed_mappings(), 0);
+    assert_eq!(uncommitted_mappings(), 0);
 }
 
 /// The plans of the first shard and of the shared storage when the address space is limited to
@@ -99,7 +105,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
     in_new_process(|| {
         // The size of a plan, rounded to the nearest MiB, and its capacity.
         let size = |plan: Plan| ((plan.bytes() + (1 << 19)) >> 20, plan.capacity);
-        let (large, medium, small) = (Extent::LARGE, Extent::MEDIUM, Extent::SMALL);
+        let (large, medium, small) = (SlotCounts::LARGE, SlotCounts::MEDIUM, SlotCounts::SMALL);
         let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
         assert_eq!(shards, [(256, large), (256, large), (32, medium), (32, medium), (8, small)]);
         // Each fallback plan for the shared storage has about a quarter of the previous size.
@@ -132,7 +138,9 @@ fn a_shard_passes_to_the_next_thread() {
         };
         for _ in 0..3 {
             let workers = [Worker::new(), Worker::new()];
-            workers.iter().for_each(|worker| worker.run(move || add(slot, 1)));
+            for worker in workers.iter() {
+                worker.run(move || add(slot, 1));
+            }
             // The two workers and the main thread each own a shard.
             assert_eq!(Usage::now(), usage(3, 3));
         }
@@ -142,19 +150,22 @@ fn a_shard_passes_to_the_next_thread() {
 }
 
 #[test]
-fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
+fn the_shared_pool_grows_on_demand_and_counts_lost_values() {
     let columns = Shared::COLUMNS;
-    let plan = Plan { capacity: Extent::SMALL, columns, pool_bytes: 4 << 20, has_journal: false };
+    let plan =
+        Plan { capacity: SlotCounts::SMALL, columns, pool_bytes: 4 << 20, has_journal: false };
     let shared = Shared::create(plan).unwrap();
-    assert!(shared.arena.open_slots(Extent { scalars: 0, histograms: 16 }));
+    assert!(shared.arena.commit_slots(SlotCounts { scalars: 0, histograms: 16 }));
     let mut sizes = Vec::new();
     for slot in 0..16 {
-        (0..64).for_each(|bit| shared.record(1, slot, Shape::new(3), 1 << bit, 1));
-        sizes.push(shared.arena.opened_pool_bytes() >> 20);
+        for bit in 0..64 {
+            shared.record(1, slot, Shape::new(3), 1 << bit, 1);
+        }
+        sizes.push(shared.arena.committed_pool_bytes() >> 20);
         // Each histogram takes about 440 KiB, so nine fit in the pool.
         assert_eq!(shared.statistic(Statistic::LostRecords) > 0, slot >= 9);
     }
-    // Each step doubles the open size and adds 1 MiB, up to the pool's size of 4 MiB.
+    // Each step doubles the committed size and adds 1 MiB, up to the pool's size of 4 MiB.
     sizes.dedup();
     assert_eq!(sizes, [1, 3, 4]);
 }
@@ -162,32 +173,34 @@ fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
 // Released pages read as zero, which is how the following tests detect a release.
 
 #[test]
-fn an_idle_bank_releases_its_histogram_storage() {
+fn an_idle_buffer_releases_its_histogram_storage() {
     in_new_process(|| {
         let slot = new_histogram();
         let (kept, released) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
-        let pool = own_shard().arena.plan.pool_start() + (128 << 10);
+        let pool = local_shard().arena.plan.pool_start() + (128 << 10);
         // Each case has the number of values for the journal, the number of values for the pool,
-        // and whether the bank's memory is then released. That happens after two idle cuts, if the
-        // bank used its pool or more than 16 KiB (2,048 values) of its journal. The first 16 KiB of
-        // the journal are always kept.
+        // and whether the buffer's memory is then released. That happens after two idle cuts, if
+        // the buffer used its pool or more than 16 KiB (2,048 values) of its journal. The first 16
+        // KiB of the journal are always kept.
         for (values, n, is_trimmed) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {
             record::record_all(slot, &vec![1; values]);
             with_full_journal(|| _ = update(Update::Record { slot, value: 1, n }));
-            let bank = own_bank();
+            let buffer = local_buffer();
             cut();
-            [kept, released, pool].into_iter().for_each(|offset| bank.store(offset, 1));
+            for offset in [kept, released, pool] {
+                buffer.store(offset, 1);
+            }
             cut();
-            assert_eq!([kept, released, pool].map(|offset| bank.load(offset)), [1; 3]);
+            assert_eq!([kept, released, pool].map(|offset| buffer.load(offset)), [1; 3]);
             cut();
             let expected = u64::from(!is_trimmed);
             assert_eq!(
-                [kept, released, pool].map(|offset| bank.take(offset)),
+                [kept, released, pool].map(|offset| buffer.take(offset)),
                 [1, expected, expected]
             );
-            assert_eq!((bank.load(POOL_USED), own_bank()), (0, bank));
+            assert_eq!((buffer.load(POOL_USED), local_buffer()), (0, buffer));
         }
         assert_eq!(count_and_sum(slot).0, 2_048 + 2_049 + 1 + 99);
     });
@@ -198,10 +211,12 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
     in_new_process(|| {
         let first = allot(Class::Histogram(2), 40);
         locks::setup().prepare_thread().unwrap();
-        let pool = own_shard().arena.plan.pool_start();
+        let pool = local_shard().arena.plan.pool_start();
         let resident = |offsets: std::ops::Range<usize>| {
-            let banks = own_shard().arena.banks;
-            offsets.step_by(4_096).all(|at| banks.iter().all(|bank| is_resident(*bank, at)))
+            let buffers = local_shard().arena.buffers;
+            offsets
+                .step_by(4_096)
+                .all(|offset| buffers.iter().all(|buffer| is_resident(*buffer, offset)))
         };
         let (journal, buckets) = (JOURNAL..JOURNAL + JOURNAL_BYTES, pool..pool + (420 << 10));
         assert!(resident(journal.clone()) && resident(buckets.clone()));
@@ -211,16 +226,18 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
         with_full_journal(|| {
             (first..first + 40).for_each(|slot| record::record_all(slot, &five_decades))
         });
-        let bank = own_bank();
-        assert!((380 << 10..420 << 10).contains(&bank.load(POOL_USED)));
-        (0..4).for_each(|_| _ = cut());
+        let buffer = local_buffer();
+        assert!((380 << 10..420 << 10).contains(&buffer.load(POOL_USED)));
+        for _ in 0..4 {
+            cut();
+        }
         assert!(resident(journal) && resident(buckets));
         assert_eq!((count_and_sum(first).0, statistic(Statistic::OverflowRecords)), (17, 0));
     });
 }
 
 #[test]
-fn the_whole_bank_of_an_exited_thread_is_released() {
+fn the_whole_buffer_of_an_exited_thread_is_released() {
     in_new_process(|| {
         let slot = allot(Class::Histogram(1), 8_192) + 8_000;
         Worker::new().run(move || {
@@ -228,8 +245,9 @@ fn the_whole_bank_of_an_exited_thread_is_released() {
             record::sampling_word(slot).unwrap().store(1, Ordering::Relaxed);
         });
         let shard = domain().shards.iter().next().unwrap();
-        let words = || [shard.arena.banks[0].load(JOURNAL), shard.sampling.load(8 * slot as usize)];
-        // The first cut drains the bank, which is released after two more cuts without use.
+        let words =
+            || [shard.arena.buffers[0].load(JOURNAL), shard.sampling.load(8 * slot as usize)];
+        // The first cut drains the buffer, which is released after two more cuts without use.
         for is_trimmed in [false, false, true] {
             cut();
             assert_eq!(words().map(|word| word == 0), [is_trimmed; 2]);
@@ -243,29 +261,29 @@ fn the_whole_bank_of_an_exited_thread_is_released() {
 #[test]
 fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
     in_new_process(|| {
-        let (slot, guest) = (allot(Class::Histogram(3), 1), Worker::guest());
+        let (slot, shardless) = (allot(Class::Histogram(3), 1), Worker::shardless());
         let pool = domain().shared().unwrap().pool(epoch());
         let far_offset = pool.arena.plan.pool_start() + (256 << 10);
         for (is_used, is_released) in
             [(false, false), (true, false), (true, false), (false, true), (false, false)]
         {
             if is_used {
-                guest.run(move || observe(slot, 1));
+                shardless.run(move || observe(slot, 1));
             }
-            pool.bank.store(far_offset, 1);
+            pool.buffer.store(far_offset, 1);
             cut();
             cut();
-            assert_eq!((pool.used_bytes(), pool.bank.take(far_offset) == 0), (0, is_released));
+            assert_eq!((pool.used_bytes(), pool.buffer.take(far_offset) == 0), (0, is_released));
         }
     });
 }
 
-fn is_resident(bank: Cells, offset: usize) -> bool {
+fn is_resident(buffer: ArenaPtr, offset: usize) -> bool {
     let mut state = 0;
     // SAFETY: queries one page of an arena, and writes one byte.
     unsafe {
         let page = libc::sysconf(libc::_SC_PAGESIZE) as usize;
-        let start = bank.word(offset).as_ptr().map_addr(|address| address / page * page);
+        let start = buffer.word(offset).as_ptr().map_addr(|address| address / page * page);
         assert_eq!(libc::mincore(start.cast(), 1, &mut state), 0);
     }
     state & 1 == 1
@@ -280,16 +298,16 @@ fn a_registration_makes_only_its_own_cells_resident() {
             let first = allot(Class::Scalar, 40_000) as usize;
             let last = first + 39_999;
             let marks = [first, last].map(|slot| mark_offset(slot) / 8 * 8);
-            for bank in own_shard().arena.banks {
+            for buffer in local_shard().arena.buffers {
                 // 128 bytes of journal are resident for each of the 1,000 histogram slots (998 and
                 // two reserved ones), so the last of those words is at offset 127,992.
                 let used = [cell_offset(first), cell_offset(last), JOURNAL, JOURNAL + 127_992];
-                assert!(used.into_iter().chain(marks).all(|offset| is_resident(bank, offset)));
+                assert!(used.into_iter().chain(marks).all(|offset| is_resident(buffer, offset)));
                 let unused =
                     [cell_offset(first - 10_000), cell_offset(last + 10_000), JOURNAL + 200_000];
                 // Some sandboxes report every page as resident.
-                if !is_resident(bank, own_shard().arena.plan.pool_start() + (128 << 10)) {
-                    assert!(!unused.into_iter().any(|offset| is_resident(bank, offset)));
+                if !is_resident(buffer, local_shard().arena.plan.pool_start() + (128 << 10)) {
+                    assert!(!unused.into_iter().any(|offset| is_resident(buffer, offset)));
                 }
             }
         });

@@ -2,28 +2,28 @@
 //! [`in_new_process`], and drive [`Worker`]s step by step. The [crate documentation](crate) defines
 //! the terms.
 
-mod bank;
+mod buffer;
 mod gauges;
 mod groups;
 #[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod memory;
-mod model;
+mod primitives;
 #[cfg(target_os = "linux")]
 mod process;
+mod randomized;
 mod recording;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", not(tachometer_portable)))]
 mod signals;
 mod slots;
 mod stuck;
 mod table;
-mod words;
 
 use crate::cut::Cut;
 use crate::domain::domain;
 use crate::record::{self, Access, GaugeChange, Group, Update};
 use crate::shard::{FREE, Shard};
 use crate::slots::Class;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::layout::{JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_TAIL};
 use crate::sync::barrier::{Mode, mode};
 use crate::{locks, platform, sizes};
@@ -98,9 +98,9 @@ impl Worker {
         Worker { steps: Some(steps), thread: Some(thread) }
     }
 
-    /// Creates a *guest*: a worker that was refused a shard, and so records in the shared storage.
+    /// Creates a worker that was refused a shard, and so records in the shared storage.
     /// It does not try again to get a shard for the next 1,024 updates.
-    fn guest() -> Worker {
+    fn shardless() -> Worker {
         let (worker, limit) = (Worker::new(), sizes::max_shards());
         assert!(domain().shards.iter().all(Shard::is_owned));
         // Forbid new shards while the worker makes its first update.
@@ -264,28 +264,28 @@ fn count_and_sum(slot: u32) -> (u64, u128) {
     locks::cutter().counts(slot as usize).map_or((0, 0), |counts| (counts.count(), counts.sum()))
 }
 
-fn own_shard() -> &'static Shard {
+fn local_shard() -> &'static Shard {
     domain().shards.iter().find(|shard| shard.owner() == platform::thread::id()).unwrap()
 }
 
-/// Returns the calling thread's bank for the current epoch, after making an empty update so that
+/// Returns the calling thread's buffer for the current epoch, after making an empty update so that
 /// the thread has one.
-fn own_bank() -> Cells {
+fn local_buffer() -> ArenaPtr {
     drop(Access::enter());
-    let shard = own_shard();
-    let index = (0..2).max_by_key(|&bank| shard.stamp(bank)).unwrap();
+    let shard = local_shard();
+    let index = (0..2).max_by_key(|&buffer| shard.stamp(buffer)).unwrap();
     assert_ne!(shard.stamp(index), FREE);
-    shard.arena.banks[index]
+    shard.arena.buffers[index]
 }
 
 /// Runs `record` while the calling thread's journal appears full, which is much faster than filling
 /// it.
 fn with_full_journal(record: impl FnOnce()) {
-    let bank = own_bank();
-    let (head, bytes) = (bank.load(JOURNAL_HEAD), JOURNAL_BYTES as u64);
+    let buffer = local_buffer();
+    let (head, bytes) = (buffer.load(JOURNAL_HEAD), JOURNAL_BYTES as u64);
     // A journal is full when its write position (the head) is one word behind its read position.
-    bank.store(JOURNAL_HEAD, (bank.load(JOURNAL_TAIL) + bytes - 8) % bytes);
-    bank.store(JOURNAL_END, 0);
+    buffer.store(JOURNAL_HEAD, (buffer.load(JOURNAL_TAIL) + bytes - 8) % bytes);
+    buffer.store(JOURNAL_END, 0);
     record();
-    bank.store(JOURNAL_HEAD, head);
+    buffer.store(JOURNAL_HEAD, head);
 }

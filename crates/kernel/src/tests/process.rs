@@ -41,7 +41,7 @@ fn a_forked_child_starts_from_zero() {
             )
         };
         // At the fork, the parent has totals, two open groups and a slot that awaits reuse.
-        let workers = [Worker::guest(), Worker::new()];
+        let workers = [Worker::shardless(), Worker::new()];
         record();
         cut();
         record();
@@ -64,7 +64,9 @@ fn a_forked_child_starts_from_zero() {
             assert_eq!(new_scalar(), retired);
             in_child(|| assert_eq!((locks::forks(), total(counter)), (2, 0)));
         });
-        workers.iter().for_each(|worker| worker.run(close_group));
+        for worker in workers.iter() {
+            worker.run(close_group);
+        }
         assert!(cut().is_complete());
         assert_eq!((locks::forks(), *OUTER_LOCK.lock()), (0, 7));
         // The main thread recorded twice, and each worker once.
@@ -85,7 +87,7 @@ fn a_fork_before_the_first_update_frees_the_shards_of_other_threads() {
 fn a_group_stays_open_in_a_forked_child() {
     in_new_process(|| {
         let slot = new_scalar();
-        for worker in [Worker::guest(), Worker::new()] {
+        for worker in [Worker::shardless(), Worker::new()] {
             worker.run(move || {
                 open_group();
                 add(slot, 1);
@@ -187,7 +189,9 @@ fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
                 add(slot, 1);
                 record::lose_thread_locals();
                 // The destructor of another thread-local can record before the exit hook runs.
-                (0..updates_afterwards).for_each(|_| add(slot, 1));
+                for _ in 0..updates_afterwards {
+                    add(slot, 1);
+                }
             });
             assert_eq!(Usage::now().owned, owned);
         }

@@ -1,15 +1,15 @@
 //! Tests of single updates: when they pass the *gates* that enable the fast paths, and where they
 //! are stored.
 //!
-//! A histogram value goes to the thread's *journal* of raw values, or to a *block* of buckets in
-//! the thread's *pool*. An update that the thread cannot store goes to the shared bank, and counts
+//! A histogram value goes to the thread's journal of raw values, or to a block of buckets in
+//! the thread's pool. An update that the thread cannot store goes to the shared buffer, and counts
 //! towards `Statistic::OverflowRecords`.
 
 use super::*;
-use crate::bank::journal;
+use crate::buffer::journal;
 use crate::limits::BATCH_VALUES;
 use crate::record::{Entry, Traced};
-use crate::storage::layout::{Extent, NEWEST_HEAD, POOL_USED, STATE, UPDATING};
+use crate::storage::layout::{NEWEST_DESCRIPTOR, POOL_USED, STATE, SlotCounts, UPDATING};
 use crate::{Statistic, count, has_recorded, statistic};
 
 /// One update with the value 1 for each of the three slots.
@@ -56,21 +56,19 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
 }
 
 #[test]
-fn slots_that_are_not_open_are_ignored() {
+fn uncommitted_slots_are_ignored() {
     in_new_process(|| {
         one_of_each(0, 0, 0).into_iter().for_each(record::apply);
         assert!(cut().is_complete() && record::gauge(0) == 0);
         let (_, histogram) = (new_scalar(), new_histogram());
         observe(histogram, 5);
-        // A slot is *open* once its memory is writable. This is the first scalar slot and the first
-        // histogram slot beyond the open ones.
-        let extent = domain().opened_extent();
-        let first_closed = (extent.scalars as u32, extent.histograms as u32);
-        for (scalar, histogram) in [first_closed, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
+        let committed = domain().committed_slots();
+        let first_uncommitted = (committed.scalars as u32, committed.histograms as u32);
+        for (scalar, histogram) in [first_uncommitted, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
             let untraced = traced(histogram, 1, 0);
-            for one in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
-                assert!(!update(one));
-                assert!(!Entry::try_enter().is_some_and(|entry| entry.try_apply(one)));
+            for change in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
+                assert!(!update(change));
+                assert!(!Entry::try_enter().is_some_and(|entry| entry.try_apply(change)));
             }
             record::record_all(histogram, &[1]);
             assert_eq!(record::gauge(scalar), 0);
@@ -79,7 +77,11 @@ fn slots_that_are_not_open_are_ignored() {
         update(Update::Record { slot: histogram, value: 9, n: 0 });
         cut();
         assert_eq!(
-            (total(first_closed.0), count_and_sum(first_closed.1), count_and_sum(histogram)),
+            (
+                total(first_uncommitted.0),
+                count_and_sum(first_uncommitted.1),
+                count_and_sum(histogram)
+            ),
             (0, (0, 0), (1, 5))
         );
         assert_eq!(locks::cutter().take_extremes(histogram as usize).max, 5);
@@ -93,15 +95,15 @@ fn a_full_journal_overflows_into_buckets() {
         // Each value takes one word, and one word of the journal always stays free.
         let (slot, capacity) = (new_histogram(), JOURNAL_BYTES as u64 / 8 - 1);
         record::record_all(slot, &vec![3; capacity as usize]);
-        let bank = own_bank();
-        assert_eq!((bank.load(POOL_USED), bank.load(STATE)), (0, 0));
+        let buffer = local_buffer();
+        assert_eq!((buffer.load(POOL_USED), buffer.load(STATE)), (0, 0));
         record::record_all(slot, &[2, 3, 2, 900]);
-        assert!(bank.load(POOL_USED) > 0);
+        assert!(buffer.load(POOL_USED) > 0);
         assert_eq!(locks::cutter().poll(), capacity as f64 / (capacity + 1) as f64);
         cut();
         assert_eq!(locks::cutter().journals_read(), capacity as f64 / (capacity + 1) as f64);
         assert_eq!(count_and_sum(slot), (capacity + 4, u128::from(capacity) * 3 + 907));
-        assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
+        assert_eq!((buffer.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
     });
 }
 
@@ -118,8 +120,8 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
             for slot in first..first + HISTOGRAMS {
                 record::record_all(slot, &values);
             }
-            let bank = own_bank();
-            let result = (journal::capacity(bank), bank.load(NEWEST_HEAD) != 0);
+            let buffer = local_buffer();
+            let result = (journal::capacity(buffer), buffer.load(NEWEST_DESCRIPTOR) != 0);
             cut();
             expected.0 += values.len() as u64;
             expected.1 += u128::from(values.iter().sum::<u64>());
@@ -133,9 +135,11 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
         assert!(burst(100).1);
         assert_eq!((0..4).map(|_| burst(1)).last(), Some((JOURNAL_BYTES, false)));
 
-        // An idle bank loses its pool, and with it the enlarged journal.
+        // An idle buffer loses its pool, and with it the enlarged journal.
         assert!((0..8).map(|_| burst(50)).last().unwrap().0 > JOURNAL_BYTES);
-        (0..4).for_each(|_| _ = cut());
+        for _ in 0..4 {
+            cut();
+        }
         assert_eq!(burst(10), (JOURNAL_BYTES, false));
     });
 }
@@ -145,11 +149,13 @@ fn a_value_goes_to_its_block_if_that_exists() {
     in_new_process(|| {
         let slot = new_histogram();
         with_full_journal(|| observe(slot, 600));
-        let bank = own_bank();
-        [500, 600, 700].into_iter().for_each(|value| observe(slot, value));
+        let buffer = local_buffer();
+        for value in [500, 600, 700] {
+            observe(slot, value);
+        }
         record::record_all(slot, &[650, 800, 400, 300]);
         // The block covers 512 to 1,023, so only 500, 400 and 300 went to the journal.
-        assert_eq!(bank.load(JOURNAL_HEAD), 3 * 8);
+        assert_eq!(buffer.load(JOURNAL_HEAD), 3 * 8);
         observe(slot, u64::MAX);
         record::record_all(slot, &[1; BATCH_VALUES + 1]);
         cut();
@@ -159,7 +165,7 @@ fn a_value_goes_to_its_block_if_that_exists() {
 }
 
 #[test]
-fn a_full_count_overflows_into_the_shared_bank() {
+fn a_full_count_overflows_into_the_shared_buffer() {
     in_new_process(|| {
         let (slot, max_count) = (new_histogram(), 1 << 31);
         with_full_journal(|| {
@@ -183,9 +189,9 @@ fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
                     update(Update::Record { slot, value, n });
                 }
             });
-            let bank = own_bank();
+            let buffer = local_buffer();
             cut();
-            assert_eq!(bank.load(POOL_USED) > 0, is_kept);
+            assert_eq!(buffer.load(POOL_USED) > 0, is_kept);
         }
         assert_eq!(count_and_sum(slot), (3 * (65 + 64), (1 + 10 + 100) * (65 + 64)));
     });
@@ -199,41 +205,41 @@ fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
         for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
             let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
             with_full_journal(|| (10..42).for_each(record));
-            let bank = own_bank();
+            let buffer = local_buffer();
             cut();
-            assert_eq!(bank.load(POOL_USED) > 0, is_kept);
+            assert_eq!(buffer.load(POOL_USED) > 0, is_kept);
         }
         assert_eq!(count_and_sum(slot).0, (1 << 20) + (1 << 19));
     });
 }
 
 #[test]
-fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
+fn a_full_pool_overflows_into_the_shared_buffer_and_grows() {
     in_new_process(|| {
         let slot = allot(Class::Histogram(3), 8);
         let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
         let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
-        let open_bytes = own_shard().arena.opened_pool_bytes();
-        // A pool starts at 256 KiB, plus 10.5 KiB for each of the 64 open histogram slots.
-        assert_eq!(open_bytes, (256 << 10) + (512 + (10 << 10)) * 64);
+        let committed_bytes = local_shard().arena.committed_pool_bytes();
+        // A pool starts at 256 KiB, plus 10.5 KiB for each of the 64 committed histogram slots.
+        assert_eq!(committed_bytes, (256 << 10) + (512 + (10 << 10)) * 64);
         burst();
         let overflowed = statistic(Statistic::OverflowRecords);
         assert!(overflowed > 0);
         cut();
-        assert_eq!(own_shard().arena.opened_pool_bytes(), 2 * open_bytes);
+        assert_eq!(local_shard().arena.committed_pool_bytes(), 2 * committed_bytes);
         burst();
         cut();
         // Each of the two bursts recorded the 40 powers of two from 2¹⁰ to 2⁴⁹.
         assert_eq!(count_and_sum(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
-        assert_eq!(own_shard().arena.opened_pool_bytes(), 2 * open_bytes);
+        assert_eq!(local_shard().arena.committed_pool_bytes(), 2 * committed_bytes);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
     });
 }
 
 #[test]
-fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
+fn the_smallest_shard_uses_the_shared_buffer_beyond_its_capacity() {
     in_new_process(|| {
-        // The smallest shard has 2¹⁷ scalar slots, and no room for histogram values.
+        // The smallest shard has 2¹⁷ scalar slots, and no space for histogram values.
         let beyond_shard = allot(Class::Scalar, 1 << 17) + (1 << 17) - 1;
         let histogram = new_histogram();
         let gauge = new_scalar();
@@ -241,9 +247,9 @@ fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
         Worker::new().run(move || {
             add(beyond_shard - 1, 1);
             assert_eq!(statistic(Statistic::OverflowRecords), 0);
-            one_of_each(beyond_shard, gauge, histogram)
-                .into_iter()
-                .for_each(|one| assert!(!update(one) || matches!(one, Update::Record { .. })));
+            for change in one_of_each(beyond_shard, gauge, histogram) {
+                assert!(!update(change) || matches!(change, Update::Record { .. }));
+            }
         });
         cut();
         assert_eq!(
@@ -261,14 +267,14 @@ fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
 }
 
 #[test]
-fn an_update_that_interrupts_another_is_a_guest() {
+fn an_update_that_interrupts_another_is_a_shardless_writer() {
     in_new_process(|| {
         let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         begin_update();
-        for one in one_of_each(counter, gauge, histogram) {
-            assert!(!update(one));
+        for change in one_of_each(counter, gauge, histogram) {
+            assert!(!update(change));
         }
-        // The counter and the histogram went to the shared bank. The gauge is not counted.
+        // The counter and the histogram went to the shared buffer. The gauge is not counted.
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
         assert!(!record::try_add(UPDATING as u32 | counter, 1));
         end_update(Update::Add { slot: counter, n: 10 });
@@ -281,11 +287,11 @@ fn an_update_that_interrupts_another_is_a_guest() {
 }
 
 #[test]
-fn a_guest_retries_getting_a_shard() {
+fn a_shardless_writer_retries_getting_a_shard() {
     in_new_process(|| {
         let slot = new_scalar();
-        // A guest (a thread without a shard) tries again after 1,024 updates.
-        Worker::guest().run(move || (0..1_030).for_each(|_| add(slot, 1)));
+        // A thread without a shard tries again after 1,024 updates.
+        Worker::shardless().run(move || (0..1_030).for_each(|_| add(slot, 1)));
         cut();
         assert_eq!((total(slot), statistic(Statistic::OverflowRecords)), (1_030, 1_024));
         count(Statistic::OverflowSeries);
@@ -294,10 +300,10 @@ fn a_guest_retries_getting_a_shard() {
 }
 
 #[test]
-fn exemplars_are_kept_unless_a_guest_records_them() {
+fn exemplars_are_kept_unless_a_shardless_writer_records_them() {
     in_new_process(|| {
         let (slot, now) = (new_histogram(), Duration::from_secs(5));
-        Worker::guest()
+        Worker::shardless()
             .run(move || [3, 3, 0].into_iter().for_each(|id| record::apply(traced(slot, 9, id))));
         record::apply(traced(slot, 5, 1));
         record::apply(traced(slot, 6, 0));
@@ -307,10 +313,14 @@ fn exemplars_are_kept_unless_a_guest_records_them() {
             record::apply(traced(slot, 70, 2));
         }
         cut();
-        // All six values count (9, 9, 9, 5, 6 and 70), but the guest's two exemplars are dropped.
+        // All six values count (9, 9, 9, 5, 6 and 70), but the shardless writer's two exemplars are
+        // dropped.
         assert_eq!((count_and_sum(slot), statistic(Statistic::DroppedExemplars)), ((6, 108), 2));
         let found = locks::cutter().exemplars(slot as usize, now).unwrap();
-        let found: Vec<_> = found.iter().map(|it| (it.value, it.trace_id, it.unix_time)).collect();
+        let found: Vec<_> = found
+            .iter()
+            .map(|exemplar| (exemplar.value, exemplar.trace_id, exemplar.unix_time))
+            .collect();
         assert_eq!(found, [(5, [1; 16], now), (70, [2; 16], now)]);
     });
 }
@@ -331,11 +341,11 @@ fn sampling_words_belong_to_one_thread_and_histogram() {
 }
 
 #[test]
-fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
+fn a_small_shard_uses_the_shared_buffer_for_later_histograms() {
     in_new_process(|| {
-        allot(Class::Histogram(1), Extent::SMALL.histograms);
+        allot(Class::Histogram(1), SlotCounts::SMALL.histograms);
         sizes::configure(Some(8 << 20), 8);
-        let beyond = Extent::SMALL.histograms as u32;
+        let beyond = SlotCounts::SMALL.histograms as u32;
         Worker::new().run(move || (beyond - 1..=beyond).for_each(|slot| observe(slot, 5)));
         cut();
         assert_eq!([beyond - 1, beyond].map(count_and_sum), [(1, 5); 2]);
@@ -344,12 +354,12 @@ fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
 }
 
 #[test]
-fn the_state_of_the_placeholder_bank_is_ignored() {
+fn the_state_of_the_placeholder_buffer_is_ignored() {
     in_new_process(|| {
         let slot = new_scalar();
-        // All threads that have not entered a bank share one placeholder bank. Their fast paths
+        // All threads that have not entered a buffer share one placeholder buffer. Their fast paths
         // race on its state, so that state can have any value.
-        Cells::placeholder().store(STATE, UPDATING);
+        ArenaPtr::placeholder().store(STATE, UPDATING);
         add(slot, 1);
         assert_eq!((cut().banks_read, total(slot)), (1, 1));
     });

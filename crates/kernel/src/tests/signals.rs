@@ -44,16 +44,16 @@ fn a_handler_adds_to_the_counter_that_a_group_is_adding_to() {
 }
 
 #[test]
-fn a_handler_does_not_join_a_group_in_a_bank_that_was_drained() {
+fn a_handler_does_not_join_a_group_in_a_buffer_that_was_drained() {
     thread_local!(static TOTAL_IN_HANDLER: Cell<Option<u64>> = const { Cell::new(None) });
     in_new_process(|| {
-        let (slot, drained_bank) = (new_scalar(), own_bank());
+        let (slot, drained_buffer) = (new_scalar(), local_buffer());
         cut();
-        // `Group::open` briefly sets the state of the drained bank, before it finds that the bank
-        // is no longer in use. The handler records at that moment. If the update went to the
-        // drained bank, the handler's cut would miss it.
+        // `Group::open` briefly sets the state of the drained buffer, before it finds that the
+        // buffer is no longer in use. The handler records at that moment. If the update went to the
+        // drained buffer, the handler's cut would miss it.
         let handler = move || {
-            if drained_bank.load(STATE) != 0 && TOTAL_IN_HANDLER.get().is_none() {
+            if drained_buffer.load(STATE) != 0 && TOTAL_IN_HANDLER.get().is_none() {
                 record::apply(Update::Add { slot, n: 1 });
                 cut();
                 TOTAL_IN_HANDLER.set(Some(total(slot)));

@@ -1,10 +1,10 @@
 //! Tests of allocating, retiring and reusing [slots](crate::slots).
 
 use super::*;
-use crate::limits::{MAX_HISTOGRAMS, MAX_SHARDS};
+use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS, MAX_SHARDS};
 use crate::retire;
-use crate::slots::{Full, MANY_HISTOGRAMS, Range};
-use crate::storage::layout::Extent;
+use crate::slots::{Full, Range};
+use crate::storage::layout::SlotCounts;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -18,7 +18,9 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         let (after, kept, old) = (new_scalar(), new_histogram(), new_histogram());
         // Scalar slot 0 and histogram slots 0 and 1 are reserved.
         assert_eq!([before, counter, after, kept, old], [1, 2, 4, 2, 3]);
-        [before, counter, after].into_iter().for_each(|slot| add(slot, 1));
+        for slot in [before, counter, after] {
+            add(slot, 1);
+        }
         set_gauge(gauge, 1.0);
         observe(kept, 1);
         observe(old, 1);
@@ -53,13 +55,15 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
 fn free_ranges_are_joined_and_split_at_the_limit() {
     in_new_process(|| {
         sizes::configure(Some(8 << 20), 0);
-        let limit = Extent::SMALL.scalars;
+        let limit = SlotCounts::SMALL.scalars;
         let full = Err(Full::TooMany { what: "counters and gauges in the process", limit });
         let allocate = |len| locks::setup().allot(Class::Scalar, len).map(|range| range.slot);
         let free = |slot, len| locks::setup().recycle(Range { class: Class::Scalar, slot, len });
         assert_eq!([limit, usize::MAX, limit - 1, 1].map(allocate), [full, full, Ok(1), full]);
         // Frees slots 10 to 17 in three pieces, and slots 30 and 31.
-        [(13, 4), (10, 3), (17, 1), (30, 2)].into_iter().for_each(|(slot, len)| free(slot, len));
+        for (slot, len) in [(13, 4), (10, 3), (17, 1), (30, 2)] {
+            free(slot, len);
+        }
         assert_eq!([5, 5, 2, 2, 2, 1].map(allocate), [Ok(10), full, Ok(30), Ok(15), full, Ok(17)]);
         assert_eq!(allocate(3), full);
         free(40, 2);
@@ -72,8 +76,9 @@ fn free_ranges_are_joined_and_split_at_the_limit() {
 #[cfg_attr(tachometer_portable, ignore = "expects 64 GiB of shared storage")]
 fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
     in_new_process(|| {
-        let allocate =
-            |figures, len| locks::setup().allot(Class::Histogram(figures), len).map(|it| it.slot);
+        let allocate = |figures, len| {
+            locks::setup().allot(Class::Histogram(figures), len).map(|range| range.slot)
+        };
         let full = |limit| Err(Full::TooMany { what: "histograms in the process", limit });
         // Two slots are reserved. All other slots fit in the shared pool with one significant
         // figure, but not with three.
@@ -84,19 +89,19 @@ fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
         );
         assert_eq!(allocate(1, 1), full(MAX_HISTOGRAMS));
         // At most 16 MiB of the shared pool is made writable in advance.
-        assert_eq!(domain().shared().unwrap().arena.opened_pool_bytes(), 16 << 20);
+        assert_eq!(domain().shared().unwrap().arena.committed_pool_bytes(), 16 << 20);
     });
 }
 
 #[test]
-fn slots_open_in_steps_in_every_shard() {
+fn slots_are_committed_in_steps_in_every_shard() {
     in_new_process(|| {
         let worker = Worker::new();
         new_scalar();
         worker.run(|| add(1, 1));
-        assert_eq!(own_shard().arena.opened_pool_bytes(), 0);
+        assert_eq!(local_shard().arena.committed_pool_bytes(), 0);
         // Each case has the class and the number of the slots to allocate, followed by the numbers
-        // of scalar and histogram slots that are then open (writable). When more slots are needed,
+        // of scalar and histogram slots that are then committed. When more slots are needed,
         // a quarter is added, and the result is rounded up to 512 scalars or 64 histograms.
         for (class, len, scalars, histograms) in [
             (Class::Scalar, 510, 512, 0),
@@ -105,33 +110,33 @@ fn slots_open_in_steps_in_every_shard() {
             (Class::Histogram(1), 397, 2_560, 512),
         ] {
             allot(class, len);
-            assert_eq!(domain().opened_extent(), Extent { scalars, histograms });
+            assert_eq!(domain().committed_slots(), SlotCounts { scalars, histograms });
             for arena in domain().shards.iter().map(|shard| &shard.arena) {
                 assert_eq!(
-                    (arena.opened_scalars(), arena.opened_histograms()),
+                    (arena.committed_scalars(), arena.committed_histograms()),
                     (scalars, histograms)
                 );
             }
         }
         // 128 bytes are resident for each of the 398 allocated and 2 reserved histogram slots.
-        assert_eq!(own_shard().prefaulted_journal(), 400 * 128);
+        assert_eq!(local_shard().prefaulted_journal_bytes(), 400 * 128);
     });
 }
 
 #[test]
-fn preparing_a_thread_opens_enough_of_the_shared_pool_for_the_worst_case() {
+fn preparing_a_thread_commits_enough_of_the_shared_pool_for_the_worst_case() {
     in_new_process(|| {
-        use crate::bank::buckets::worst_case_bytes;
+        use crate::buffer::buckets::worst_case_bytes;
         use crate::histogram::Shape;
         allot(Class::Histogram(3), 100);
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
         // The worst case includes the two reserved slots. A quarter is added as a margin, and then
         // another quarter for growth.
         let worst = 100 * worst_case_bytes(Shape::new(3)) + 2 * worst_case_bytes(Shape::new(1));
-        let wanted = worst + worst / 4;
-        let open = domain().shared().unwrap().arena.opened_pool_bytes();
-        assert_eq!(open, (wanted + wanted / 4).next_multiple_of(1 << 16));
-        assert_eq!(own_shard().prefaulted_journal(), JOURNAL_BYTES);
+        let with_margin = worst + worst / 4;
+        let committed_bytes = domain().shared().unwrap().arena.committed_pool_bytes();
+        assert_eq!(committed_bytes, (with_margin + with_margin / 4).next_multiple_of(1 << 16));
+        assert_eq!(local_shard().prefaulted_journal_bytes(), JOURNAL_BYTES);
 
         sizes::configure(None, 1);
         Worker::new().run(|| {
@@ -152,7 +157,9 @@ fn watchers_are_woken_once_by_many_histograms() {
         static WOKEN: AtomicUsize = AtomicUsize::new(0);
         let wake: Arc<dyn Fn() + Send + Sync> =
             Arc::new(|| _ = WOKEN.fetch_add(1, Ordering::Relaxed));
-        (0..2).for_each(|_| locks::setup().watch_histograms(Arc::downgrade(&wake)));
+        for _ in 0..2 {
+            locks::setup().watch_histograms(Arc::downgrade(&wake));
+        }
         // With the two reserved slots, the second allocation reaches `MANY_HISTOGRAMS`.
         for (len, woken) in [(MANY_HISTOGRAMS - 3, 0), (1, 2), (1, 2)] {
             allot(Class::Histogram(1), len);
@@ -177,7 +184,7 @@ fn a_process_without_histograms_has_no_journal_to_prepare() {
     in_new_process(|| {
         new_scalar();
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
-        assert_eq!(own_shard().prefaulted_journal(), 0);
+        assert_eq!(local_shard().prefaulted_journal_bytes(), 0);
     });
 }
 

@@ -1,8 +1,8 @@
 //! Tests of cuts that stop waiting for a thread that is stuck in an update or a group.
 //!
 //! `Cut::stragglers` counts such threads and `Cut::threads` has their IDs, where zero stands for
-//! the *guests*, the threads that record in the shared storage. A cut that leaves no such thread
-//! behind is *complete*. See also [`Cut::is_settled`].
+//! the shardless writers. A cut that leaves no such thread behind is *complete*. See also
+//! [`Cut::is_settled`].
 
 use super::*;
 use crate::limits::MAX_STRAGGLERS;
@@ -15,9 +15,9 @@ fn provisional_totals_are_counted_once() {
         let record = move || {
             add(counter, 1);
             add_to_gauge(gauge, 1.0);
-            [(first, 5), (first, 900), (second, 7)]
-                .into_iter()
-                .for_each(|(slot, value)| observe(slot, value));
+            for (slot, value) in [(first, 5), (first, 900), (second, 7)] {
+                observe(slot, value);
+            }
         };
         // Checks that the totals include exactly `n` calls of `record`.
         let check = |n: u64| {
@@ -27,13 +27,13 @@ fn provisional_totals_are_counted_once() {
                 [(2 * n, 905 * n as u128), (n, 7 * n as u128)]
             );
         };
-        let (guest, stuck) = (Worker::guest(), Worker::new());
+        let (shardless, stuck) = (Worker::shardless(), Worker::new());
         stuck.run(record);
         stuck.run(move || with_full_journal(record));
         stuck.run(open_group);
         for round in 1..=3 {
             stuck.run(record);
-            guest.run(record);
+            shardless.run(record);
             record();
             let cut = cut();
             assert_eq!((cut.stragglers, cut.threads[0], cut.banks_read), (1, stuck.id(), 2));
@@ -53,21 +53,22 @@ fn provisional_totals_are_counted_once() {
 }
 
 #[test]
-fn a_stuck_guest_is_in_the_next_complete_cut() {
+fn a_stuck_shardless_writer_is_in_the_next_complete_cut() {
     in_new_process(|| {
-        let (slot, guest) = (new_scalar(), Worker::new());
-        // The main thread has the only shard, so the worker becomes a guest.
+        let (slot, shardless) = (new_scalar(), Worker::new());
+        // The main thread has the only shard, so the worker becomes a shardless writer.
         sizes::configure(None, 1);
-        guest.run(begin_update);
+        shardless.run(begin_update);
         let incomplete = cut();
         assert_eq!(
             (incomplete.stragglers, incomplete.threads[0], incomplete.is_settled()),
             (1, 0, false)
         );
-        // Even and odd epochs each have a shared bank, and the guest is stuck in epoch 1. Until its
-        // bank is drained, each cut advances by two epochs, so that it also ends an odd epoch.
+        // Even and odd epochs each have a shared buffer, and the shardless writer is stuck in epoch
+        // 1. Until its buffer is drained, each cut advances by two epochs, so that it also ends an
+        // odd epoch.
         assert_eq!((cut().stragglers, epoch()), (1, 4));
-        guest.run(move || end_update(Update::Add { slot, n: 1 }));
+        shardless.run(move || end_update(Update::Add { slot, n: 1 }));
         assert!(cut().is_complete());
         assert_eq!((total(slot), epoch()), (1, 6));
         assert_eq!((cut().stragglers, epoch()), (0, 7));
@@ -79,7 +80,9 @@ fn a_cut_gives_up_on_blocked_threads_and_names_up_to_max_stragglers() {
     in_new_process(|| {
         new_scalar();
         let workers: Vec<_> = (0..=MAX_STRAGGLERS).map(|_| Worker::new()).collect();
-        workers.iter().for_each(|worker| worker.run(open_group));
+        for worker in workers.iter() {
+            worker.run(open_group);
+        }
         workers[0].run(begin_update);
         let incomplete = locks::cut(&mut locks::cutter(), Duration::from_micros(100));
         let newest: Vec<_> = workers[1..].iter().rev().map(Worker::id).collect();
@@ -101,14 +104,14 @@ fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
 }
 
 #[test]
-fn a_thread_whose_banks_are_both_old_is_a_guest() {
+fn a_thread_whose_buffers_are_both_old_is_a_shardless_writer() {
     in_new_process(|| {
         let slot = new_scalar();
         for _ in 0..3 {
             add(slot, 1);
             // Switch to the next epoch as a cut would, but drain nothing. The first two updates
-            // thus occupy both banks, and the third goes to the shared bank.
-            own_shard().arena.banks.into_iter().for_each(crate::shard::close_gates);
+            // thus occupy both buffers, and the third goes to the shared buffer.
+            local_shard().arena.buffers.into_iter().for_each(crate::shard::close_gates);
             domain().epoch.store(domain().epoch.load().flipped().after_cut());
         }
         assert_eq!(crate::statistic(crate::Statistic::OverflowRecords), 1);
@@ -117,14 +120,15 @@ fn a_thread_whose_banks_are_both_old_is_a_guest() {
 }
 
 #[test]
-fn a_stuck_guest_keeps_later_cuts_from_settling() {
+fn a_stuck_shardless_writer_keeps_later_cuts_from_settling() {
     in_new_process(|| {
-        let (slot, guest) = (new_scalar(), Worker::guest());
-        guest.run(open_group);
+        let (slot, shardless) = (new_scalar(), Worker::shardless());
+        shardless.run(open_group);
         assert!(!cut().is_settled());
-        guest.run(move || add(slot, 1));
+        shardless.run(move || add(slot, 1));
         // With a group open on this thread, the next cut stops after ending epoch 2. It checks only
-        // the guests of even epochs, so it must remember that a guest is stuck in epoch 1.
+        // the shardless writers of even epochs, so it must remember that a shardless writer is
+        // stuck in epoch 1.
         open_group();
         assert!(!cut().is_settled());
         assert_eq!((total(slot), epoch()), (1, 3));
@@ -136,12 +140,13 @@ fn half_written_extremes_are_fitted_to_the_buckets() {
     in_new_process(|| {
         let slot = new_histogram();
         with_full_journal(|| observe(slot, 601));
-        let (bank, start) = (own_bank(), own_shard().arena.plan.pool_start());
+        let (buffer, start) = (local_buffer(), local_shard().arena.plan.pool_start());
         begin_update();
         // Finds the first word that holds the recorded value, and overwrites it to imitate extremes
         // that are only partly updated.
-        let extreme_offset = (start..start + 4_096).step_by(8).find(|&at| bank.load(at) == 601);
-        bank.store(extreme_offset.unwrap(), u64::MAX);
+        let extreme_offset =
+            (start..start + 4_096).step_by(8).find(|&offset| buffer.load(offset) == 601);
+        buffer.store(extreme_offset.unwrap(), u64::MAX);
         cut();
         let extremes = locks::cutter().counts(slot as usize).unwrap().extremes();
         // The overwritten minimum is replaced by the lower bound of the value's bucket.

@@ -21,9 +21,10 @@ fn a_table_behaves_like_a_set() {
         for _ in 0..200 {
             let inside = Access::enter();
             for (key, is_present) in keys.iter().zip(is_present) {
-                let (is_match, expected) = (|it: &Key| it.0 == key.0, is_present.then_some(key.0));
-                assert_eq!(table.get(&inside, key.hash(), is_match).map(|it| it.0), expected);
-                assert_eq!(table.find(key.hash(), is_match).map(|it| it.0), expected);
+                let (is_match, expected) =
+                    (|entry: &Key| entry.0 == key.0, is_present.then_some(key.0));
+                assert_eq!(table.get(&inside, key.hash(), is_match).map(|entry| entry.0), expected);
+                assert_eq!(table.find(key.hash(), is_match).map(|entry| entry.0), expected);
             }
             let index = random.below(is_present.len());
             // `remove` compares addresses, so an equal key removes nothing.

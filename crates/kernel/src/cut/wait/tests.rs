@@ -47,25 +47,32 @@ fn a_stuck_thread_is_remembered_until_it_finishes_its_update() {
     let shards = Shards(AtomicPtr::new(std::ptr::null_mut()));
     let (other_thread, max_shards) = (u32::MAX, 1);
     let shard = shards.add(other_thread, crate::sizes::shard_plan(0), max_shards).unwrap();
-    let banks = [0, 1].map(|index| StampedBank { shard, index });
+    let buffers = [0, 1].map(|index| StampedBuffer { shard, index });
     let mut waiter = Waiter::new();
-    // Each step sets the states of the shard's two banks. Zero means that the update has finished.
+    // Each step sets the states of the shard's two buffers. Zero means that the update has
+    // finished.
     for states in [[UPDATING, UPDATING], [0, UPDATING], [0, 0]] {
-        banks.iter().zip(states).for_each(|(bank, state)| bank.cells().store(STATE, state));
-        let mut stuck = waiter.wait(&banks, 1, Duration::ZERO, || ());
-        let keys: Vec<_> = (0..2).filter(|&at| states[at] != 0).map(|at| (0, at)).collect();
-        assert_eq!(waiter.banks.keys().copied().collect::<Vec<_>>(), keys);
+        for (buffer, state) in buffers.iter().zip(states) {
+            buffer.ptr().store(STATE, state);
+        }
+        let mut stuck = waiter.wait(&buffers, 1, Duration::ZERO, || ());
+        let keys: Vec<_> =
+            (0..2).filter(|&index| states[index] != 0).map(|index| (0, index)).collect();
+        assert_eq!(waiter.buffers.keys().copied().collect::<Vec<_>>(), keys);
         assert_eq!((stuck.len(), stuck.poll(1)), (keys.len(), !keys.is_empty()));
     }
 }
 
 #[test]
-fn a_wait_clears_only_the_guest_timer_of_its_epoch() {
+fn a_wait_clears_only_the_shardless_writer_timer_of_its_epoch() {
     for epoch in 1..5 {
         let mut waiter = Waiter::new();
-        waiter.guests = [0; 2].map(|_| Some(timer_after(Duration::ZERO)));
+        waiter.shardless = [0; 2].map(|_| Some(timer_after(Duration::ZERO)));
         assert_eq!(waiter.wait(&[], epoch, HOUR, || ()).len(), 0);
         // An epoch uses the timer at `epoch % 2`, so only the other timer remains.
-        assert_eq!(waiter.guests.each_ref().map(Option::is_some), [epoch % 2 == 1, epoch % 2 == 0]);
+        assert_eq!(
+            waiter.shardless.each_ref().map(Option::is_some),
+            [epoch % 2 == 1, epoch % 2 == 0]
+        );
     }
 }

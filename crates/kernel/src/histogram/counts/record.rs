@@ -1,7 +1,7 @@
 //! Adds values and buckets to a histogram. An *octave* is a power-of-two range of values; see
 //! [`Shape`].
 
-use super::{Counts, Entry};
+use super::{Counts, OctaveEntry};
 use crate::histogram::cells::{Cell, CellVec, any_width};
 use crate::histogram::{Cells, Extremes, Shape};
 
@@ -15,7 +15,10 @@ impl Counts {
         if self.count.saturating_add(len) == u64::MAX
             || self.sum.checked_add(max_added_sum).is_none()
         {
-            return values.iter().for_each(|&value| self.record_n(value, 1));
+            for &value in values {
+                self.record_n(value, 1);
+            }
+            return;
         }
         loop {
             let Counts { shape, entries, extremes, cells, .. } = self;
@@ -85,20 +88,22 @@ impl Counts {
         debug_assert!(offset + buckets.len() <= shape.buckets(octave), "a block is in one octave");
         let counts = || Cells::U64(buckets).non_empty().map(|(index, n)| (offset + index, n));
         let Some((lowest, _)) = counts().next() else { return };
-        let (mut highest, mut count, mut min_sum) = (lowest, 0u64, 0u128);
+
+        let mut highest = lowest;
+        let (mut count, mut min_sum) = (0u64, 0u128);
         for (index, n) in counts() {
             let (low, _) = shape.bounds(octave, index);
             min_sum = min_sum.saturating_add(u128::from(low) * u128::from(n));
-            (highest, count) = (index, count.saturating_add(n));
+            count = count.saturating_add(n);
+            highest = index;
         }
         // Each value exceeds the lower bound of its bucket by at most the bucket's width minus one.
         let slack = count.saturating_mul((1 << octave) - 1);
         self.add(octave, counts(), recover_sum(sum, min_sum, slack));
-        self.extremes.widen(match has_exact_extremes {
-            true => extremes,
-            false => {
-                fit_extremes(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest))
-            }
+        self.extremes.widen(if has_exact_extremes {
+            extremes
+        } else {
+            fit_extremes(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest))
         });
         self.cap_if_saturated();
     }
@@ -109,7 +114,7 @@ impl Counts {
 /// The caller has checked that the totals cannot overflow.
 fn record_in_place<T: Cell>(
     shape: Shape,
-    entries: &mut [Entry],
+    entries: &mut [OctaveEntry],
     cells: &mut [T],
     extremes: &mut Extremes,
     values: &[u64],
@@ -155,7 +160,8 @@ fn recover_sum(sum: u64, min_sum: u128, slack: u64) -> u128 {
 /// A maximum outside its bucket is clamped, and a minimum outside its bucket becomes the bucket's
 /// lower bound. If `extremes` is empty, both become the lower bounds of their buckets.
 fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
-    let min = Some(!extremes.not_min).filter(|min| (first.0..=first.1).contains(min));
-    let min = min.filter(|_| !extremes.is_empty()).unwrap_or(first.0);
+    let min = !extremes.not_min;
+    let is_min_valid = !extremes.is_empty() && (first.0..=first.1).contains(&min);
+    let min = if is_min_valid { min } else { first.0 };
     Extremes::new(min, extremes.max.clamp(last.0, last.1).max(min))
 }

@@ -24,7 +24,9 @@ impl Random {
 /// Returns a histogram in which each `(value, n)` of `values` was recorded `n` times.
 fn counts_of(shape: Shape, values: &[(u64, u64)]) -> Counts {
     let mut counts = Counts::new(shape);
-    values.iter().for_each(|&(value, n)| counts.record_n(value, n));
+    for &(value, n) in values.iter() {
+        counts.record_n(value, n);
+    }
     counts
 }
 
@@ -45,7 +47,12 @@ fn assert_matches(counts: &Counts, values: &[(u64, u64)]) {
         extremes = Extremes::new(value.min(!extremes.not_min), value.max(extremes.max));
     }
     assert!(counts.buckets().eq(buckets.iter().map(|(&(low, high), &n)| (low, high, n))));
-    assert!(counts.octaves().map(|it| (it.index, (it.count, it.sum))).eq(octaves.clone()));
+    assert!(
+        counts
+            .octaves()
+            .map(|octave| (octave.index, (octave.count, octave.sum)))
+            .eq(octaves.clone())
+    );
     assert_eq!(counts.count(), octaves.values().map(|totals| totals.0).sum());
     assert_eq!(counts.sum(), octaves.values().map(|totals| totals.1).sum());
     assert_eq!((counts.extremes(), counts.extremes().is_empty()), (extremes, values.is_empty()));
@@ -105,7 +112,7 @@ fn cells_widen_when_a_count_needs_it() {
     for (max_count, width) in [(0xFF, 1), (0xFFFF, 2), (0xFFFF_FFFF, 4)] {
         let mut counts = counts_of(SHAPE, &[(1_000, max_count - 1), (5, 7)]);
         // The value 5 is in octave 0, which has 256 buckets. Every other octave has 128.
-        let heap = |width: usize| 2 * size_of::<Entry>() + (256 + 128) * width;
+        let heap = |width: usize| 2 * size_of::<OctaveEntry>() + (256 + 128) * width;
         counts.record_all(&[1_000]);
         assert_eq!(
             (counts.heap_bytes(), counts.heap_bytes_at_full_width()),
@@ -126,7 +133,9 @@ fn equality_compares_counts_and_ignores_width() {
     let narrow = counts_of(SHAPE, &[(1, 1), (3, 2), (5, 1)]);
     let mut wide = narrow.clone();
     wide.cells = CellVec::U32(vec![0; 256]);
-    [(1, 1), (3, 2), (5, 1)].into_iter().for_each(|(at, n)| wide.cells.add(at, n));
+    for (index, n) in [(1, 1), (3, 2), (5, 1)] {
+        wide.cells.add(index, n);
+    }
     assert_eq!(narrow, wide);
     assert_ne!(wide, counts_of(SHAPE, &[(1, 1), (2, 1), (4, 1), (5, 1)]));
 }

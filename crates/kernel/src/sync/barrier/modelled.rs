@@ -17,7 +17,7 @@ thread_local! {
     static WORDS: Cell<&'static [AtomicU32]> = const { Cell::new(&[]) };
     static NEXT_INDEX: Cell<usize> = const { Cell::new(0) };
 }
-loom::thread_local!(static OWN_INDEX: usize = NEXT_INDEX.replace(NEXT_INDEX.get() + 1));
+loom::thread_local!(static THREAD_INDEX: usize = NEXT_INDEX.replace(NEXT_INDEX.get() + 1));
 
 /// Creates the words for a new execution of a model.
 pub(crate) fn begin_execution() {
@@ -26,7 +26,7 @@ pub(crate) fn begin_execution() {
 }
 
 pub(super) fn light() {
-    WORDS.get()[OWN_INDEX.with(|index| *index)].swap(0, Ordering::AcqRel);
+    WORDS.get()[THREAD_INDEX.with(|index| *index)].swap(0, Ordering::AcqRel);
 }
 
 pub(super) fn register() -> bool {

@@ -1,5 +1,5 @@
-//! Tests of the types whose state is an atomic word (the epoch, the guest counts, a lease and a
-//! route), and of `Publisher` and `Busy`.
+//! Tests of the types whose state is an atomic word (the epoch, the shardless writer counts, a
+//! lease and a route), and of `Publisher` and `Busy`.
 
 use super::{FOREVER, in_new_process};
 use crate::binding::{Binding, Route};
@@ -8,7 +8,7 @@ use crate::lease::Lease;
 use crate::limits::MAX_SCALARS;
 use crate::publish::Publisher;
 use crate::record::Access;
-use crate::shared::{Guests, SectionKind};
+use crate::shared::{SectionKind, ShardlessWriters};
 use crate::sync::AtomicU64;
 use crate::sync::held::{Busy, lock};
 use std::sync::{Arc, Mutex};
@@ -30,20 +30,21 @@ fn an_epoch_closes_flips_and_finishes() {
 }
 
 #[test]
-fn guests_are_counted_by_parity() {
-    let (guests, cell) = (Guests([0, 0].map(AtomicU64::new)), EpochCell(AtomicU64::new(0)));
-    assert_eq!(guests.enter(&cell, SectionKind::Group), 1);
+fn shardless_writers_are_counted_by_parity() {
+    let (shardless, cell) =
+        (ShardlessWriters([0, 0].map(AtomicU64::new)), EpochCell(AtomicU64::new(0)));
+    assert_eq!(shardless.enter(&cell, SectionKind::Group), 1);
     // Epochs 1 and 3 share a count, because both are odd.
     assert_eq!(
-        [1, 2, 3].map(|epoch| guests.section_in_progress(epoch)),
+        [1, 2, 3].map(|epoch| shardless.section_in_progress(epoch)),
         [Some(SectionKind::Group), None, Some(SectionKind::Group)]
     );
-    guests.enter_unchecked(1, SectionKind::Update);
-    guests.enter_unchecked(1, SectionKind::Update);
-    guests.leave(1, SectionKind::Group);
-    assert_eq!(guests.section_in_progress(1), Some(SectionKind::Update));
-    guests.clear();
-    assert_eq!(guests.section_in_progress(1), None);
+    shardless.enter_unchecked(1, SectionKind::Update);
+    shardless.enter_unchecked(1, SectionKind::Update);
+    shardless.leave(1, SectionKind::Group);
+    assert_eq!(shardless.section_in_progress(1), Some(SectionKind::Update));
+    shardless.clear();
+    assert_eq!(shardless.section_in_progress(1), None);
 }
 
 #[test]
@@ -68,7 +69,8 @@ fn a_lease_is_either_claimed_or_ended() {
 fn only_a_ready_route_passes_a_gate() {
     // A gate admits an update to the fast path if the route's `scalar` or `histogram` value is a
     // valid slot. The tag 0xA5 is arbitrary.
-    let flags = |it: Route| [it.is_ready(), it.is_bound(), it.is_sink(), it.is_diverted()];
+    let flags =
+        |route: Route| [route.is_ready(), route.is_bound(), route.is_sink(), route.is_diverted()];
     let (last_slot, route) = (MAX_SCALARS as u32 - 1, Route::new(MAX_SCALARS - 1, 0xA5));
     assert_eq!((route.slot(), route.histogram(), route.tag()), (last_slot, last_slot, 0xA5));
     assert_eq!((flags(route), Route::new(5, 0).scalar()), ([true, true, false, false], 5));

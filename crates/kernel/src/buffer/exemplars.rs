@@ -1,12 +1,11 @@
 //! The last exemplar that a thread recorded in each power-of-two range of a histogram's values.
 //!
-//! Each histogram has a header in the pool of the [bank](super), called its *head*, which points to
-//! a linked list of its exemplars. The cut reads exemplars only when it drains a bank, which no
-//! thread is then writing. So it never sees a partly written exemplar. Shared banks store no
-//! exemplars.
+//! A histogram's descriptor in the [pool](super::pool) points to a linked list of its exemplars.
+//! The cut reads exemplars only when it drains a buffer, which no thread is then writing. So it
+//! never sees a partly written exemplar. Shared buffers store no exemplars.
 
 use super::pool::{EXEMPLARS, Pool, resolve_link};
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 
 // The offsets of the fields of a list entry.
 const NEXT: usize = 0;
@@ -52,22 +51,23 @@ pub fn magnitude(value: u64) -> u32 {
 }
 
 /// Returns the entries of a histogram's list of exemplars. A link of zero ends the list.
-fn entries(bank: Cells, head: Cells) -> impl Iterator<Item = Cells> {
-    let entry_at = move |link| (link != 0).then(|| resolve_link(bank, link));
-    std::iter::successors(entry_at(head.load(EXEMPLARS)), move |entry| entry_at(entry.load(NEXT)))
+fn entries(buffer: ArenaPtr, descriptor: ArenaPtr) -> impl Iterator<Item = ArenaPtr> {
+    let entry_at = move |link| (link != 0).then(|| resolve_link(buffer, link));
+    let newest = entry_at(descriptor.load(EXEMPLARS));
+    std::iter::successors(newest, move |entry| entry_at(entry.load(NEXT)))
 }
 
-/// Stores an exemplar in the calling thread's own bank, replacing any exemplar of the same
+/// Stores an exemplar in the calling thread's own buffer, replacing any exemplar of the same
 /// [`magnitude`]. Returns `None` if the pool is full.
 pub(crate) fn store(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
-    let head = pool.get_or_allocate_head(slot)?;
+    let descriptor = pool.get_or_allocate_descriptor(slot)?;
     let has_same_magnitude =
-        |entry: &Cells| magnitude(entry.load(VALUE)) == magnitude(traced.value);
-    let entry = entries(pool.bank, head).find(has_same_magnitude).or_else(|| {
+        |entry: &ArenaPtr| magnitude(entry.load(VALUE)) == magnitude(traced.value);
+    let entry = entries(pool.buffer, descriptor).find(has_same_magnitude).or_else(|| {
         let link = pool.allocate(ENTRY_BYTES)?;
-        resolve_link(pool.bank, link).store(NEXT, head.load(EXEMPLARS));
-        head.store(EXEMPLARS, link);
-        Some(resolve_link(pool.bank, link))
+        resolve_link(pool.buffer, link).store(NEXT, descriptor.load(EXEMPLARS));
+        descriptor.store(EXEMPLARS, link);
+        Some(resolve_link(pool.buffer, link))
     })?;
     entry.store(VALUE, traced.value);
     entry.store(TRACE, traced.trace[0]);
@@ -76,11 +76,11 @@ pub(crate) fn store(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
     Some(())
 }
 
-/// Removes each exemplar of a bank, and passes it to `each` with the slot of its histogram. No
-/// thread may be writing the bank.
+/// Removes each exemplar of a buffer, and passes it to `each` with the slot of its histogram. No
+/// thread may be writing the buffer.
 pub(crate) fn drain(pool: Pool<'_>, mut each: impl FnMut(usize, Traced)) {
-    for (slot, head) in pool.heads() {
-        for entry in entries(pool.bank, head) {
+    for (slot, descriptor) in pool.descriptors() {
+        for entry in entries(pool.buffer, descriptor) {
             let trace = [entry.take(TRACE), entry.take(TRACE + 8)];
             let traced = Traced { value: entry.load(VALUE), trace, span: entry.load(SPAN) };
             if traced.has_trace() {

@@ -6,37 +6,55 @@ use crate::histogram::{Counts, Extremes, Shape};
 use crate::record::Entry;
 use crate::sync::barrier;
 
-/// Applies `updates` in one of the ways that an application can, depending on `path`:
-///
-/// - 0: as a metric's handle does, by a fast path if possible
-/// - 1: by the general (slow) path
-/// - 2: through an [`Entry`]
-/// - 3: in a group
-/// - 4: in two nested groups
-/// - 5 or more: like 0, but while the thread's journal of histogram values is full
-fn apply_by_path(path: usize, updates: &[Update]) {
+/// A way in which an application can apply updates.
+#[derive(Clone, Copy)]
+enum Path {
+    /// As a metric's handle does, by a fast path if possible.
+    Handle,
+    Slow,
+    Entry,
+    /// In this many nested groups.
+    Groups(usize),
+    /// Like `Handle`, but while the thread's journal of histogram values is full.
+    FullJournal,
+}
+
+/// The paths to choose from. The first five need no journal.
+const PATHS: [Path; 7] = {
+    use Path::*;
+    [Handle, Slow, Entry, Groups(1), Groups(2), FullJournal, FullJournal]
+};
+
+fn apply_by_path(path: Path, updates: &[Update]) {
     let apply_each = || {
         for &next in updates {
             update(next);
         }
     };
     match path {
-        0 => apply_each(),
-        1 => updates.iter().for_each(|&update| record::apply(update)),
-        2 => {
+        Path::Handle => apply_each(),
+        Path::Slow => {
+            for &update in updates {
+                record::apply(update);
+            }
+        }
+        Path::Entry => {
             for &update in updates {
                 if !Entry::try_enter().is_some_and(|entry| entry.try_apply(update)) {
                     record::apply(update);
                 }
             }
         }
-        3 | 4 => {
-            // Opens one group for path 3, and two for path 4.
-            (2..path).for_each(|_| open_group());
+        Path::Groups(depth) => {
+            for _ in 0..depth {
+                open_group();
+            }
             apply_each();
-            (2..path).for_each(|_| close_group());
+            for _ in 0..depth {
+                close_group();
+            }
         }
-        _ => with_full_journal(apply_each),
+        Path::FullJournal => with_full_journal(apply_each),
     }
 }
 
@@ -50,39 +68,39 @@ fn compare_with_totals(seed: u64) {
     let histograms = [1, 2, 3].map(|figures| allot(Class::Histogram(figures), 50) + 49);
     let mut totals = [0u64; 8];
     let mut counts = [1, 2, 3].map(|figures| Counts::new(Shape::new(figures)));
-    let guest = Worker::guest();
-    let mut workers = [Worker::new(), Worker::new(), guest];
+    let shardless = Worker::shardless();
+    let mut workers = [Worker::new(), Worker::new(), shardless];
     for round in 1..=24 {
         let (previous_totals, mut recent_extremes) = (totals, [Extremes::default(); 3]);
         let versions = histograms.map(|slot| locks::cutter().version(slot as usize));
         for _ in 0..random.below(6) {
             let mut updates = Vec::new();
             for _ in 0..random.below(12) {
-                let (at, n) = (random.below(8), random.next());
+                let (index, n) = (random.below(8), random.next());
                 updates.push(if random.below(2) == 0 {
                     // Most values have a weight of 1. They have up to 1, 5, 9 or 50 bits.
-                    let histogram = at % 3;
+                    let histogram = index % 3;
                     let weight = [1, 1, 1, 3][random.below(4)];
                     let value = random.next() >> [63, 59, 55, 14][random.below(4)];
                     counts[histogram].record_n(value, weight);
                     recent_extremes[histogram].widen(Extremes::new(value, value));
                     Update::Record { slot: histograms[histogram], value, n: weight }
-                } else if at % 2 == 0 {
-                    totals[at] = totals[at].wrapping_add(n);
-                    Update::Add { slot: scalars[at], n }
+                } else if index % 2 == 0 {
+                    totals[index] = totals[index].wrapping_add(n);
+                    Update::Add { slot: scalars[index], n }
                 } else {
                     let value = (n % 100) as f64;
                     let (change, gauge_value) = match random.below(2) {
                         0 => (GaugeChange::Set(value.to_bits()), value),
-                        _ => (GaugeChange::Add(value), f64::from_bits(totals[at]) + value),
+                        _ => (GaugeChange::Add(value), f64::from_bits(totals[index]) + value),
                     };
-                    totals[at] = gauge_value.to_bits();
-                    Update::Gauge { slot: scalars[at], change }
+                    totals[index] = gauge_value.to_bits();
+                    Update::Gauge { slot: scalars[index], change }
                 });
             }
             let worker = random.below(3);
-            // Worker 2 is the guest, which has no journal to fill.
-            let path = random.below(if worker == 2 { 5 } else { 7 });
+            // Worker 2 is the shardless writer, which has no journal to fill.
+            let path = PATHS[random.below(if worker == 2 { 5 } else { PATHS.len() })];
             workers[worker].run(move || apply_by_path(path, &updates));
             // Occasionally replace a thread, or read the journals between cuts. `poll` returns how
             // full they were, which must be under 1%.
@@ -101,16 +119,16 @@ fn compare_with_totals(seed: u64) {
         assert_eq!(cutter.cuts(), round);
         let changed: Vec<_> = cutter.changed_scalars(round - 1).unwrap().collect();
         assert!(changed.iter().all(|&slot| scalars.contains(&(slot as u32))));
-        for (at, slot) in scalars.into_iter().enumerate() {
-            assert_eq!(changed.contains(&(slot as usize)), totals[at] != previous_totals[at]);
+        for (index, slot) in scalars.into_iter().enumerate() {
+            assert_eq!(changed.contains(&(slot as usize)), totals[index] != previous_totals[index]);
         }
-        for (at, slot) in histograms.map(|slot| slot as usize).into_iter().enumerate() {
-            let expected = Some(&counts[at]).filter(|counts| counts.count() > 0);
+        for (index, slot) in histograms.map(|slot| slot as usize).into_iter().enumerate() {
+            let expected = Some(&counts[index]).filter(|counts| counts.count() > 0);
             assert_eq!(cutter.counts(slot).map(|counts| &**counts), expected);
-            assert_eq!(cutter.take_extremes(slot), recent_extremes[at]);
+            assert_eq!(cutter.take_extremes(slot), recent_extremes[index]);
             assert_eq!(
                 cutter.version(slot),
-                if recent_extremes[at].is_empty() { versions[at] } else { round }
+                if recent_extremes[index].is_empty() { versions[index] } else { round }
             );
         }
     }

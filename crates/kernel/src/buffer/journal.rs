@@ -1,25 +1,25 @@
-//! The journal of a [bank](super): a ring buffer of histogram values. Its only writer is the bank's
-//! thread, and its only reader is the *aggregator*, the thread that makes cuts.
+//! The journal of a [buffer](super): a ring of histogram values. Its only writer is the buffer's
+//! thread, and its only reader is the aggregator.
 //!
 //! Appending touches one cache line, whichever histogram the value is for. The aggregator sorts the
 //! values into buckets.
 //!
-//! The *head* is the write position, and the *tail* is the read position. The writer stores entries
+//! The head is the write position, and the tail is the read position. The writer stores entries
 //! and then the head, with release ordering, and the reader acquires the head. Likewise, the reader
 //! releases the tail, which the writer acquires before it reuses entries. So the aggregator can
 //! read between cuts, while the thread keeps writing. One word always stays free, so equal
 //! positions mean that the ring is empty.
 //!
-//! The ring begins at [`JOURNAL`], unless the cut has moved it into the bank's pool to enlarge it.
-//! The cut moves it only after draining the bank and before freeing the bank. Freeing is a
+//! The ring begins at [`JOURNAL`], unless the cut has moved it into the buffer's pool to enlarge
+//! it. The cut moves it only after draining the buffer and before freeing the buffer. Freeing is a
 //! release operation, which pairs with the next writer's acquire, so the writer and the reader
 //! always use the same ring.
 
 use super::Pool;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::layout::{
-    EMPTY_HEAD, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING, JOURNAL_TAIL,
-    POOL_UNIT,
+    EMPTY_DESCRIPTOR, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING,
+    JOURNAL_TAIL, POOL_UNIT,
 };
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
@@ -38,10 +38,11 @@ struct Ring {
 }
 
 impl Ring {
-    /// Returns the ring that `bank` uses. [`JOURNAL_RING`] is zero unless the ring is in the pool.
+    /// Returns the ring that `buffer` uses. [`JOURNAL_RING`] is zero unless the ring is in the
+    /// pool.
     #[inline]
-    fn of(bank: Cells) -> Ring {
-        match bank.load_stable(JOURNAL_RING) {
+    fn load(buffer: ArenaPtr) -> Ring {
+        match buffer.load_exclusive(JOURNAL_RING) {
             0 => Ring { start: 0, len: JOURNAL_BYTES },
             word => Ring { start: (word >> 32) as usize, len: word as u32 as usize },
         }
@@ -68,50 +69,50 @@ impl Ring {
 /// Appends a short entry. Returns `false` if the value does not fit in it, or if the head has
 /// reached the limit that [`append`] last stored at [`JOURNAL_END`].
 #[inline(always)]
-pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
-    let head = bank.read_own(JOURNAL_HEAD);
-    if head >= bank.read_own(JOURNAL_END) || value >> (u64::BITS - SLOT_BITS) != 0 {
+pub(crate) fn try_append(buffer: ArenaPtr, slot: usize, value: u64) -> bool {
+    let head = buffer.load_unsync(JOURNAL_HEAD);
+    if head >= buffer.load_unsync(JOURNAL_END) || value >> (u64::BITS - SLOT_BITS) != 0 {
         return false;
     }
     // Prefetch the next cache line. The aggregator accessed that line last, so the line is not in
     // this CPU's cache.
-    bank.prefetch_for_write::<{ JOURNAL + 64 }>(head as usize);
-    bank.store(JOURNAL + head as usize, value << SLOT_BITS | slot as u64);
-    bank.word(JOURNAL_HEAD).store(head + 8, order(Site::JournalHead, Ordering::Release));
+    buffer.prefetch_for_write::<{ JOURNAL + 64 }>(head as usize);
+    buffer.store(JOURNAL + head as usize, value << SLOT_BITS | slot as u64);
+    buffer.word(JOURNAL_HEAD).store(head + 8, order(Site::JournalHead, Ordering::Release));
     true
 }
 
 /// Appends `value` with the weight `n`, as a short or a long entry. Returns `false` if the ring is
 /// full.
-pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
+pub(crate) fn append(buffer: ArenaPtr, slot: usize, value: u64, n: u64) -> bool {
     let is_short = n == 1 && value >> (u64::BITS - SLOT_BITS) == 0;
     let short = [value << SLOT_BITS | slot as u64];
     let long = [LONG | slot as u64, value, n];
     let words: &[u64] = if is_short { &short } else { &long };
-    let tail = bank.word(JOURNAL_TAIL).load(order(Site::JournalTail, Ordering::Acquire)) as usize;
-    let ring = Ring::of(bank);
-    let mut head = ring.wrap(bank.load(JOURNAL_HEAD) as usize);
+    let tail = buffer.word(JOURNAL_TAIL).load(order(Site::JournalTail, Ordering::Acquire)) as usize;
+    let ring = Ring::load(buffer);
+    let mut head = ring.wrap(buffer.load(JOURNAL_HEAD) as usize);
     let free = ring.len - 8 - ring.distance(tail, head);
     let Some(free_after) = free.checked_sub(8 * words.len()) else { return false };
     for &word in words {
-        bank.store(JOURNAL + head, word);
+        buffer.store(JOURNAL + head, word);
         head = ring.wrap(head + 8);
     }
     // Let `try_append` fill the free space, up to the point where the ring wraps around.
-    bank.store(JOURNAL_END, (head + free_after).min(ring.end()) as u64);
-    bank.word(JOURNAL_HEAD).store(head as u64, order(Site::JournalHead, Ordering::Release));
+    buffer.store(JOURNAL_END, (head + free_after).min(ring.end()) as u64);
+    buffer.word(JOURNAL_HEAD).store(head as u64, order(Site::JournalHead, Ordering::Release));
     true
 }
 
 /// Calls `each` with the slot, value and weight of every new entry, and frees the entries. Returns
 /// their size in bytes.
 #[inline]
-pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize {
-    let head = bank.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
-    let ring = Ring::of(bank);
-    let tail = bank.load(JOURNAL_TAIL) as usize;
+pub(crate) fn read(buffer: ArenaPtr, mut each: impl FnMut(usize, u64, u64)) -> usize {
+    let head = buffer.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
+    let ring = Ring::load(buffer);
+    let tail = buffer.load(JOURNAL_TAIL) as usize;
     let bytes = ring.distance(tail, ring.wrap(head as usize));
-    let word = |position: usize| bank.load_stable(JOURNAL + ring.wrap(position));
+    let word = |position: usize| buffer.load_exclusive(JOURNAL + ring.wrap(position));
     let mut position = tail;
     while position < tail + bytes {
         let first = word(position);
@@ -125,34 +126,35 @@ pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize 
         }
     }
     let tail = ring.wrap(position) as u64;
-    bank.word(JOURNAL_TAIL).store(tail, order(Site::JournalTail, Ordering::Release));
+    buffer.word(JOURNAL_TAIL).store(tail, order(Site::JournalTail, Ordering::Release));
     bytes
 }
 
 /// Rewinds a journal, so that a thread with few values keeps using the same pages. All entries must
 /// have been read, and no thread may be writing the journal.
-pub(crate) fn rewind(bank: Cells) {
-    let start = Ring::of(bank).start as u64;
+pub(crate) fn rewind(buffer: ArenaPtr) {
+    let start = Ring::load(buffer).start as u64;
     for word in [JOURNAL_HEAD, JOURNAL_END, JOURNAL_TAIL] {
-        bank.store(word, start);
+        buffer.store(word, start);
     }
 }
 
 /// Returns the size of the journal in bytes.
-pub(crate) fn capacity(bank: Cells) -> usize {
-    Ring::of(bank).len
+pub(crate) fn capacity(buffer: ArenaPtr) -> usize {
+    Ring::load(buffer).len
 }
 
-/// Returns the bytes of the bank's pool that the journal occupies.
-pub(crate) fn bytes_in_pool(bank: Cells) -> usize {
-    Some(capacity(bank)).filter(|len| *len > JOURNAL_BYTES).unwrap_or(0)
+/// Returns the bytes of the buffer's pool that the journal occupies.
+pub(crate) fn bytes_in_pool(buffer: ArenaPtr) -> usize {
+    let capacity = capacity(buffer);
+    if capacity > JOURNAL_BYTES { capacity } else { 0 }
 }
 
-/// Empties a pool and its bank's journal, and gives the journal a capacity of `bytes`.
+/// Empties a pool and its buffer's journal, and gives the journal a capacity of `bytes`.
 ///
 /// The capacity is at least [`JOURNAL_BYTES`]. A larger ring is allocated from the pool, and takes
 /// at most half of the pool. All entries must have been read, and no thread may be writing the
-/// bank.
+/// buffer.
 pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
     pool.clear();
     let plan = pool.arena.plan;
@@ -161,19 +163,18 @@ pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
     let can_grow = len > JOURNAL_BYTES
         && plan.has_journal
         && plan.pool_start() > JOURNAL
-        && pool.arena.open_pool(2 * len);
-    match can_grow.then(|| pool.allocate(len)).flatten() {
-        Some(link) => {
-            let start = EMPTY_HEAD as u64 + link - JOURNAL as u64;
-            pool.bank.store(JOURNAL_RING, start << 32 | len as u64);
-        }
-        None => _ = pool.bank.take(JOURNAL_RING),
+        && pool.arena.commit_pool(2 * len);
+    if can_grow && let Some(link) = pool.allocate(len) {
+        let start = EMPTY_DESCRIPTOR as u64 + link - JOURNAL as u64;
+        pool.buffer.store(JOURNAL_RING, start << 32 | len as u64);
+    } else {
+        pool.buffer.take(JOURNAL_RING);
     }
-    rewind(pool.bank);
+    rewind(pool.buffer);
 }
 
 /// Returns the position of the tail, in bytes from [`JOURNAL`]. Once all entries have been read,
 /// the tail equals the head, so the result is how far the writer has got in its current lap.
-pub(crate) fn tail_position(bank: Cells) -> usize {
-    bank.load(JOURNAL_TAIL) as usize
+pub(crate) fn tail_position(buffer: ArenaPtr) -> usize {
+    buffer.load(JOURNAL_TAIL) as usize
 }

@@ -1,36 +1,39 @@
-//! Tests of the structures in a [bank](crate::bank): the journal of histogram values, the scalars,
-//! and the pool of buckets and exemplars. Each test creates its own arena.
+//! Tests of the structures in a [buffer](crate::buffer): the journal of histogram values, the
+//! scalars, and the pool of buckets and exemplars. Each test creates its own arena.
 
 use super::Random;
-use crate::bank::exemplars::{self, Traced, magnitude};
-use crate::bank::{Pool, ReadMode, buckets, journal, scalars};
+use crate::buffer::exemplars::{self, Traced, magnitude};
+use crate::buffer::{Pool, ReadMode, buckets, journal, scalars};
 use crate::histogram::{Counts, Shape};
 use crate::limits::MAX_HISTOGRAMS;
-use crate::storage::Cells;
+use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    Extent, HEAD_BYTES, JOURNAL_BYTES, JOURNAL_HEAD, JOURNAL_TAIL, POOL_UNIT,
+    DESCRIPTOR_BYTES, JOURNAL_BYTES, JOURNAL_HEAD, JOURNAL_TAIL, POOL_UNIT, SlotCounts,
 };
 
-/// A bank with 256 scalars, 8 histograms and `bytes` of pool.
+/// A buffer with 256 scalars, 8 histograms and `bytes` of pool.
 fn pool(bytes: usize) -> Pool<'static> {
-    let columns = Extent::default();
-    let plan = Plan { capacity: Extent::SMALL, columns, pool_bytes: 1 << 20, has_journal: true };
+    let columns = SlotCounts::default();
+    let plan =
+        Plan { capacity: SlotCounts::SMALL, columns, pool_bytes: 1 << 20, has_journal: true };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
-    assert!(arena.open_slots(Extent { scalars: 256, histograms: 8 }) && arena.open_pool(bytes));
-    Pool { arena, bank: arena.banks[1] }
+    assert!(
+        arena.commit_slots(SlotCounts { scalars: 256, histograms: 8 }) && arena.commit_pool(bytes)
+    );
+    Pool { arena, buffer: arena.buffers[1] }
 }
 
 /// Reads the journal. Returns its entries, as slot, value and weight, and their size in bytes.
-fn entries(bank: Cells) -> (Vec<(usize, u64, u64)>, usize) {
+fn entries(buffer: ArenaPtr) -> (Vec<(usize, u64, u64)>, usize) {
     let mut entries = Vec::new();
-    let bytes = journal::read(bank, |slot, value, n| entries.push((slot, value, n)));
+    let bytes = journal::read(buffer, |slot, value, n| entries.push((slot, value, n)));
     (entries, bytes)
 }
 
 #[test]
 fn journal_entries_wrap_around_at_any_word() {
-    let (bank, max_short_value) = (pool(0).bank, (1 << 44) - 1);
+    let (buffer, max_short_value) = (pool(0).buffer, (1 << 44) - 1);
     // A short entry takes one word and holds a value of up to 44 bits with a weight of 1. Any other
     // entry takes three words, so these five take 88 bytes.
     let written = [
@@ -41,51 +44,54 @@ fn journal_entries_wrap_around_at_any_word() {
         (1, !0, !0),
     ];
     for start in (JOURNAL_BYTES - 96..JOURNAL_BYTES).step_by(8) {
-        journal::rewind(bank);
-        assert_eq!(journal::tail_position(bank), 0);
-        bank.store(JOURNAL_HEAD, start as u64);
-        bank.store(JOURNAL_TAIL, start as u64);
+        journal::rewind(buffer);
+        assert_eq!(journal::tail_position(buffer), 0);
+        buffer.store(JOURNAL_HEAD, start as u64);
+        buffer.store(JOURNAL_TAIL, start as u64);
         for (slot, value, n) in written {
-            let is_appended = n == 1 && journal::try_append(bank, slot, value);
-            assert!(is_appended || journal::append(bank, slot, value, n));
+            let is_appended = n == 1 && journal::try_append(buffer, slot, value);
+            assert!(is_appended || journal::append(buffer, slot, value, n));
         }
-        assert_eq!(entries(bank), (written.to_vec(), 88));
-        assert_eq!(journal::tail_position(bank), (start + 88) % JOURNAL_BYTES);
-        assert_eq!(entries(bank), (vec![], 0));
+        assert_eq!(entries(buffer), (written.to_vec(), 88));
+        assert_eq!(journal::tail_position(buffer), (start + 88) % JOURNAL_BYTES);
+        assert_eq!(entries(buffer), (vec![], 0));
     }
 }
 
 #[test]
 fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
-    let columns = Extent::default();
-    let plan = Plan { capacity: Extent::SMALL, columns, pool_bytes: 8 << 20, has_journal: true };
+    let columns = SlotCounts::default();
+    let plan =
+        Plan { capacity: SlotCounts::SMALL, columns, pool_bytes: 8 << 20, has_journal: true };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
-    assert!(arena.open_slots(Extent { scalars: 0, histograms: 8 }));
-    let pool = Pool { arena, bank: arena.banks[0] };
+    assert!(arena.commit_slots(SlotCounts { scalars: 0, histograms: 8 }));
+    let pool = Pool { arena, buffer: arena.buffers[0] };
     let mut value = 0;
     // The capacity is at least `JOURNAL_BYTES`, and at most half of the pool.
-    for (wanted, capacity) in [(600 << 10, 600 << 10), (0, JOURNAL_BYTES), (usize::MAX, 4 << 20)] {
-        journal::reset(pool, wanted);
-        assert_eq!(journal::capacity(pool.bank), capacity);
-        assert_eq!(journal::bytes_in_pool(pool.bank), pool.used_bytes());
+    for (requested_bytes, capacity) in
+        [(600 << 10, 600 << 10), (0, JOURNAL_BYTES), (usize::MAX, 4 << 20)]
+    {
+        journal::reset(pool, requested_bytes);
+        assert_eq!(journal::capacity(pool.buffer), capacity);
+        assert_eq!(journal::bytes_in_pool(pool.buffer), pool.used_bytes());
         // The first round advances the journal's head and tail, so that later rounds wrap around.
         for limit in [1_000, usize::MAX, usize::MAX] {
             let mut queue = Vec::new();
             while queue.len() < limit {
                 value += 1;
                 let (slot, n) = (value as usize % 8, if value % 7 == 0 { 3 } else { 1 });
-                let is_appended = n == 1 && journal::try_append(pool.bank, slot, value)
-                    || journal::append(pool.bank, slot, value, n);
+                let is_appended = n == 1 && journal::try_append(pool.buffer, slot, value)
+                    || journal::append(pool.buffer, slot, value, n);
                 if !is_appended {
                     break;
                 }
                 queue.push((slot, value, n));
             }
             // Allocate buckets from the same pool. They must not overwrite the journal's entries.
-            assert!(arena.open_pool(64 << 10) && buckets::record(pool, 1, Shape::COMMON, 900, 1));
-            let (found, bytes) = entries(pool.bank);
+            assert!(arena.commit_pool(64 << 10) && buckets::record(pool, 1, Shape::COMMON, 900, 1));
+            let (found, bytes) = entries(pool.buffer);
             assert!(found == queue);
-            // A full journal has no room for an entry of 24 bytes, the longest kind.
+            // A full journal has no space for an entry of 24 bytes, the longest kind.
             assert!(queue.len() == limit || (capacity - 24..capacity).contains(&bytes));
         }
     }
@@ -93,53 +99,53 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
 
 #[test]
 fn the_fast_path_appends_values_of_up_to_44_bits() {
-    let (bank, max) = (pool(0).bank, (1 << 44) - 1);
+    let (buffer, max) = (pool(0).buffer, (1 << 44) - 1);
     // The fast path works only after `append` has set the position up to which it may write.
-    assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, 1, 0, 1));
-    assert!(journal::try_append(bank, 2, max) && !journal::try_append(bank, 3, max + 1));
-    assert_eq!(entries(bank), (vec![(1, 0, 1), (2, max, 1)], 16));
+    assert!(!journal::try_append(buffer, 1, 0) && journal::append(buffer, 1, 0, 1));
+    assert!(journal::try_append(buffer, 2, max) && !journal::try_append(buffer, 3, max + 1));
+    assert_eq!(entries(buffer), (vec![(1, 0, 1), (2, max, 1)], 16));
 }
 
 #[test]
 fn a_full_journal_keeps_one_word_free() {
-    let bank = pool(0).bank;
+    let buffer = pool(0).buffer;
     // In each case the tail is five words ahead of the head, so four short entries fit.
     for (head, tail) in [(64, 104), (JOURNAL_BYTES - 40, 0), (JOURNAL_BYTES - 24, 16)] {
-        bank.store(JOURNAL_HEAD, head as u64);
-        bank.store(JOURNAL_TAIL, tail as u64);
-        assert!(journal::append(bank, 1, 1, 1));
-        assert!(journal::try_append(bank, 1, 2) && journal::try_append(bank, 1, 3));
+        buffer.store(JOURNAL_HEAD, head as u64);
+        buffer.store(JOURNAL_TAIL, tail as u64);
+        assert!(journal::append(buffer, 1, 1, 1));
+        assert!(journal::try_append(buffer, 1, 2) && journal::try_append(buffer, 1, 3));
         // A weight of 2 needs a long entry of three words.
-        assert!(!journal::append(bank, 1, 4, 2));
-        assert!(journal::try_append(bank, 1, 4) || journal::append(bank, 1, 4, 1));
-        assert!(!journal::try_append(bank, 1, 5) && !journal::append(bank, 1, 5, 1));
+        assert!(!journal::append(buffer, 1, 4, 2));
+        assert!(journal::try_append(buffer, 1, 4) || journal::append(buffer, 1, 4, 1));
+        assert!(!journal::try_append(buffer, 1, 5) && !journal::append(buffer, 1, 5, 1));
         // Read only the entries that this case has written.
-        bank.store(JOURNAL_TAIL, head as u64);
-        assert_eq!(entries(bank).0, [1, 2, 3, 4].map(|value| (1, value, 1)));
+        buffer.store(JOURNAL_TAIL, head as u64);
+        assert_eq!(entries(buffer).0, [1, 2, 3, 4].map(|value| (1, value, 1)));
     }
 }
 
 #[test]
 fn only_marked_lines_of_scalars_are_read() {
-    let bank = pool(0).bank;
+    let buffer = pool(0).buffer;
     let read = |read_mode| {
         let mut lines = Vec::new();
-        scalars::for_each_marked(bank, 256, read_mode, |first| {
-            lines.push((first, scalars::read_line(bank, first, read_mode)));
+        scalars::for_each_marked(buffer, 256, read_mode, |first| {
+            lines.push((first, scalars::read_line(buffer, first, read_mode)));
         });
         lines
     };
-    scalars::add(bank, 1, u64::MAX);
-    scalars::add(bank, 1, 3);
-    scalars::set_mark(bank, 60);
-    scalars::add_shared(bank, 255, 4);
-    scalars::add_shared(bank, 255, 5);
+    scalars::add(buffer, 1, u64::MAX);
+    scalars::add(buffer, 1, 3);
+    scalars::set_mark(buffer, 60);
+    scalars::add_shared(buffer, 255, 4);
+    scalars::add_shared(buffer, 255, 5);
     // Each line has eight slots and is identified by the first. The sum in slot 1 wraps to 2.
     let lines = [(0, [0, 2, 0, 0, 0, 0, 0, 0]), (56, [0; 8]), (248, [0, 0, 0, 0, 0, 0, 0, 9])];
     assert_eq!(read(ReadMode::Peek), lines);
     assert_eq!(read(ReadMode::Drain), lines);
     assert_eq!(read(ReadMode::Peek), []);
-    scalars::set_mark(bank, 1);
+    scalars::set_mark(buffer, 1);
     assert_eq!(read(ReadMode::Drain), [(0, [0; 8])]);
 }
 
@@ -187,7 +193,7 @@ fn dense_buckets_match_reference_counts_at_each_precision() {
 fn the_fast_path_accepts_the_values_of_existing_blocks() {
     let (pool, shape) = (pool(1 << 16), Shape::COMMON);
     let try_record = |slot, value, n| {
-        buckets::try_record(pool.bank, buckets::own_head(pool.bank, slot), value, n)
+        buckets::try_record(pool.buffer, buckets::local_descriptor(pool.buffer, slot), value, n)
     };
     let expected = |values: &[u64]| {
         let mut counts = Counts::new(shape);
@@ -241,10 +247,10 @@ fn a_cleared_pool_is_empty() {
 }
 
 #[test]
-fn a_bank_keeps_the_last_exemplar_of_each_magnitude() {
+fn a_buffer_keeps_the_last_exemplar_of_each_magnitude() {
     assert_eq!([0, 1, 2, 3, 4, u64::MAX].map(magnitude), [0, 0, 1, 1, 2, 63]);
-    // The pool has room for two histograms and three exemplars.
-    let pool = pool(2 * HEAD_BYTES + 3 * POOL_UNIT);
+    // The pool has space for two histograms and three exemplars.
+    let pool = pool(2 * DESCRIPTOR_BYTES + 3 * POOL_UNIT);
     let traced = |value| Traced { value, trace: [value + 1, value + 2], span: value + 3 };
     let drain = || {
         let mut found = Vec::new();

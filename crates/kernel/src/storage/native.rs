@@ -1,10 +1,7 @@
-//! [`Cells`], a pointer into an arena, for targets that can reserve address space.
+//! [`ArenaPtr`], a pointer into an arena, for targets that can reserve address space.
 //!
-//! An [arena](super::arena) is a reservation of address space that holds two buffers, called
-//! *banks*. Reserved memory is *closed*: it cannot be accessed until it is *opened*.
-//!
-//! A *gate* is a word in a bank's [header](super::layout), and is open or closed in a different
-//! sense: an open gate lets updates take the fast path.
+//! An [arena](super::arena) is a reservation of address space that holds two buffers. Its memory
+//! cannot be accessed until it is committed.
 
 use super::layout::GAUGES;
 use crate::platform::memory;
@@ -15,20 +12,20 @@ use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 ///
-/// The crate keeps this invariant: every offset that is accessed is aligned and lies in open
-/// memory. Such an offset refers to a header word, to part of an allocation from the bank's pool,
-/// or to the cell of a slot that was bounds-checked against a gate or the arena's number of open
-/// slots. Arenas are never unmapped.
+/// The crate keeps this invariant: every offset that is accessed is aligned and lies in committed
+/// memory. Such an offset refers to a header word, to part of an allocation from the buffer's pool,
+/// or to the cell of a slot that was bounds-checked against a gate or the arena's number of
+/// committed slots. Arenas are never unmapped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(transparent)]
-pub(crate) struct Cells(NonNull<u8>);
+pub(crate) struct ArenaPtr(NonNull<u8>);
 
 // SAFETY: the memory is never unmapped, and all shared access is atomic.
-unsafe impl Send for Cells {}
+unsafe impl Send for ArenaPtr {}
 // SAFETY: as above.
-unsafe impl Sync for Cells {}
+unsafe impl Sync for ArenaPtr {}
 
-/// The header of the bank that [`Cells::placeholder`] returns.
+/// The header of the buffer that [`ArenaPtr::placeholder`] returns.
 static PLACEHOLDER: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
 /// Returns `value`, and hints to the compiler that the calling branch is unlikely.
@@ -39,16 +36,16 @@ fn cold<T>(value: T) -> T {
     value
 }
 
-impl Cells {
-    /// Returns a placeholder bank, which consists only of a header whose gates never open.
-    pub(crate) const fn placeholder() -> Cells {
+impl ArenaPtr {
+    /// Returns a placeholder buffer, which consists only of a header whose gates never open.
+    pub(crate) const fn placeholder() -> ArenaPtr {
         // SAFETY: the address of a static is not null.
-        Cells(unsafe { NonNull::new_unchecked((&raw const PLACEHOLDER).cast_mut().cast()) })
+        ArenaPtr(unsafe { NonNull::new_unchecked((&raw const PLACEHOLDER).cast_mut().cast()) })
     }
 
-    /// Reserves address space, which must be opened before it is accessed.
-    pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
-        memory::reserve(bytes).map(Cells)
+    /// Reserves address space, which must be committed before it is accessed.
+    pub(crate) fn reserve(bytes: usize) -> Option<ArenaPtr> {
+        memory::reserve(bytes).map(ArenaPtr)
     }
 
     /// Ends a reservation of `bytes` that nothing uses.
@@ -57,9 +54,10 @@ impl Cells {
         unsafe { memory::unreserve(self.0, bytes) };
     }
 
-    /// Moves `value` to the start of a reservation, which must be open. The value is never dropped.
+    /// Moves `value` to the start of a reservation, which must be committed. The value is never
+    /// dropped.
     pub(crate) fn place<T>(self, value: T) -> &'static mut T {
-        // SAFETY: the caller has opened enough page-aligned bytes that nothing else uses.
+        // SAFETY: the caller has committed enough page-aligned bytes that nothing else uses.
         unsafe {
             self.0.cast().write(value);
             self.0.cast().as_mut()
@@ -69,16 +67,16 @@ impl Cells {
     /// Returns `len` words at `offset`, which only one thread at a time may use. They take no
     /// memory until they are written.
     pub(crate) fn scratch(self, offset: usize, len: usize) -> &'static [Cell<u64>] {
-        // SAFETY: the caller has opened enough aligned bytes that nothing else uses, and stops
+        // SAFETY: the caller has committed enough aligned bytes that nothing else uses, and stops
         // using them before it ends the reservation.
         unsafe { NonNull::slice_from_raw_parts(self.0.add(offset).cast(), len).as_ref() }
     }
 
     /// Returns the position that lies `offset` bytes after this one.
     #[inline(always)]
-    pub(crate) fn at(self, offset: usize) -> Cells {
+    pub(crate) fn byte_add(self, offset: usize) -> ArenaPtr {
         // SAFETY: within the reservation, by the type's invariant.
-        Cells(unsafe { self.0.add(offset) })
+        ArenaPtr(unsafe { self.0.add(offset) })
     }
 
     #[inline(always)]
@@ -89,10 +87,10 @@ impl Cells {
     }
 
     /// Reads a word non-atomically, so that the compiler can fold the load into another
-    /// instruction. The word must belong to a bank that the calling thread has entered, and no
+    /// instruction. The word must belong to a buffer that the calling thread has entered, and no
     /// other thread may write it meanwhile.
     #[inline(always)]
-    pub(crate) fn read_own(self, offset: usize) -> u64 {
+    pub(crate) fn load_unsync(self, offset: usize) -> u64 {
         // SAFETY: the type's invariant, and there is no concurrent write.
         unsafe { self.0.add(offset).cast().read() }
     }
@@ -105,10 +103,10 @@ impl Cells {
         // SAFETY: an aligned load of a header word, which is atomic on this architecture.
         unsafe {
             std::arch::asm!(
-                "cmp {value}, qword ptr [{bank} + {gate}]",
+                "cmp {value}, qword ptr [{buffer} + {gate}]",
                 "jae {closed}",
                 value = in(reg) value,
-                bank = in(reg) self.0.as_ptr(),
+                buffer = in(reg) self.0.as_ptr(),
                 gate = const GATE,
                 closed = label { return cold(false) },
                 options(nostack, readonly),
@@ -118,16 +116,16 @@ impl Cells {
     }
 
     /// Adds to word `index` of the array at offset `ARRAY`, which no other thread is writing.
-    /// Unlike [`Cells::bump`], this is one instruction at every level of optimization.
+    /// Unlike [`ArenaPtr::add_exclusive`], this is one instruction at every level of optimization.
     #[cfg(all(target_arch = "x86_64", not(miri)))]
     #[inline(always)]
-    pub(crate) fn bump_in_one_instruction<const ARRAY: usize>(self, index: usize, n: u64) {
+    pub(crate) fn add_in_one_instruction<const ARRAY: usize>(self, index: usize, n: u64) {
         // SAFETY: the type's invariant. An aligned load and an aligned store are each atomic on
         // this architecture.
         unsafe {
             std::arch::asm!(
-                "add qword ptr [{bank} + 8 * {index} + {array}], {n}",
-                bank = in(reg) self.0.as_ptr(),
+                "add qword ptr [{buffer} + 8 * {index} + {array}], {n}",
+                buffer = in(reg) self.0.as_ptr(),
                 index = in(reg) index,
                 array = const ARRAY,
                 n = in(reg) n,
@@ -137,16 +135,16 @@ impl Cells {
     }
 
     /// Whether the gate at offset `GATE` is above zero. Uses assembly for the same reason as
-    /// [`Cells::gate_admits`].
+    /// [`ArenaPtr::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn is_gate_open<const GATE: usize>(self) -> bool {
         // SAFETY: as in `gate_admits`.
         unsafe {
             std::arch::asm!(
-                "cmp qword ptr [{bank} + {gate}], 0",
+                "cmp qword ptr [{buffer} + {gate}], 0",
                 "je {closed}",
-                bank = in(reg) self.0.as_ptr(),
+                buffer = in(reg) self.0.as_ptr(),
                 gate = const GATE,
                 closed = label { return cold(false) },
                 options(nostack, readonly),
@@ -155,17 +153,17 @@ impl Cells {
         true
     }
 
-    /// Whether the bank's state is zero. Uses assembly for the same reason as
-    /// [`Cells::gate_admits`].
+    /// Whether the buffer's state is zero. Uses assembly for the same reason as
+    /// [`ArenaPtr::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn is_idle(self) -> bool {
         // SAFETY: as in `gate_admits`.
         unsafe {
             std::arch::asm!(
-                "cmp qword ptr [{bank} + {state}], 0",
+                "cmp qword ptr [{buffer} + {state}], 0",
                 "jne {busy}",
-                bank = in(reg) self.0.as_ptr(),
+                buffer = in(reg) self.0.as_ptr(),
                 state = const super::layout::STATE,
                 busy = label { return cold(false) },
                 options(nostack, readonly),
@@ -174,21 +172,21 @@ impl Cells {
         true
     }
 
-    /// Returns the *narrow* (32-bit) count at `offset`.
+    /// Returns the 32-bit count at `offset`.
     #[inline(always)]
-    fn narrow(self, offset: usize) -> &'static AtomicU32 {
+    fn atomic_u32(self, offset: usize) -> &'static AtomicU32 {
         debug_assert!(offset.is_multiple_of(4));
         // SAFETY: follows from the type's invariant; a 32-bit count needs only half the alignment
         // of a word.
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. If the count has
-    /// reached 2³¹, this changes nothing and returns `false`, so the count never wraps.
+    /// Like [`ArenaPtr::add_exclusive`], for a count of 32 bits and an `n` of at most 2³¹. If the
+    /// count has reached 2³¹, this changes nothing and returns `false`, so the count never wraps.
     #[inline(always)]
-    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
-        let count = self.narrow(offset);
-        // SAFETY: as in `read_own`.
+    pub(crate) fn try_add_u32(self, offset: usize, n: u32) -> bool {
+        let count = self.atomic_u32(offset);
+        // SAFETY: as in `load_unsync`.
         let has_capacity = unsafe { count.as_ptr().read() } < 1 << 31;
         if has_capacity {
             count.store(count.load(Ordering::Relaxed).wrapping_add(n), Ordering::Relaxed);
@@ -196,16 +194,16 @@ impl Cells {
         has_capacity
     }
 
-    /// Like [`Cells::load`], for a count of 32 bits.
-    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
-        self.narrow(offset).load(Ordering::Relaxed).into()
+    /// Like [`ArenaPtr::load`], for a count of 32 bits.
+    pub(crate) fn load_u32(self, offset: usize) -> u64 {
+        self.atomic_u32(offset).load(Ordering::Relaxed).into()
     }
 
-    /// Like [`Cells::take`], for a count of 32 bits.
-    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
-        let count = self.load_narrow(offset);
+    /// Like [`ArenaPtr::take`], for a count of 32 bits.
+    pub(crate) fn take_u32(self, offset: usize) -> u64 {
+        let count = self.load_u32(offset);
         if count != 0 {
-            self.narrow(offset).store(0, Ordering::Relaxed);
+            self.atomic_u32(offset).store(0, Ordering::Relaxed);
         }
         count
     }
@@ -218,8 +216,8 @@ impl Cells {
         // implement it skip it.
         unsafe {
             std::arch::asm!(
-                "prefetchw [{bank} + {offset} + {start}]",
-                bank = in(reg) self.0.as_ptr(),
+                "prefetchw [{buffer} + {offset} + {start}]",
+                buffer = in(reg) self.0.as_ptr(),
                 offset = in(reg) offset,
                 start = const START,
                 options(nostack, readonly, preserves_flags),
@@ -236,21 +234,21 @@ impl Cells {
         unsafe { self.0.add(offset).cast::<AtomicU8>().as_ref() }.store(1, Ordering::Relaxed);
     }
 
-    /// Stores the address of the gauges in a bank's header. An update reads the header anyway, so
+    /// Stores the address of the gauges in a buffer's header. An update reads the header anyway, so
     /// it can find the gauges without touching another cache line.
-    pub(crate) fn set_gauges(self, gauges: Cells) {
+    pub(crate) fn set_gauges(self, gauges: ArenaPtr) {
         self.store(GAUGES, gauges.0.as_ptr().expose_provenance() as u64);
     }
 
-    /// Returns the address that [`Cells::set_gauges`] stored before the gauge gate opened.
+    /// Returns the address that [`ArenaPtr::set_gauges`] stored before the gauge gate opened.
     #[inline(always)]
-    pub(crate) fn gauges(self) -> Cells {
-        let pointer = std::ptr::with_exposed_provenance_mut(self.read_own(GAUGES) as usize);
-        // SAFETY: `set_gauges` took the address from a `Cells`, so it is not null.
-        Cells(unsafe { NonNull::new_unchecked(pointer) })
+    pub(crate) fn gauges(self) -> ArenaPtr {
+        let pointer = std::ptr::with_exposed_provenance_mut(self.load_unsync(GAUGES) as usize);
+        // SAFETY: `set_gauges` took the address from an `ArenaPtr`, so it is not null.
+        ArenaPtr(unsafe { NonNull::new_unchecked(pointer) })
     }
 
-    /// Makes the pages of an open range resident without changing them.
+    /// Makes the pages of an committed range resident without changing them.
     pub(crate) fn prefault(self, range: Range<usize>) {
         // Touches one word in every 4 KiB, the smallest page size, and also the last word, in case
         // the range does not begin at a page boundary. Exchanging zero for zero counts as a write,
@@ -264,10 +262,10 @@ impl Cells {
     // For the remaining methods, the caller must ensure that `self` is page-aligned and that the
     // range lies within its reservation. "See above" refers to this requirement.
 
-    /// Opens a range. Returns `false` if the system has no memory.
-    pub(crate) fn open(self, range: Range<usize>) -> bool {
+    /// Commits a range. Returns `false` if the system has no memory.
+    pub(crate) fn commit(self, range: Range<usize>) -> bool {
         // SAFETY: see above.
-        range.is_empty() || unsafe { memory::open(self.0, range) }
+        range.is_empty() || unsafe { memory::commit(self.0, range) }
     }
 
     /// Releases the memory of a range to the system. Its content must no longer be needed.
@@ -282,9 +280,9 @@ impl Cells {
         unsafe { memory::exclude_from_forks(self.0, bytes) };
     }
 
-    /// Closes and zeroes the first `bytes` bytes, in a forked child that has one thread.
+    /// Decommits and zeroes the first `bytes` bytes, in a forked child that has one thread.
     pub(crate) fn reset(self, bytes: usize) {
-        // SAFETY: see above. The caller opens the range again.
+        // SAFETY: see above. The caller commits the range again.
         unsafe { memory::reset(self.0, bytes) };
     }
 }
