@@ -1,10 +1,9 @@
-//! Bucket bounds that are computed at run time.
+//! Bucket bounds that other processes have sent.
 
 use super::{Buckets, Unit};
 use crate::definition::check_bounds;
 use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
 use crate::logging::{Level, log_message};
-use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 use std::sync::Once;
 use tachometer_support::sync::Mutex;
@@ -45,22 +44,6 @@ impl ReceivedBounds {
     pub(crate) fn buckets(self) -> Buckets {
         let lists = RECEIVED.lock();
         Buckets::Fixed(lists[usize::from(self.0.get()) - 1])
-    }
-}
-
-impl Buckets {
-    /// Returns [`Buckets::Fixed`] with a copy of `bounds`, for bounds that are computed at run
-    /// time.
-    ///
-    /// Each distinct list is stored once and never freed.
-    pub fn computed(bounds: &[f64]) -> Buckets {
-        static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
-        let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
-        // Hold the process-wide setup lock while `LISTS` is locked. `fork` waits for the setup
-        // lock, so a child process never inherits `LISTS` in a locked state.
-        let _setup = tachometer_kernel::locks::setup();
-        let mut lists = LISTS.lock();
-        Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
     }
 }
 

@@ -5,90 +5,17 @@
 //! (<https://prometheus.io/docs/concepts/data_model/>,
 //! <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 
-use super::durations::DurationScale;
+pub use crate::kind::{Kind, add_scalars, is_counter, is_cumulative, is_gauge, is_histogram};
+pub use crate::unit::{UNITS, Unit};
+
 use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::names::check_metric_name;
+use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
+use std::collections::BTreeMap;
 use std::fmt;
 use tachometer_kernel::histogram::Shape;
-
-/// The type of a metric.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Kind {
-    /// A count that only increases.
-    Counter,
-    /// A count that threads add to and subtract from. Exported as a gauge.
-    UpDownCounter,
-    /// A value that is set.
-    Gauge,
-    /// A distribution of values.
-    Histogram,
-    /// Labels about the program itself, with the value 1. Exported as a gauge where a format has no
-    /// such type.
-    Info,
-    /// The current state out of a fixed set, with one series per state. Exported as a gauge where
-    /// a format has no such type.
-    StateSet,
-    /// A total of `f64` values that only increases.
-    FloatCounter,
-    /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at
-    /// explicit bounds.
-    FloatHistogram,
-    /// The quantiles of a summary, with one series for each. The summary's count and sum are
-    /// separate metrics: the counter `NAME_count` and the gauge `NAME_sum`.
-    Summary,
-}
-
-impl Kind {
-    /// Returns the name of the type, as used in error messages.
-    pub fn name(self) -> &'static str {
-        match self {
-            Kind::Counter => "counter",
-            Kind::UpDownCounter => "up-down counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram => "histogram",
-            Kind::Info => "info metric",
-            Kind::StateSet => "state set",
-            Kind::FloatCounter => "float counter",
-            Kind::FloatHistogram => "float histogram",
-            Kind::Summary => "summary",
-        }
-    }
-}
-
-/// Returns `true` for a gauge, and for the kinds that snapshots store as gauges.
-#[inline]
-pub fn is_gauge(kind: Kind) -> bool {
-    matches!(kind, Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary)
-}
-
-/// Returns `true` for a counter of integers or of floats.
-#[inline]
-pub fn is_counter(kind: Kind) -> bool {
-    matches!(kind, Kind::Counter | Kind::FloatCounter)
-}
-
-/// Returns `true` if the values of `kind` are in a snapshot's histogram columns.
-#[inline]
-pub fn is_histogram(kind: Kind) -> bool {
-    matches!(kind, Kind::Histogram | Kind::FloatHistogram)
-}
-
-/// Returns `true` for counters and histograms, whose value is the total of all updates so far.
-#[inline]
-pub fn is_cumulative(kind: Kind) -> bool {
-    is_counter(kind) || is_histogram(kind)
-}
-
-/// Adds two values of `kind`, each given as the `u64` that a snapshot stores.
-#[inline]
-pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
-    match kind {
-        Kind::FloatCounter => (f64::from_bits(left) + f64::from_bits(right)).to_bits(),
-        _ => left.wrapping_add(right),
-    }
-}
+use tachometer_support::sync::Mutex;
 
 /// A float histogram's HDR buckets store values in billionths of its unit. If one of its bounds
 /// exceeds this value, the buckets store whole units instead, because billionths would soon
@@ -122,53 +49,6 @@ pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition
 /// Returns `true` if `definition` holds the quantiles of a summary; see [`Kind::Summary`].
 pub fn is_summary(definition: &Definition) -> bool {
     definition.kind == Kind::Summary
-}
-
-/// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
-/// seconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Unit {
-    /// No unit, or one given only by the name; values are exported unchanged. A recorded `Duration`
-    /// is first converted to the unit that the name ends in, such as `_milliseconds`.
-    None,
-    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's
-    /// name may also omit the unit.
-    Nanoseconds,
-    /// Recorded and exported in seconds; the name ends in `_seconds`. Durations keep their
-    /// fractions.
-    Seconds,
-    /// Recorded and exported in bytes; the name ends in `_bytes`.
-    Bytes,
-    /// A ratio from 0 to 1; the name ends in `_ratio`.
-    Ratio,
-    /// Recorded in billionths and exported in whole units. This suits histograms of fractional
-    /// values without a known unit.
-    Billionths,
-}
-
-/// Every unit, at the index of its discriminant.
-pub const UNITS: [Unit; 6] =
-    [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
-
-impl Unit {
-    /// Returns the suffix that a name with this unit must have, before any `_total`.
-    pub fn suffix(self) -> Option<&'static str> {
-        match self {
-            Unit::None | Unit::Billionths => None,
-            Unit::Nanoseconds | Unit::Seconds => Some("seconds"),
-            Unit::Bytes => Some("bytes"),
-            Unit::Ratio => Some("ratio"),
-        }
-    }
-
-    /// Returns the number of recorded units in one exported unit.
-    pub fn divisor(self) -> u64 {
-        match self {
-            Unit::Nanoseconds | Unit::Billionths => 1_000_000_000,
-            _ => 1,
-        }
-    }
 }
 
 /// The `le` bounds that a histogram exports, in the exported unit and in ascending order. `+Inf` is
@@ -219,6 +99,20 @@ impl Buckets {
         1e-3, 2e-3, 5e-3, 1e-2, 2e-2, 5e-2, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
         200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5,
     ];
+
+    /// Returns [`Buckets::Fixed`] with a copy of `bounds`, for bounds that are computed at run
+    /// time.
+    ///
+    /// Each distinct list is stored once and never freed.
+    pub fn computed(bounds: &[f64]) -> Buckets {
+        static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
+        let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
+        // Hold the process-wide setup lock while `LISTS` is locked. `fork` waits for the setup
+        // lock, so a child process never inherits `LISTS` in a locked state.
+        let _setup = tachometer_kernel::locks::setup();
+        let mut lists = LISTS.lock();
+        Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
+    }
 
     /// Returns the bounds for a histogram of `unit`.
     pub fn bounds(self, unit: Unit) -> &'static [f64] {
@@ -313,13 +207,12 @@ impl Definition {
     /// Whether the name is valid without the suffix of its unit. Only a histogram of nanoseconds
     /// may omit the suffix (`_seconds`), and only if its name does not end in another unit.
     fn may_omit_unit_suffix(&self) -> bool {
-        let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
-        let suffix = stem.rsplit('_').next().unwrap_or_default();
+        let suffix = unit_suffix(&self.name);
+        let mut other_time_units =
+            TIME_UNITS.iter().filter(|(_, nanos)| *nanos != NANOS_PER_SECOND);
         (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
             && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&suffix)
-            // This rejects units of time other than seconds, such as `_ms`, for which `named`
-            // returns a different scale.
-            && DurationScale::named(&self.name, Unit::Billionths) == DurationScale::NANOSECONDS
+            && !other_time_units.any(|(names, _)| names.contains(&suffix))
     }
 }
 

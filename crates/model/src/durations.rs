@@ -11,21 +11,10 @@
 //! billionths, for as long as the metric is registered.
 
 use crate::logging::warn_once;
+use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
 use crate::{Definition, Kind, Unit};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-
-const NANOS_PER_SECOND: u128 = 1_000_000_000;
-
-/// The units of time that a name can end in: the spellings of each, and its length in nanoseconds.
-const TIME_UNITS: [(&[&str], u128); 6] = [
-    (&["seconds", "secs"], NANOS_PER_SECOND),
-    (&["milliseconds", "millis", "ms"], 1_000_000),
-    (&["microseconds", "micros", "us"], 1_000),
-    (&["minutes"], 60 * NANOS_PER_SECOND),
-    (&["hours"], 3_600 * NANOS_PER_SECOND),
-    (&["days"], 86_400 * NANOS_PER_SECOND),
-];
 
 /// How a duration is converted for a histogram, and which slot stores it. The scale is one byte, so
 /// that a handle can store it in the same word as its slot.
@@ -54,8 +43,7 @@ impl DurationScale {
 
     /// The scale of a histogram that has this name and unit.
     pub fn named(name: &str, unit: Unit) -> DurationScale {
-        let stem = name.strip_suffix("_total").unwrap_or(name);
-        let suffix = stem.rsplit_once('_').map_or(stem, |(_, suffix)| suffix);
+        let suffix = unit_suffix(name);
         let time_unit = TIME_UNITS.iter().position(|(names, _)| names.contains(&suffix));
         match (unit, time_unit) {
             (Unit::Bytes | Unit::Ratio, _) => Self::MISMATCH,

@@ -11,6 +11,8 @@ pub mod bounds;
 pub mod definition;
 pub mod durations;
 pub mod error;
+pub mod histogram;
+mod kind;
 pub mod labels;
 pub mod layout;
 pub mod limits;
@@ -19,14 +21,15 @@ mod moment;
 pub mod names;
 pub mod page;
 pub mod snapshot;
+mod unit;
 
-pub use definition::{Buckets, Definition, Kind, Precision, Unit};
+pub use definition::{Buckets, Definition, Precision};
 pub use error::Error;
+pub use histogram::{ExplicitBuckets, HistogramSnapshot};
+pub use kind::Kind;
 pub use moment::Moment;
 #[cfg(feature = "hdr-v2")]
 pub use snapshot::hdr_log::HdrInterval;
-pub use snapshot::{
-    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, SlowOperation, Snapshot, Straggler,
-    Value,
-};
+pub use snapshot::{Delta, SeriesView, SlowOperation, Snapshot, Straggler, Value};
 pub use tachometer_kernel::cut::Exemplar;
+pub use unit::Unit;

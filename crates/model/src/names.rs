@@ -1,6 +1,6 @@
 //! Validates the names of metrics and labels, and label values.
 
-use crate::definition::is_histogram;
+use crate::kind::is_histogram;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use crate::{Error, Kind};
 

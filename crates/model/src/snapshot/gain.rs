@@ -1,8 +1,8 @@
 //! A histogram's *gain*: the increase of its buckets between two snapshots.
 
 use super::HistogramSnapshot;
-use crate::snapshot::histogram::HistogramExt as _;
-use crate::snapshot::histogram::parts::HistogramCells;
+use crate::histogram::HistogramExt as _;
+use crate::histogram::parts::HistogramCells;
 use std::sync::Arc;
 use tachometer_kernel::histogram::{LOG_VALUES, Shape};
 

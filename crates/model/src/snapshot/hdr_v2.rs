@@ -7,10 +7,10 @@
 //! result is compressed with zlib.
 
 use crate::definition::precision_of;
+use crate::histogram::HistogramExt as _;
+use crate::histogram::parts::{Parts, Sums, bucket_count_of, bucket_range};
 use crate::limits::MAX_JSON_COUNT;
 use crate::snapshot::HistogramSnapshot;
-use crate::snapshot::histogram::HistogramExt as _;
-use crate::snapshot::histogram::parts::{Parts, Sums, bucket_count_of, bucket_range};
 use crate::{Error, Precision, Unit};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

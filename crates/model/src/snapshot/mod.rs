@@ -12,15 +12,14 @@ pub mod gain;
 pub mod hdr_log;
 #[cfg(feature = "hdr-v2")]
 pub mod hdr_v2;
-pub mod histogram;
 pub mod outgoing;
 pub mod series;
 pub mod slow;
 pub mod straggler;
 
+pub use crate::histogram::{self, ExplicitBuckets, HistogramSnapshot};
 pub use columns::Columns;
 pub use delta::Delta;
-pub use histogram::{ExplicitBuckets, HistogramSnapshot};
 pub use series::{SeriesView, Value};
 pub use slow::SlowOperation;
 pub use straggler::Straggler;

@@ -13,10 +13,10 @@ use super::cursor::{Cursor, Matching};
 use super::gain::Gains;
 use super::{Columns, Snapshot, SnapshotExt as _};
 use crate::definition::{DefinitionExt as _, is_cumulative, is_summary};
+use crate::histogram::HistogramExt as _;
 use crate::layout::{
     FamilyLayout, Labels, Layout, Position, SeriesLayout, ValueSource, with_constants,
 };
-use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;

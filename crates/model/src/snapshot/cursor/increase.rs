@@ -4,7 +4,7 @@
 //! explicit bounds, and some of its values may be counted only there.
 
 use super::Change;
-use crate::snapshot::histogram::HistogramExt as _;
+use crate::histogram::HistogramExt as _;
 use crate::{ExplicitBuckets, HistogramSnapshot};
 use std::ops::Range;
 use tachometer_kernel::histogram::Cells;

@@ -3,7 +3,7 @@
 //! An *octave* is a power-of-two range of values, which is divided into buckets of equal width.
 
 use super::HistogramSnapshot;
-use crate::snapshot::histogram::HistogramExt as _;
+use crate::histogram::HistogramExt as _;
 use crate::{Precision, Unit};
 use tachometer_kernel::histogram::{Cells, Counts, Extremes};
 

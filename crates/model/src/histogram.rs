@@ -86,7 +86,7 @@ impl HistogramSnapshot {
 
     /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
     /// its explicit counts for reuse.
-    pub(super) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {
+    pub(crate) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {
         static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::COMMON).into());
         self.counts = EMPTY.clone();
         self.explicit.take().map(|explicit| explicit.cumulative)

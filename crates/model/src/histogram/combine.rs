@@ -2,7 +2,7 @@
 
 use super::{ExplicitBuckets, HistogramSnapshot};
 use crate::definition::to_recorded_unit;
-use crate::snapshot::histogram::HistogramExt as _;
+use crate::histogram::HistogramExt as _;
 use crate::{Error, Unit};
 use tachometer_kernel::histogram::Counts;
 

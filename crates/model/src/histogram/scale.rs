@@ -3,7 +3,7 @@
 use super::HistogramSnapshot;
 use crate::Unit;
 use crate::durations::saturate;
-use crate::snapshot::histogram::HistogramExt as _;
+use crate::histogram::HistogramExt as _;
 use tachometer_kernel::histogram::{Counts, Extremes};
 
 impl HistogramSnapshot {
