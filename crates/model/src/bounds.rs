@@ -9,19 +9,19 @@ use std::sync::Once;
 use tachometer_support::sync::Mutex;
 
 /// The lists of bounds that other processes have sent.
-static RECEIVED: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
+static RECEIVED_LISTS: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
 
-/// A list of bounds that another process has sent, as its one-based index in [`RECEIVED`].
+/// A list of bounds that another process has sent, as its one-based index in [`RECEIVED_LISTS`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReceivedBounds(NonZeroU16);
 
 impl ReceivedBounds {
     /// Stores `bounds` permanently, unless an equal list is already stored. Returns `None` if the
-    /// bounds are invalid, or if there is no room for another list.
+    /// bounds are invalid, or if too many lists are already stored.
     pub(crate) fn new(bounds: &[f64]) -> Option<ReceivedBounds> {
         // The metric's name is only needed for the error message, which is discarded.
         check_bounds(bounds, "").ok()?;
-        let mut lists = RECEIVED.lock();
+        let mut lists = RECEIVED_LISTS.lock();
         let index = lists.iter().position(|stored| *stored == bounds).unwrap_or(lists.len());
         if index == MAX_RECEIVED_BUCKET_LISTS {
             drop(lists);
@@ -42,20 +42,21 @@ impl ReceivedBounds {
     }
 
     pub(crate) fn buckets(self) -> Buckets {
-        let lists = RECEIVED.lock();
+        let lists = RECEIVED_LISTS.lock();
         Buckets::Fixed(lists[usize::from(self.0.get()) - 1])
     }
 }
 
-/// Returns the union of the bounds of `known` and `additional`. Returns `None` if `additional` adds
-/// nothing, if the union is not a valid list of bounds, or if too many lists are already stored.
-pub fn extended(known: Buckets, additional: Buckets, unit: Unit) -> Option<Buckets> {
-    if known == additional {
+/// Returns the union of the bounds of `current` and `additional`. Returns `None` if `additional`
+/// adds nothing, if the union is not a valid list of bounds, or if too many lists are already
+/// stored.
+pub fn extended(current: Buckets, additional: Buckets, unit: Unit) -> Option<Buckets> {
+    if current == additional {
         return None;
     }
-    let mut merged = [known.bounds(unit), additional.bounds(unit)].concat();
+    let mut merged = [current.bounds(unit), additional.bounds(unit)].concat();
     merged.sort_by(f64::total_cmp);
     merged.dedup();
-    let has_grown = merged.len() > known.bounds(unit).len();
-    has_grown.then(|| ReceivedBounds::new(&merged)).flatten().map(ReceivedBounds::buckets)
+    let has_grown = merged.len() > current.bounds(unit).len();
+    if has_grown { ReceivedBounds::new(&merged).map(ReceivedBounds::buckets) } else { None }
 }

@@ -22,7 +22,7 @@ use tachometer_support::sync::Mutex;
 /// overflow 64 bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// Returns the unit of a float histogram's *detail*: the HDR buckets that it keeps in addition to
+/// Returns the unit of a float histogram's HDR buckets, which it keeps in addition to
 /// the counts at its `bounds`.
 ///
 /// The unit's divisor depends only on `bounds`. `name` just chooses between nanoseconds and
@@ -129,13 +129,13 @@ impl Buckets {
 /// The precision of a histogram in significant decimal figures, as in HdrHistogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Precision {
-    /// A bucket's width is at most 6.25 % of its values. A thread's buffer needs 128 bytes for each
+    /// A bucket's width is at most 6.25 % of its values. A thread's buffer needs 64 bytes for each
     /// power-of-two range in use.
     One,
-    /// A bucket's width is at most 0.8 % of its values. A thread's buffer needs about 1 KiB for
+    /// A bucket's width is at most 0.8 % of its values. A thread's buffer needs 512 bytes for
     /// each power-of-two range in use. This is the default.
     Two,
-    /// A bucket's width is at most 0.1 % of its values. A thread's buffer needs about 8 KiB for
+    /// A bucket's width is at most 0.1 % of its values. A thread's buffer needs 4 KiB for
     /// each power-of-two range in use.
     Three,
 }
@@ -165,6 +165,14 @@ pub const fn precision_of(figures: u8) -> Precision {
     }
 }
 
+/// Like [`precision_of`], but returns an error message for an unsupported number of figures.
+pub(crate) fn try_precision_of(figures: u32) -> Result<Precision, String> {
+    if (1..=3).contains(&figures) {
+        return Ok(precision_of(figures as u8));
+    }
+    Err(format!("the histogram has {figures} significant figures; only 1, 2 and 3 are supported"))
+}
+
 /// Returns the bucket layout of a precision.
 #[inline]
 pub const fn shape_of(precision: Precision) -> Shape {
@@ -192,12 +200,8 @@ impl fmt::Display for Definition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {:?}, unit {:?}", self.kind.name(), self.name, self.unit)?;
         if is_histogram(self.kind) {
-            write!(
-                f,
-                ", {} significant figures, buckets {:?}",
-                self.precision.figures(),
-                self.buckets
-            )?;
+            let figures = self.precision.figures();
+            write!(f, ", {figures} significant figures, buckets {:?}", self.buckets)?;
         }
         write!(f, ", help {:?}", self.help)
     }
@@ -250,16 +254,17 @@ impl DefinitionExt for Definition {
             return invalid_name("the name of an info metric must end in _info".to_owned());
         }
         if matches!(self.kind, Kind::Info | Kind::StateSet) && self.unit != Unit::None {
-            return invalid_name(format!(
-                "a metric of type {} cannot have a unit",
-                self.kind.name()
-            ));
+            let kind = self.kind.name();
+            return invalid_name(format!("a metric of type {kind} cannot have a unit"));
         }
-        if let Some(unit) = self.unit.suffix().filter(|_| !self.may_omit_unit_suffix()) {
+        if let Some(unit) = self.unit.suffix()
+            && !self.may_omit_unit_suffix()
+        {
             let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
             if !stem.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')) {
                 return invalid_name(format!(
-                    "its unit is {:?}, so it must end in _{unit} (a counter: _{unit}_total); values are exported in {unit}",
+                    "its unit is {:?}, so it must end in _{unit} (a counter: _{unit}_total); \
+                     values are exported in {unit}",
                     self.unit
                 ));
             }

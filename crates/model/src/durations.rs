@@ -2,9 +2,9 @@
 //!
 //! A histogram records integers, so a histogram that counts in seconds can store `record(3)`, but
 //! not a duration of 250 ms. If a histogram counts in seconds, milliseconds or a similar unit of
-//! time, each of its series therefore has a *pair* of adjacent slots. (A *slot* is a position in
-//! the engine's storage that holds one histogram.) The first slot is for integers, and the second
-//! is for durations, in billionths of the unit. Each update writes only one of the two.
+//! time, each of its series therefore has a pair of adjacent histogram slots in the engine's
+//! storage. The first slot is for integers, and the second is for durations, in billionths of the
+//! unit. Each update writes only one of the two.
 //!
 //! Snapshots contain only the first slot, in the declared unit, until the engine finds a duration
 //! in any series of the metric. From then on, snapshots contain the sum of both slots in

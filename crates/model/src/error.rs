@@ -112,8 +112,8 @@ impl fmt::Display for Error {
             ),
             Error::AlreadyRunning => write!(
                 f,
-                "this registry already has a running engine: use that one, stop it first, or give the new engine a \
-                 registry of its own"
+                "this registry already has a running engine: use that one, stop it first, or give \
+                 the new engine a registry of its own"
             ),
             Error::NotRunning(reason) => write!(f, "the engine is not running: {reason}"),
             Error::InvalidSetting { setting, reason } => write!(f, "setting {setting}: {reason}"),
@@ -122,20 +122,22 @@ impl fmt::Display for Error {
             }
             Error::ShapeMismatch { left, right } => write!(
                 f,
-                "histograms of {left} and {right} significant figures cannot be combined: register both with the same \
-                 precision"
+                "histograms of {left} and {right} significant figures cannot be combined: register \
+                 both with the same precision"
             ),
             Error::UnitMismatch { left, right } if left == right => f.write_str(
-                "histograms whose names end in different units of time cannot be combined: use the same suffix for both",
+                "histograms whose names end in different units of time cannot be combined: use \
+                 the same suffix for both",
             ),
             Error::UnitMismatch { left, right } => write!(
                 f,
-                "histograms with the units {left:?} and {right:?} cannot be combined: register both with the same unit"
+                "histograms with the units {left:?} and {right:?} cannot be combined: register \
+                 both with the same unit"
             ),
             Error::Unreadable { what, at, reason } => {
                 write!(f, "cannot read this {what} at {at}: {reason}")
             }
-            Error::TimedOut(limit) => write!(f, "the condition was not met within {limit:?}"),
+            Error::TimedOut(timeout) => write!(f, "the condition was not met within {timeout:?}"),
             Error::Io { attempt, reason, .. } => write!(f, "cannot {attempt}: {reason}"),
         }
     }
@@ -153,7 +155,8 @@ impl std::error::Error for Error {}
 
 impl From<Full> for Error {
     fn from(full: Full) -> Error {
-        let advice = "drop registries and families that are no longer used, bound their labels, or let idle series expire";
+        let advice = "drop registries and families that are no longer used, bound their labels, or \
+                      let idle series expire";
         match full {
             Full::TooMany { what, limit } => {
                 Error::TooMany { what: what.to_owned(), limit, advice }

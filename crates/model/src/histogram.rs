@@ -8,7 +8,7 @@ mod scale;
 pub use explicit::ExplicitBuckets;
 
 use crate::bounds::ReceivedBounds;
-use crate::definition::{DefinitionExt as _, precision_of};
+use crate::definition::{DefinitionExt as _, try_precision_of};
 use crate::durations::DurationScale;
 use crate::{Definition, Error, Kind, Precision, Unit};
 use parts::HistogramCells;
@@ -37,7 +37,7 @@ pub struct HistogramSnapshot {
     scale: DurationScale,
     /// For a histogram from another process, the bounds that the sender exports.
     received_bounds: Option<ReceivedBounds>,
-    /// The HDR buckets. In a float histogram they are called its *detail*, and can omit values.
+    /// The HDR buckets. In a float histogram they can omit values.
     counts: SharedCounts,
     explicit: Option<ExplicitBuckets>,
 }
@@ -65,20 +65,20 @@ impl HistogramSnapshot {
     }
 
     /// Returns the explicit buckets, but only if they hold values that the HDR buckets omit.
-    fn explicit_if_detail_incomplete(&self) -> Option<&ExplicitBuckets> {
+    fn explicit_if_hdr_incomplete(&self) -> Option<&ExplicitBuckets> {
         self.explicit().filter(|explicit| explicit.count() != self.counts.count())
     }
 
     /// Whether the minimum and maximum are known, which requires that the HDR buckets hold all
     /// values.
     fn has_extremes(&self) -> bool {
-        !self.is_empty() && self.explicit_if_detail_incomplete().is_none()
+        !self.is_empty() && self.explicit_if_hdr_incomplete().is_none()
     }
 
     /// Returns HDR buckets that hold all values. If `self.counts` omits any, the result is built
     /// from the explicit buckets, with each value at the upper bound of its bucket.
     fn complete_counts(&self) -> SharedCounts {
-        match self.explicit_if_detail_incomplete() {
+        match self.explicit_if_hdr_incomplete() {
             Some(explicit) => explicit.to_counts(self.precision, self.unit).into(),
             None => self.counts.clone(),
         }
@@ -167,9 +167,11 @@ impl HistogramSnapshot {
             return None;
         }
         let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
-        if let Some(explicit) = self.explicit_if_detail_incomplete() {
+        if let Some(explicit) = self.explicit_if_hdr_incomplete() {
             // A histogram without bounds has only a count and a sum, and so no quantiles.
-            explicit.bounds().first()?;
+            if explicit.bounds().is_empty() {
+                return None;
+            }
             let mut cumulative = 0_u64;
             return explicit.values_at_upper_bounds(self.unit).find_map(|(value, count)| {
                 cumulative = cumulative.saturating_add(count);
@@ -190,12 +192,10 @@ impl HistogramSnapshot {
     /// Returns the non-empty buckets in ascending order, as smallest value, largest value and
     /// count.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
-        let coarse = self
-            .explicit_if_detail_incomplete()
-            .into_iter()
-            .flat_map(|explicit| explicit.ranges(self.unit));
-        let is_detail_complete = self.is_detail_complete();
-        coarse.chain(is_detail_complete.then(|| self.counts.buckets()).into_iter().flatten())
+        // Exactly one of these two is `Some`.
+        let explicit = self.explicit_if_hdr_incomplete().map(|explicit| explicit.ranges(self.unit));
+        let hdr = if explicit.is_none() { Some(self.counts.buckets()) } else { None };
+        explicit.into_iter().flatten().chain(hdr.into_iter().flatten())
     }
 
     /// Converts the counts to an `hdrhistogram::Histogram` that covers the whole 64-bit range. The
@@ -216,17 +216,8 @@ impl HistogramSnapshot {
     /// # Errors
     /// Returns an error if the precision is not 1 to 3 significant figures.
     pub fn from_hdr(hdr: &hdrhistogram::Histogram<u64>, unit: Unit) -> Result<Self, Error> {
-        let precision = match hdr.sigfig() {
-            figures @ 1..=3 => precision_of(figures),
-            figures => {
-                return Err(Error::InvalidSetting {
-                    setting: "hdrhistogram",
-                    reason: format!(
-                        "the histogram has {figures} significant figures; only 1, 2 and 3 are supported"
-                    ),
-                });
-            }
-        };
+        let precision = try_precision_of(hdr.sigfig().into())
+            .map_err(|reason| Error::InvalidSetting { setting: "hdrhistogram", reason })?;
         let mut counts = Counts::new(precision.shape());
         for bucket in hdr.iter_recorded() {
             let value = bucket.value_iterated_to();
@@ -281,16 +272,15 @@ pub trait HistogramExt {
         sum: f64,
     ) -> Self;
 
-    /// Returns `true` if the detail is complete, meaning that the HDR buckets hold all values. Only
+    /// Returns `true` if the HDR buckets hold all values. Only
     /// a float histogram can return `false`, and its HDR buckets may then still hold some values.
     fn is_detail_complete(&self) -> bool;
 
     /// Returns a copy that has only the HDR buckets.
     fn detail(&self) -> HistogramSnapshot;
 
-    /// Returns a view of [`HistogramExt::counts`] for iterating over the *cells*, which are the
-    /// counts of the individual HDR buckets. The cells omit some values if
-    /// [`HistogramExt::is_detail_complete`] returns `false`.
+    /// Returns a view of [`HistogramExt::counts`] for iterating over the counts of the HDR buckets.
+    /// They omit some values if [`HistogramExt::is_detail_complete`] returns `false`.
     fn bucket_counts(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.
@@ -314,24 +304,15 @@ pub trait HistogramExt {
 impl HistogramExt for HistogramSnapshot {
     fn new(precision: Precision, unit: Unit, counts: impl Into<SharedCounts>) -> Self {
         let scale = DurationScale::NANOSECONDS;
-        HistogramSnapshot {
-            precision,
-            unit,
-            scale,
-            received_bounds: None,
-            counts: counts.into(),
-            explicit: None,
-        }
+        let counts = counts.into();
+        HistogramSnapshot { precision, unit, scale, received_bounds: None, counts, explicit: None }
     }
 
     fn from_counts(definition: &Definition, counts: SharedCounts) -> Self {
-        let Definition { precision, unit, .. } = *definition;
-        debug_assert_eq!(counts.shape(), precision.shape());
-        let scale = match unit {
-            Unit::Billionths => DurationScale::named(&definition.name, unit),
-            _ => DurationScale::NANOSECONDS,
-        };
-        HistogramSnapshot { precision, unit, scale, received_bounds: None, counts, explicit: None }
+        debug_assert_eq!(counts.shape(), definition.precision.shape());
+        let mut histogram = Self::new(definition.precision, definition.unit, counts);
+        histogram.set_time_unit(&definition.name);
+        histogram
     }
 
     fn counts(&self) -> &SharedCounts {
@@ -388,7 +369,7 @@ impl HistogramExt for HistogramSnapshot {
 
     #[inline]
     fn is_detail_complete(&self) -> bool {
-        self.explicit_if_detail_incomplete().is_none()
+        self.explicit_if_hdr_incomplete().is_none()
     }
 
     fn detail(&self) -> HistogramSnapshot {
@@ -415,7 +396,7 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot> {
-        self.scaled_to(unit).filter(|_| self.explicit.is_none())
+        if self.explicit.is_some() { None } else { self.scaled_to(unit) }
     }
 }
 

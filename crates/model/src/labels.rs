@@ -30,13 +30,13 @@ enum Node {
         first: Labels,
         second: Labels,
         /// The labels of both sets, merged when the union is first dereferenced to a slice.
-        list: OnceBox<Aliases>,
+        list: OnceBox<MergedList>,
     },
 }
 
 /// The labels of a union as one list. The elements are bitwise copies of strings that the union's
 /// parts own.
-struct Aliases(Box<[MaybeUninit<Pair>]>);
+struct MergedList(Box<[MaybeUninit<Pair>]>);
 
 impl Labels {
     /// Returns the union of two sets that have no name in common.
@@ -57,7 +57,7 @@ impl Labels {
         // The iterator merges at most three lists. A part that is itself a union and is not split
         // here is dereferenced to a single slice.
         LabelIter(match &*self.0 {
-            Node::List(all) => [all, &[], &[]],
+            Node::List(pairs) => [pairs, &[], &[]],
             Node::Union { first, second, .. } => match &*first.0 {
                 Node::List(first) => [first, second, &[]],
                 Node::Union { first, second: middle, .. } => [first, middle, second],
@@ -74,14 +74,14 @@ impl Labels {
     /// Returns `true` if there are no labels.
     #[inline]
     pub fn is_empty(&self) -> bool {
-        matches!(&*self.0, Node::List(all) if all.is_empty())
+        matches!(&*self.0, Node::List(pairs) if pairs.is_empty())
     }
 
     /// Returns the value of the label `name`.
     #[inline]
     pub fn get(&self, name: &str) -> Option<&str> {
-        let mut all = self.iter().0.into_iter().flatten();
-        all.find(|label| label.0 == name).map(|label| label.1.as_str())
+        let mut pairs = self.iter().0.into_iter().flatten();
+        pairs.find(|label| label.0 == name).map(|label| label.1.as_str())
     }
 
     /// Returns `true` if the set has a label with this name and value.
@@ -97,8 +97,8 @@ impl Labels {
     /// Returns the labels as a slice. A union is first copied into `buffer`, whose allocations are
     /// reused.
     pub fn in_buffer<'a>(&'a self, buffer: &'a mut Vec<Pair>) -> &'a [Pair] {
-        if let Node::List(all) = &*self.0 {
-            return all;
+        if let Node::List(pairs) = &*self.0 {
+            return pairs;
         }
         if buffer.len() < self.len() {
             buffer.resize(self.len(), Pair::default());
@@ -131,10 +131,12 @@ impl Labels {
         let list_bytes = |len: usize| overhead + len * size_of::<Pair>();
         let text_bytes = |(name, value): &Pair| 2 * overhead + name.capacity() + value.capacity();
         let contents = match &*self.0 {
-            Node::List(all) => list_bytes(all.len()) + all.iter().map(text_bytes).sum::<usize>(),
-            Node::Union { list: aliases, .. } => aliases
+            Node::List(pairs) => {
+                list_bytes(pairs.len()) + pairs.iter().map(text_bytes).sum::<usize>()
+            }
+            Node::Union { list: merged, .. } => merged
                 .get()
-                .map_or(0, |all| overhead + size_of::<Aliases>() + list_bytes(all.0.len())),
+                .map_or(0, |pairs| overhead + size_of::<MergedList>() + list_bytes(pairs.0.len())),
         };
         // An `Arc` has two reference counts.
         overhead + 2 * size_of::<usize>() + size_of::<Node>() + contents
@@ -186,17 +188,18 @@ impl Deref for Labels {
     #[allow(unsafe_code)]
     fn deref(&self) -> &[Pair] {
         let list = match &*self.0 {
-            Node::List(all) => return all,
+            Node::List(pairs) => return pairs,
             Node::Union { list, .. } => list,
         };
         // SAFETY: a reference is valid for reads, and a `MaybeUninit` neither drops its contents
         // nor claims to own them.
         let alias =
             |label| unsafe { std::ptr::from_ref::<Pair>(label).cast::<MaybeUninit<Pair>>().read() };
-        let Aliases(all) = list.get_or_init(|| Box::new(Aliases(self.iter().map(alias).collect())));
+        let MergedList(pairs) =
+            list.get_or_init(|| Box::new(MergedList(self.iter().map(alias).collect())));
         // SAFETY: each element is a copy of a label in a list that this node keeps alive and that
         // never changes. The result borrows from the node, and allows only reads.
-        unsafe { std::slice::from_raw_parts(all.as_ptr().cast(), all.len()) }
+        unsafe { std::slice::from_raw_parts(pairs.as_ptr().cast(), pairs.len()) }
     }
 }
 
@@ -268,14 +271,14 @@ mod tests {
     use std::collections::BTreeMap;
     use std::hash::{BuildHasher, RandomState};
 
-    /// Returns the labels as a list and as a union of four parts. `all` maps each label's name to
+    /// Returns the labels as a list and as a union of four parts. `pairs` maps each label's name to
     /// its value and to the index of the part that contains the label.
-    fn list_and_union(all: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
+    fn list_and_union(pairs: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
         let pair = |(name, (value, _)): (&String, &(String, u8))| (name.clone(), value.clone());
         let part =
-            |index| all.iter().filter(|entry| entry.1.1 == index).map(pair).collect::<Labels>();
-        let union = (0..4).map(part).fold(Labels::default(), |all, part| all.union(&part));
-        (all.iter().map(pair).collect(), union)
+            |index| pairs.iter().filter(|entry| entry.1.1 == index).map(pair).collect::<Labels>();
+        let union = (0..4).map(part).fold(Labels::default(), |set, part| set.union(&part));
+        (pairs.iter().map(pair).collect(), union)
     }
 
     #[test]

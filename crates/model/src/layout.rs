@@ -3,15 +3,14 @@
 //!
 //! A new layout is built when the registry changes. Snapshots share it until the next change.
 //!
-//! A *slot* is the position of a value in the storage in which threads record. The *cut* is the
-//! step of taking a snapshot that reads all slots. A *scalar* is a value that is a single number,
-//! as opposed to a histogram.
+//! A slot is the position of a value in the storage in which threads record. Each snapshot reads
+//! all slots in one [consistent cut](tachometer_kernel::cut).
 
 mod constants;
 mod list;
 
 pub use crate::labels::Labels;
-pub use constants::{Constants, with_constants};
+pub use constants::Constants;
 pub use list::{SeriesIter, SeriesList};
 
 use super::{Definition, Kind};
@@ -248,10 +247,10 @@ impl SeriesLayout {
         registration_id: u64,
         created: Duration,
     ) -> SeriesLayout {
-        let created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
-        let created_ns = source
-            .predecessor()
-            .map_or(created_ns, |predecessor| predecessor.created_ns.min(created_ns));
+        let mut created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
+        if let Some(predecessor) = source.predecessor() {
+            created_ns = created_ns.min(predecessor.created_ns);
+        }
         SeriesLayout { labels, source, registration_id, created_ns, value_index: 0 }
     }
 
@@ -346,13 +345,13 @@ impl Layout {
     /// Creates an empty layout with a new ID.
     pub fn unique() -> Layout {
         // ID 0 is reserved for the empty layout that precedes the first snapshot.
-        static IDS: AtomicU64 = AtomicU64::new(1);
+        static NEXT_ID: AtomicU64 = AtomicU64::new(1);
         // Relaxed: the ID only has to be unique.
-        Layout { id: IDS.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
+        Layout { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
     }
 
-    /// Returns the exported bounds of the histogram at index `at`, in the recorded unit.
-    pub fn histogram_bounds(&self, at: usize) -> &[u64] {
+    /// Returns the exported bounds of the histogram at `value_index`, in the recorded unit.
+    pub fn histogram_bounds(&self, value_index: usize) -> &[u64] {
         let families = self.histogram_families.get_or_init(|| {
             // An unused histogram index keeps `u32::MAX`, which matches no family below.
             let mut families = vec![u32::MAX; self.histograms];
@@ -365,7 +364,7 @@ impl Layout {
             }
             families
         });
-        self.families.get(families[at] as usize).map_or(&[], |family| &family.bounds)
+        self.families.get(families[value_index] as usize).map_or(&[], |family| &family.bounds)
     }
 
     /// Returns the family of the metric `name`.

@@ -11,9 +11,9 @@ fn check_name(name: &str, what: &str, allows_colon: bool) -> Result<(), Error> {
         return invalid_name(format!("a {what} name must not be empty"));
     }
     if name.len() > MAX_NAME_BYTES {
+        let len = name.len();
         return invalid_name(format!(
-            "the name has {} bytes, but the limit is {MAX_NAME_BYTES}",
-            name.len()
+            "the name has {len} bytes, but the limit is {MAX_NAME_BYTES}"
         ));
     }
     let is_valid = |(i, c): (usize, char)| {
@@ -24,8 +24,8 @@ fn check_name(name: &str, what: &str, allows_colon: bool) -> Result<(), Error> {
     };
     let allowed = if allows_colon { "digits, '_' and ':'" } else { "digits and '_'" };
     match name.char_indices().find(|&indexed_char| !is_valid(indexed_char)) {
-        Some((at, c)) => invalid_name(format!(
-            "invalid character {c:?} at byte {at}; a {what} name may contain only ASCII letters, \
+        Some((offset, c)) => invalid_name(format!(
+            "invalid character {c:?} at byte {offset}; a {what} name may contain only ASCII letters, \
              {allowed}, and must not start with a digit"
         )),
         None => Ok(()),

@@ -63,11 +63,10 @@ pub struct ExternalSeries {
 impl ExternalSeries {
     /// Creates a series that no snapshot has read yet.
     pub fn new(page: Arc<Page>, place: Place, role: Role) -> ExternalSeries {
-        let (frozen_page, last_read_fingerprint) = (OnceBox::new(), AtomicU64::new(UNREAD));
         ExternalSeries {
             page,
-            frozen_page,
-            last_read_fingerprint,
+            frozen_page: OnceBox::new(),
+            last_read_fingerprint: AtomicU64::new(UNREAD),
             place,
             role,
             starts_at_zero: false,
@@ -76,7 +75,7 @@ impl ExternalSeries {
     }
 }
 
-/// A *page*: the values of the external series of one source, which are replaced all at once.
+/// The values of the external series of one source, which are replaced all at once.
 pub struct Page {
     values: ArcSwap<Values>,
     is_scraped: bool,
@@ -120,9 +119,9 @@ impl Versioned {
     pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
         // Start at 2⁶³ to avoid the versions of the histograms that the engine records itself,
         // which count up from zero.
-        static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
+        static NEXT_VERSION: AtomicU64 = AtomicU64::new(1 << 63);
         // Relaxed: the version only has to be unique.
-        Versioned { histogram, version: VERSIONS.fetch_add(1, Ordering::Relaxed) }
+        Versioned { histogram, version: NEXT_VERSION.fetch_add(1, Ordering::Relaxed) }
     }
 }
 
@@ -166,8 +165,8 @@ impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
     fn fingerprint_in(&self, values: &Values) -> u64 {
         match self.place {
-            Place::Scalar(at) => values.scalars[at].to_bits(),
-            Place::Histogram(at) => values.histograms[at].version,
+            Place::Scalar(index) => values.scalars[index].to_bits(),
+            Place::Histogram(index) => values.histograms[index].version,
         }
     }
 
@@ -183,31 +182,33 @@ impl ExternalSeries {
         let is_unread =
             self.last_read_fingerprint.load(Ordering::Relaxed) != self.fingerprint_in(&values);
         if is_unread {
-            let last = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
-            self.frozen_page.get_or_init(last);
+            let copy = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
+            self.frozen_page.get_or_init(copy);
         }
         is_unread
     }
 
     /// Returns the value of a counter or a gauge.
     pub fn number(&self) -> Option<f64> {
-        let Place::Scalar(at) = self.place else { return None };
-        Some(Page::of(self).values().scalars[at])
+        let Place::Scalar(index) = self.place else { return None };
+        Some(Page::of(self).values().scalars[index])
     }
 
     /// Replaces the value of a counter or a gauge. The series must have ended, so that its page has
     /// no other writer.
     pub fn set_number(&self, value: f64) {
-        let (page, Place::Scalar(at)) = (Page::of(self), self.place) else { return };
+        let Place::Scalar(index) = self.place else { return };
+        let page = Page::of(self);
         let mut values = Values::clone(&page.values());
-        values.scalars[at] = value;
+        values.scalars[index] = value;
         page.set(values);
     }
 
     /// Adds the value of `other` to that of this series. Both series must have ended, so that their
     /// pages have no other writer.
     pub fn add(&self, other: &ExternalSeries) {
-        let (page, other_values) = (Page::of(self), Page::of(other).values());
+        let page = Page::of(self);
+        let other_values = Page::of(other).values();
         let mut values = Values::clone(&page.values());
         match (self.place, other.place) {
             (Place::Scalar(to), Place::Scalar(from)) => {

@@ -86,7 +86,8 @@ impl LogFile {
     /// Returns the operating system's error. The file is marked as synced even then: the operating
     /// system does not retry failed writes, so syncing again would not help.
     pub fn sync(&mut self) -> io::Result<()> {
-        if std::mem::replace(&mut self.is_synced, true) { Ok(()) } else { self.file.sync_data() }
+        let was_synced = std::mem::replace(&mut self.is_synced, true);
+        if was_synced { Ok(()) } else { self.file.sync_data() }
     }
 }
 
@@ -124,7 +125,7 @@ impl LockedFile {
     }
 
     /// Returns `true` if this process took the lock, rather than inheriting it through a fork.
-    pub fn is_own(&self) -> bool {
+    pub fn is_owner(&self) -> bool {
         self.process_id == std::process::id()
     }
 
@@ -156,7 +157,7 @@ impl Drop for LockedFile {
     fn drop(&mut self) {
         // Unlock explicitly instead of only closing the file. A child process that has been forked
         // but has not yet called `exec` shares the descriptor, and would keep the lock.
-        if self.is_own() {
+        if self.is_owner() {
             system::unlock(&self.file);
         }
     }

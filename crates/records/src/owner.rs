@@ -41,8 +41,8 @@ impl WriteLock {
             locked => locked?,
         };
         // The previous owner may have removed the lock file after this process opened it. The lock
-        // is then on a deleted file and excludes nobody, so report the file as busy. The caller's
-        // next attempt opens the path again.
+        // is then on a deleted file and excludes no other writer, so report the file as busy. The
+        // caller's next attempt opens the path again.
         if !crate::system::is_same_file(&lock, &lock_path)? {
             return Err(busy("another process"));
         }
@@ -54,7 +54,7 @@ impl WriteLock {
 impl Drop for WriteLock {
     fn drop(&mut self) {
         // A forked child inherits this value but does not own the file.
-        if self.lock.is_own() {
+        if self.lock.is_owner() {
             let _ = std::fs::remove_file(&self.lock_path);
         }
     }
@@ -77,7 +77,7 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 #[derive(Debug)]
 pub struct WriteStatus {
     /// Describes the file's contents, for messages.
-    what: &'static str,
+    description: &'static str,
     path: PathBuf,
     last_error: Mutex<Option<String>>,
     /// Marks monitoring as degraded while writes fail.
@@ -88,18 +88,19 @@ pub struct WriteStatus {
 static STATUSES: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
 
 impl WriteStatus {
-    /// Tracks the file at `path`. `what` describes the file's contents. Failures are reported to
+    /// Tracks the file at `path`. `description` names the file's contents. Failures are reported to
     /// `engine` as a problem of the component `part`.
     pub fn new(
-        what: &'static str,
+        description: &'static str,
         path: &Path,
         engine: &EngineHandle,
         part: Part,
     ) -> Arc<WriteStatus> {
-        let recovery_message = format!("{what} ({}) can be written again", path.display());
+        let recovery_message = format!("{description} ({}) can be written again", path.display());
         let path = path.to_owned();
         let condition = engine.condition(part, recovery_message);
-        let status = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
+        let status =
+            Arc::new(WriteStatus { description, path, last_error: Mutex::default(), condition });
         let mut statuses = STATUSES.lock();
         statuses.retain(|status| status.strong_count() > 0);
         statuses.push(Arc::downgrade(&status));
@@ -110,9 +111,9 @@ impl WriteStatus {
     pub fn set(&self, last_error: Option<String>) {
         match &last_error {
             Some(reason) => {
-                let (what, path) = (self.what, self.path.display());
+                let (description, path) = (self.description, self.path.display());
                 let line = format!(
-                    "{what} ({path}) stays in memory, and writing will be retried: {reason}"
+                    "{description} ({path}) stays in memory, and writing will be retried: {reason}"
                 );
                 self.condition.raise(Level::Warn, line);
             }
@@ -131,5 +132,5 @@ impl WriteStatus {
 pub fn write_errors() -> Vec<(&'static str, String)> {
     let statuses = STATUSES.lock();
     let alive = statuses.iter().filter_map(Weak::upgrade);
-    alive.filter_map(|status| Some((status.what, status.last_error()?))).collect()
+    alive.filter_map(|status| Some((status.description, status.last_error()?))).collect()
 }

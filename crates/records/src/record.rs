@@ -101,7 +101,7 @@ pub fn scan(
     max_payload_len: usize,
     mut each: impl FnMut(&[u8]) -> Result<(), &'static str>,
 ) -> Scanned {
-    let (mut end, mut payload) = (bytes.start, Vec::new());
+    let mut payload = Vec::new();
     let mut read_record = |remaining: u64| {
         let mut frame = [0; FRAME];
         reader.read_exact(&mut frame)?;
@@ -123,6 +123,8 @@ pub fn scan(
         each(&payload).map_err(Stopped::Damaged)?;
         Ok((FRAME + length) as u64)
     };
+
+    let mut end = bytes.start;
     while end < bytes.end {
         match read_record(bytes.end - end) {
             Ok(record_len) => end += record_len,

@@ -59,7 +59,9 @@ impl StagedFile {
         if temporary.file.metadata()?.len() > 0 {
             temporary.file.set_len(0)?;
         }
-        if let Some(old) = old.filter(|_| temporary.is_regular()) {
+        if let Some(old) = old
+            && temporary.is_regular()
+        {
             // Copy the old file's owner and mode. The temporary file stays writable until it is
             // committed, so that the next attempt can reuse it if this process is killed.
             system::inherit_access(&temporary.file, &old);
@@ -124,7 +126,9 @@ impl TemporaryFile {
 
     /// Applies the old file's permissions, and moves the temporary file to the destination.
     fn rename(&mut self) -> io::Result<()> {
-        if let Some(permissions) = self.permissions.take().filter(|_| self.is_regular()) {
+        if let Some(permissions) = self.permissions.take()
+            && self.is_regular()
+        {
             let _ = self.file.set_permissions(permissions);
         }
         fs::rename(&self.path, &self.destination)?;
@@ -137,7 +141,7 @@ impl Drop for TemporaryFile {
     fn drop(&mut self) {
         // Remove the temporary file. The lock is still held, so the file at this path cannot belong
         // to another writer. A forked child does not own the lock, and leaves the file alone.
-        if !self.is_renamed && self.file.is_own() && self.is_regular() {
+        if !self.is_renamed && self.file.is_owner() && self.is_regular() {
             let _ = fs::remove_file(&self.path);
         }
     }

@@ -122,7 +122,8 @@ struct ExitGuard<S>(Mailbox<S>);
 
 impl<S> Drop for ExitGuard<S> {
     fn drop(&mut self) {
-        self.0.set_and_wake(&self.0.0.has_exited);
+        let ExitGuard(mailbox) = self;
+        mailbox.set_and_wake(&mailbox.0.has_exited);
     }
 }
 
@@ -146,7 +147,7 @@ pub struct Worker<S = (), T = ()> {
     id: Option<ThreadId>,
     /// The process's fork count, `forks()`, when the worker was created. A forked child has a
     /// different count.
-    fork_generation: u64,
+    fork_count: u64,
 }
 
 impl<S: Send + 'static, T: Send + 'static> Worker<S, T> {
@@ -165,7 +166,7 @@ impl<S: Send + 'static, T: Send + 'static> Worker<S, T> {
         });
         let handle = spawned.map_err(|cause| SpawnError { attempt: attempt.into(), cause })?;
         let id = Some(handle.thread().id());
-        Ok(Worker { mailbox, handle: Mutex::new(Some(handle)), id, fork_generation: forks() })
+        Ok(Worker { mailbox, handle: Mutex::new(Some(handle)), id, fork_count: forks() })
     }
 }
 
@@ -179,7 +180,7 @@ impl<S, T> Worker<S, T> {
             mailbox: Mailbox::default(),
             handle: Mutex::new(None),
             id: None,
-            fork_generation: forks(),
+            fork_count: forks(),
         }
     }
 
@@ -195,7 +196,7 @@ impl<S, T> Worker<S, T> {
 
     /// Whether this process is a forked child of the one that created the worker.
     pub fn is_forked(&self) -> bool {
-        self.fork_generation != forks()
+        self.fork_count != forks()
     }
 
     /// Whether the caller runs on the worker's thread, for example in a callback from the worker.

@@ -37,6 +37,7 @@ impl HistogramSnapshot {
         if self.is_empty_and_unitless() {
             self.unit = other.unit;
         }
+
         if other.is_empty() && self.explicit.is_some() {
             return Ok(());
         }
@@ -57,12 +58,9 @@ impl HistogramSnapshot {
     /// Adds the cumulative counts of the two histograms at each bound where both counts are known.
     /// Returns `None` if all values are in HDR buckets.
     fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
-        let candidates = self
-            .explicit_if_detail_incomplete()
-            .or(other.explicit_if_detail_incomplete())?
-            .bounds();
+        let explicit = self.explicit_if_hdr_incomplete().or(other.explicit_if_hdr_incomplete())?;
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
-        for &bound in candidates {
+        for &bound in explicit.bounds() {
             if let (Some(left), Some(right)) = (self.count_up_to(bound), other.count_up_to(bound)) {
                 // A count from HDR buckets is approximate, and can exceed the exact count at the
                 // next bound. Cumulative counts must not decrease.
@@ -78,17 +76,19 @@ impl HistogramSnapshot {
 
     /// The number of values up to the exported value `bound`, if it is known.
     fn count_up_to(&self, bound: f64) -> Option<u64> {
-        let exact = self.explicit().and_then(|explicit| {
-            let at = explicit.bounds().partition_point(|own| *own < bound);
-            (explicit.bounds().get(at) == Some(&bound)).then(|| explicit.cumulative()[at])
-        });
-        // Without an exact count, fall back to the HDR buckets, provided that they hold all values.
-        match exact {
-            None if self.is_detail_complete() && bound < 0.0 => Some(0),
-            None if self.is_detail_complete() => {
-                self.counts.cumulative(&[to_recorded_unit(bound, self.unit)]).next()
+        if let Some(explicit) = self.explicit() {
+            let index = explicit.bounds().partition_point(|other| *other < bound);
+            if explicit.bounds().get(index) == Some(&bound) {
+                return Some(explicit.cumulative()[index]);
             }
-            exact => exact,
+        }
+        // Without an exact count, fall back to the HDR buckets, provided that they hold all values.
+        if !self.is_detail_complete() {
+            None
+        } else if bound < 0.0 {
+            Some(0)
+        } else {
+            self.counts.cumulative(&[to_recorded_unit(bound, self.unit)]).next()
         }
     }
 
@@ -103,14 +103,15 @@ impl HistogramSnapshot {
         if let Some((now, then)) = self.explicit_pair(earlier) {
             self.check_compatible(earlier)?;
             let Some(added) = now.since(then) else { return Ok(self.clone()) };
-            let detail = self.counts.to_counts().since(&earlier.counts.to_counts());
-            let counts = detail.unwrap_or_else(|| Counts::new(self.precision.shape())).into();
+            let added_hdr = self.counts.to_counts().since(&earlier.counts.to_counts());
+            let counts = added_hdr.unwrap_or_else(|| Counts::new(self.precision.shape())).into();
             return Ok(HistogramSnapshot { counts, explicit: Some(added), ..*self });
         }
         if self.explicit.is_some() || earlier.explicit.is_some() {
             // Different bounds mean that the series was replaced.
             return self.check_compatible(earlier).map(|()| self.clone());
         }
+
         // If the series recorded its first duration between the snapshots, it switched to a finer
         // unit. Convert `earlier` to that unit before subtracting.
         let converted = earlier.to_billionths(self.unit);
@@ -151,9 +152,9 @@ impl HistogramSnapshot {
         }
         // Two histograms of `Unit::Billionths` are still incompatible if, for example, one counts
         // billionths of a millisecond and the other billionths of an hour.
-        let same_time_unit =
+        let has_same_time_unit =
             self.is_empty() || other.is_empty() || self.scale.has_time_unit_of(other.scale);
-        let are_compatible = units_agree(self.unit, other.unit) && same_time_unit;
+        let are_compatible = units_agree(self.unit, other.unit) && has_same_time_unit;
         if !(self.is_empty_and_unitless() || other.is_empty_and_unitless() || are_compatible) {
             return Err(Error::UnitMismatch { left: self.unit, right: other.unit });
         }

@@ -67,7 +67,10 @@ impl ExplicitBuckets {
     /// A quantile above the last bound is reported as that bound. Returns `None` if there are no
     /// values or no bounds.
     pub fn quantile(&self, q: f64) -> Option<f64> {
-        let last_bound = *self.bounds.last().filter(|_| self.count > 0 && !q.is_nan())?;
+        if self.count == 0 || q.is_nan() {
+            return None;
+        }
+        let last_bound = *self.bounds.last()?;
         let rank = q.clamp(0.0, 1.0) * self.count as f64;
         let bucket = self.cumulative.partition_point(|&n| n == 0 || (n as f64) < rank);
         let Some(&high) = self.bounds.get(bucket) else { return Some(last_bound) };
@@ -96,7 +99,9 @@ impl ExplicitBuckets {
             self.bounds.iter().map(move |&bound| to_recorded_unit(bound, unit)).chain([u64::MAX]);
         let mut next_low = 0;
         let all = highs.zip(self.counts_per_bucket()).map(move |(high, count)| {
-            (std::mem::replace(&mut next_low, high.saturating_add(1)).min(high), high, count)
+            let low = high.min(next_low);
+            next_low = high.saturating_add(1);
+            (low, high, count)
         });
         all.filter(|(_, _, count)| *count > 0)
     }
@@ -145,11 +150,8 @@ impl ExplicitBuckets {
     /// Whether this can be a later state of `earlier`: the bounds are equal, and no bucket has
     /// decreased.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
-        self.bounds == earlier.bounds
-            && self
-                .counts_per_bucket()
-                .zip(earlier.counts_per_bucket())
-                .all(|(now, then)| now >= then)
+        let mut pairs = self.counts_per_bucket().zip(earlier.counts_per_bucket());
+        self.bounds == earlier.bounds && pairs.all(|(now, then)| now >= then)
     }
 
     /// Returns the values that were added since `earlier`, or `None` unless `self`

@@ -116,9 +116,9 @@ pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
 fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
     let shape = counts.shape();
     let mut rest = total;
-    // Removes up to `wanted` from the undistributed rest, and returns the amount removed.
-    let mut take = |wanted: u128| {
-        let taken = wanted.min(rest);
+    // Removes up to `amount` from the undistributed rest, and returns the amount removed.
+    let mut take = |amount: u128| {
+        let taken = amount.min(rest);
         rest -= taken;
         taken
     };

@@ -26,7 +26,7 @@ impl<'a> Constants<'a> {
     }
 
     /// Returns `true` if any set has a label with the same name as a constant label. Only then can
-    /// two series *collide*, that is, have equal labels once the constant labels are added.
+    /// two series have equal labels once the constant labels are added.
     pub fn can_collide<'l>(&self, mut series_labels: impl Iterator<Item = &'l Labels>) -> bool {
         !self.constant.is_empty() && series_labels.any(|series_labels| self.overlaps(series_labels))
     }
@@ -55,29 +55,31 @@ impl<'a> Constants<'a> {
         extended
     }
 
-    /// Like [`Constants::extend`], for a series that has its `own` labels and those of the `scope`
+    /// Like [`Constants::extend`], for a series that has `labels` and the labels of the `scope`
     /// that it was registered in. The constant labels are added to `scope` only once for all of its
     /// series, so each result usually takes one allocation.
-    pub fn extend_in(&mut self, scope: Option<&Labels>, own: &Labels) -> Labels {
-        let Some(scope) = scope.filter(|scope| !scope.is_empty()) else { return self.extend(own) };
-        if own.is_empty() {
+    pub fn extend_in(&mut self, scope: Option<&Labels>, labels: &Labels) -> Labels {
+        let Some(scope) = scope.filter(|scope| !scope.is_empty()) else {
+            return self.extend(labels);
+        };
+        if labels.is_empty() {
             return self.extend(scope);
         }
-        let key = [scope.address(), own.address()];
+        let key = [scope.address(), labels.address()];
         if let Some(cached) = self.extended_in_scope.get(&key) {
             return cached.clone();
         }
-        let extended = if self.overlaps(own) {
-            self.extend(&scope.union(own))
+        let extended = if self.overlaps(labels) {
+            self.extend(&scope.union(labels))
         } else {
-            self.extend(scope).union(own)
+            self.extend(scope).union(labels)
         };
         self.extended_in_scope.insert(key, extended.clone());
         extended
     }
 
-    /// Adds the constant labels to each series of a family, except where that would create a
-    /// duplicate. See [`with_constants`].
+    /// Adds the constant labels to each series of a family. A series that would then have the same
+    /// labels as another is left unchanged, because a scrape response must not contain duplicates.
     pub fn add<'l>(
         &mut self,
         series_labels: impl Iterator<Item = &'l Labels> + Clone,
@@ -92,13 +94,15 @@ impl<'a> Constants<'a> {
         {
             return results;
         }
+
         // The loser of a collision falls back to its original labels. That would not help a series
         // that gained no label, so such series reserve their labels first.
         let unchanged =
             series_labels.clone().zip(&results).filter(|(original, extended)| original == extended);
-        let mut taken: HashSet<Labels> = unchanged.map(|(_, extended)| extended.clone()).collect();
+        let mut used_sets: HashSet<Labels> =
+            unchanged.map(|(_, extended)| extended.clone()).collect();
         let resolve_collision = |(original, extended): (&Labels, Labels)| {
-            if *original == extended || taken.insert(extended.clone()) {
+            if *original == extended || used_sets.insert(extended.clone()) {
                 extended
             } else {
                 self.has_collisions = true;
@@ -107,13 +111,4 @@ impl<'a> Constants<'a> {
         };
         series_labels.zip(results).map(resolve_collision).collect()
     }
-}
-
-/// Adds the constant labels to each series of a family. A series that would then have the same
-/// labels as another is left unchanged, because a scrape response must not contain duplicates.
-pub fn with_constants<'a>(
-    series_labels: impl Iterator<Item = &'a Labels> + Clone,
-    constant: &Labels,
-) -> Vec<Labels> {
-    Constants::new(constant).add(series_labels)
 }

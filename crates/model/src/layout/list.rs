@@ -58,12 +58,12 @@ impl Item for SeriesLayout {
     fn edit(series: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
         out.reserve(series.len() + 1);
         // The final `None` lets series be added after the last one.
-        for (at, item) in (start..).zip(series.iter().map(Some).chain([None])) {
-            while let Some((_, added)) = edits.added.next_if(|(index, _)| *index == at) {
+        for (index, item) in (start..).zip(series.iter().map(Some).chain([None])) {
+            while let Some((_, added)) = edits.added.next_if(|(before, _)| *before == index) {
                 out.push(added);
             }
             if let Some(item) = item
-                && edits.removed.next_if_eq(&&at).is_none()
+                && edits.removed.next_if_eq(&&index).is_none()
             {
                 out.push(item.clone());
             }
@@ -73,10 +73,12 @@ impl Item for SeriesLayout {
 
 impl<T: Item> Item for Chunk<T> {
     fn assign_offsets(chunks: &mut [Self]) -> usize {
-        chunks.iter_mut().fold(0, |start, chunk| {
-            chunk.start = start as u32;
-            start + chunk.len as usize
-        })
+        let mut len = 0;
+        for chunk in chunks {
+            chunk.start = len as u32;
+            len += chunk.len as usize;
+        }
+        len
     }
 
     fn edit(chunks: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
@@ -86,8 +88,8 @@ impl<T: Item> Item for Chunk<T> {
         for chunk in chunks {
             let start = start + chunk.start as usize;
             let end = start + chunk.len as usize;
-            let has_changed = edits.removed.peek().is_some_and(|at| **at < end)
-                || edits.added.peek().is_some_and(|(at, _)| *at <= end);
+            let has_changed = edits.removed.peek().is_some_and(|index| **index < end)
+                || edits.added.peek().is_some_and(|(index, _)| *index <= end);
             // If only a few copied items are pending, this chunk is copied too, so that they do not
             // form a tiny chunk of their own.
             if has_changed || (1..=MAX_CHUNK_LEN / 4).contains(&copied.len()) {
@@ -144,12 +146,15 @@ impl SeriesList {
         mut compare: impl FnMut(&SeriesLayout) -> Ordering,
     ) -> Result<usize, usize> {
         let mut starts_at_or_before = |leaf: &Leaf| compare(&leaf.items[0]).is_le();
-        let branch = last_where(&self.branches, |entry| starts_at_or_before(&entry.items[0]));
+        let branch = last_where(&self.branches, |chunk| starts_at_or_before(&chunk.items[0]));
         let branch = branch.ok_or(0_usize)?;
         // The branch was chosen by its first leaf, so that leaf need not be compared again.
         let leaf = last_where(&branch.items[1..], starts_at_or_before).unwrap_or(&branch.items[0]);
         let start = (branch.start + leaf.start) as usize;
-        leaf.items.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
+        leaf.items
+            .binary_search_by(compare)
+            .map(|index| start + index)
+            .map_err(|index| start + index)
     }
 
     /// Returns a copy without the series at the indices in `removed`, and with each series in
@@ -180,13 +185,13 @@ impl From<Vec<SeriesLayout>> for SeriesList {
 impl Index<usize> for SeriesList {
     type Output = SeriesLayout;
 
-    fn index(&self, at: usize) -> &SeriesLayout {
-        let branch = last_where(&self.branches, |entry| entry.start as usize <= at);
+    fn index(&self, index: usize) -> &SeriesLayout {
+        let branch = last_where(&self.branches, |chunk| chunk.start as usize <= index);
         let branch = branch.expect("the list is not empty");
-        let at = at - branch.start as usize;
-        let leaf = last_where(&branch.items, |entry| entry.start as usize <= at);
+        let index = index - branch.start as usize;
+        let leaf = last_where(&branch.items, |chunk| chunk.start as usize <= index);
         let leaf = leaf.expect("the first leaf starts at zero");
-        &leaf.items[at - leaf.start as usize]
+        &leaf.items[index - leaf.start as usize]
     }
 }
 
@@ -250,10 +255,10 @@ mod tests {
         let old = SeriesList::from(Vec::from_iter((0..MAX_CHUNK_LEN.pow(3)).map(series)));
         let new = old.edited(&[], vec![(1, series(0))]);
         let leaves = new.branches.iter().flat_map(|branch| branch.items.iter());
-        let new_branches = new.branches.iter().filter(|entry| Arc::strong_count(&entry.items) == 1);
-        let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|entry| entry.items.iter()));
+        let new_branches = new.branches.iter().filter(|chunk| Arc::strong_count(&chunk.items) == 1);
+        let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|chunk| chunk.items.iter()));
         let is_new =
-            |leaf: &&Leaf| old_leaves.iter().all(|entry| !Arc::ptr_eq(&entry.items, &leaf.items));
+            |leaf: &&Leaf| old_leaves.iter().all(|chunk| !Arc::ptr_eq(&chunk.items, &leaf.items));
         // The leaf and the branch were both full, so each is split in two.
         assert_eq!((new_branches.count(), leaves.filter(is_new).count()), (2, 2));
     }
@@ -270,15 +275,15 @@ mod tests {
             for toggled in toggle_sets.into_iter().chain(singletons) {
                 // Toggling a value removes it if it is in the list, and adds it otherwise.
                 let positions = toggled.iter().map(|&value| (model.binary_search(&value), value));
-                let removed = Vec::from_iter(positions.clone().filter_map(|(at, _)| at.ok()));
-                let added = positions.filter_map(|(at, value)| Some((at.err()?, series(value))));
+                let removed = Vec::from_iter(positions.clone().filter_map(|(index, _)| index.ok()));
+                let added = positions.filter_map(|(index, value)| Some((index.err()?, series(value))));
                 list = list.edited(&removed, added.collect());
                 model = Vec::from_iter(&BTreeSet::from_iter(model) ^ &toggled);
 
                 let mut all = list.iter();
-                for (at, &value) in model.iter().enumerate() {
-                    prop_assert_eq!(all.len(), model.len() - at);
-                    let indexes = (all.next().unwrap().value_index, list[at].value_index);
+                for (index, &value) in model.iter().enumerate() {
+                    prop_assert_eq!(all.len(), model.len() - index);
+                    let indexes = (all.next().unwrap().value_index, list[index].value_index);
                     prop_assert_eq!(indexes, (value, value));
                 }
                 prop_assert_eq!((all.next().is_none(), list.len()), (true, model.len()));

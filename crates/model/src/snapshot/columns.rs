@@ -5,7 +5,7 @@ use super::gain::Gains;
 use crate::Exemplar;
 use crate::definition::is_histogram;
 use crate::histogram::HistogramExt as _;
-use crate::layout::{Layout, Position};
+use crate::layout::Layout;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -106,7 +106,7 @@ impl SpareRows {
     }
 }
 
-/// A *row*: one histogram's entries in all columns.
+/// One histogram's entries in all columns.
 #[derive(Clone, Debug)]
 pub struct HistogramRow {
     /// All values since the series started.
@@ -150,21 +150,21 @@ impl Columns {
 
     /// Replaces a row and returns the previous histogram.
     #[inline]
-    pub fn set(&mut self, at: usize, row: HistogramRow) -> Arc<HistogramSnapshot> {
-        self.cumulative[at].take();
-        self.versions[at] = row.version;
-        self.extremes[at] = row.extremes;
-        self.exemplars[at] = row.exemplars;
-        std::mem::replace(&mut self.histograms[at], row.histogram)
+    pub fn set(&mut self, index: usize, row: HistogramRow) -> Arc<HistogramSnapshot> {
+        self.cumulative[index].take();
+        self.versions[index] = row.version;
+        self.extremes[index] = row.extremes;
+        self.exemplars[index] = row.exemplars;
+        std::mem::replace(&mut self.histograms[index], row.histogram)
     }
 
-    /// For the histogram with the index `at`, returns the number of values up to each of its
+    /// For the histogram at `index`, returns the number of values up to each of its
     /// exported bounds.
     #[inline]
-    pub fn cumulative(&self, at: usize) -> &[u64] {
-        self.cumulative[at].get_or_init(|| {
+    pub fn cumulative(&self, index: usize) -> &[u64] {
+        self.cumulative[index].get_or_init(|| {
             self.demand.cumulative.store(true, Ordering::Relaxed);
-            self.histograms[at].cumulative(self.layout.histogram_bounds(at))
+            self.histograms[index].cumulative(self.layout.histogram_bounds(index))
         })
     }
 
@@ -177,8 +177,8 @@ impl Columns {
     /// encoders need not allocate.
     pub fn meet_demand(&self) {
         if self.demand.cumulative.load(Ordering::Relaxed) {
-            for at in 0..self.histograms.len() {
-                self.cumulative(at);
+            for index in 0..self.histograms.len() {
+                self.cumulative(index);
             }
         }
         if self.demand.buckets.load(Ordering::Relaxed) {
@@ -197,33 +197,35 @@ impl Columns {
             *self = Columns::with_capacity_for(newer.layout.clone());
         }
         self.copy_layout_from(newer);
+
         let mut changed = Vec::new();
-        for at in 0..self.histograms.len() {
-            let is_same = self.versions[at] == newer.versions[at]
-                && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at]);
+        for index in 0..self.histograms.len() {
+            let is_same = self.versions[index] == newer.versions[index]
+                && Arc::ptr_eq(&self.histograms[index], &newer.histograms[index]);
             if !is_same {
-                changed.push(at);
+                changed.push(index);
             }
         }
         self.spare_rows = SpareRows::default();
         self.spare_rows.histograms.reserve_exact(changed.len());
+
         // Prefetch a whole batch before replacing its rows, so that the cache misses overlap.
         for batch in changed.chunks(prefetch::BATCH) {
-            for &at in batch {
-                prefetch::shared(&self.histograms[at]);
-                prefetch::reference_counts(&newer.histograms[at]);
+            for &index in batch {
+                prefetch::shared(&self.histograms[index]);
+                prefetch::reference_counts(&newer.histograms[index]);
             }
-            for &at in batch.iter() {
-                self.histograms[at].counts().prefetch();
+            for &index in batch {
+                self.histograms[index].counts().prefetch();
             }
-            for &at in batch {
-                let replaced = self.set(at, newer.histogram_row(at));
+            for &index in batch {
+                let replaced = self.set(index, newer.histogram_row(index));
                 self.spare_rows.push(replaced);
             }
         }
-        for at in self.histograms.len()..newer.histograms.len() {
-            self.push(newer.histogram_row(at));
-            self.cumulative[at] = newer.cumulative[at].clone();
+        for index in self.histograms.len()..newer.histograms.len() {
+            self.push(newer.histogram_row(index));
+            self.cumulative[index] = newer.cumulative[index].clone();
         }
     }
 
@@ -231,36 +233,38 @@ impl Columns {
     /// scalars if the differences between the layouts are unknown.
     fn copy_layout_from(&mut self, newer: &Columns) {
         let old = std::mem::replace(&mut self.layout, newer.layout.clone());
-        match &newer.layout.changes {
-            _ if self.cut_number > 0 && old.id == newer.layout.id => {}
-            Some(changes) if self.cut_number > 0 && old.id == changes.since => {
-                grow(&mut self.scalars, newer.scalars.len(), || 0);
-                for (layout, positions) in
-                    [(&old, &changes.removed), (&newer.layout, &changes.added)]
-                {
-                    for &Position { family, at } in positions {
-                        let family = &layout.families[family];
-                        if !is_histogram(family.definition.kind) {
-                            let index = family.series[at].value_index;
-                            self.scalars[index] = newer.scalars[index];
-                        }
-                    }
-                }
-            }
+        let has_scalars = self.cut_number > 0;
+        if has_scalars && old.id == newer.layout.id {
+            return;
+        }
+        let changes = match &newer.layout.changes {
+            Some(changes) if has_scalars && old.id == changes.since => changes,
             _ => {
                 self.scalars.clone_from(&newer.scalars);
                 self.cut_number = newer.cut_number;
+                return;
+            }
+        };
+
+        grow(&mut self.scalars, newer.scalars.len(), || 0);
+        for (layout, positions) in [(&old, &changes.removed), (&newer.layout, &changes.added)] {
+            for position in positions {
+                let family = &layout.families[position.family];
+                if !is_histogram(family.definition.kind) {
+                    let index = family.series[position.at].value_index;
+                    self.scalars[index] = newer.scalars[index];
+                }
             }
         }
     }
 
-    /// Returns the row of the histogram at index `at`.
-    pub fn histogram_row(&self, at: usize) -> HistogramRow {
+    /// Returns the row of the histogram at `index`.
+    pub fn histogram_row(&self, index: usize) -> HistogramRow {
         HistogramRow {
-            histogram: self.histograms[at].clone(),
-            version: self.versions[at],
-            extremes: self.extremes[at],
-            exemplars: self.exemplars[at].clone(),
+            histogram: self.histograms[index].clone(),
+            version: self.versions[index],
+            extremes: self.extremes[index],
+            exemplars: self.exemplars[index].clone(),
         }
     }
 }

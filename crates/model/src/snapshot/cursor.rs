@@ -29,9 +29,9 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct Cursor {
     tracked: Tracked,
-    committed: State,
+    committed: Checkpoint,
     /// Valid only if `has_staged` is set. Otherwise it is kept for its allocations.
-    staged: State,
+    staged: Checkpoint,
     has_staged: bool,
     matching: Matching,
 }
@@ -52,7 +52,7 @@ pub enum Tracked {
 
 /// The parts of one snapshot that a cursor retains.
 #[derive(Debug, Default)]
-struct State {
+struct Checkpoint {
     /// The snapshot's layout. Before the first commit, it is the empty layout with ID zero.
     layout: Arc<Layout>,
     generation: u64,
@@ -132,7 +132,8 @@ impl Cursor {
 
     /// Stages `snapshot` for the next [`Cursor::commit`].
     pub fn stage(&mut self, snapshot: &Snapshot) {
-        let (staged, columns) = (&mut self.staged, &snapshot.columns);
+        let columns = &snapshot.columns;
+        let staged = &mut self.staged;
         staged.layout.clone_from(&columns.layout);
         staged.generation = snapshot.generation();
         staged.unix_time = snapshot.unix_time();
@@ -172,16 +173,16 @@ impl Cursor {
     }
 
     /// Rolls back one series of the staged snapshot, so that its next increase also covers the
-    /// increase that was not delivered. `at` is the series' index in the columns.
-    pub fn rollback_series(&mut self, kind: Kind, at: usize) {
+    /// increase that was not delivered. `index` is the series' index in the columns.
+    pub fn rollback_series(&mut self, kind: Kind, index: usize) {
         let Cursor { committed, staged, matching, .. } = self;
         matching.update(&committed.layout, &staged.layout);
         if is_histogram(kind) {
-            if let Some(value) = staged.histograms.get_mut(at) {
-                *value = committed.histogram(matching, at).cloned();
+            if let Some(value) = staged.histograms.get_mut(index) {
+                *value = committed.histogram(matching, index).cloned();
             }
-        } else if let Some(value) = staged.scalars.get_mut(at) {
-            *value = committed.scalar(matching, at).unwrap_or(0);
+        } else if let Some(value) = staged.scalars.get_mut(index) {
+            *value = committed.scalar(matching, index).unwrap_or(0);
         }
     }
 
@@ -210,32 +211,36 @@ impl Cursor {
     /// has since been replaced by another.
     pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
         let family = self.committed.layout.family(name)?;
-        let value = self.committed.scalars.get(family.find(labels)?.value_index).copied();
-        value.filter(|_| !is_histogram(family.definition.kind))
+        if is_histogram(family.definition.kind) {
+            return None;
+        }
+        self.committed.scalars.get(family.find(labels)?.value_index).copied()
     }
 }
 
-impl State {
-    /// Returns the value that a scalar's increase counts from: its value in this state, or else its
-    /// last value before an interruption. `at` is the scalar's index in the later of the two
-    /// layouts that `matching` compares.
+impl Checkpoint {
+    /// Returns the value that a scalar's increase counts from: its value in this checkpoint, or
+    /// else its last value before an interruption. `index` is the scalar's index in the later of
+    /// the two layouts that `matching` compares.
     #[inline]
-    fn scalar(&self, matching: &Matching, at: usize) -> Option<u64> {
-        match matching.earlier_scalar(at) {
+    fn scalar(&self, matching: &Matching, index: usize) -> Option<u64> {
+        match matching.earlier_scalar(index) {
             Some(earlier) => self.scalars.get(earlier).copied(),
-            None => matching.baseline_count(at).filter(|_| self.has_scalars),
+            None if self.has_scalars => matching.baseline_count(index),
+            None => None,
         }
     }
 
-    /// Like [`State::scalar`], for a histogram.
+    /// Like [`Checkpoint::scalar`], for a histogram.
     fn histogram<'a>(
         &'a self,
         matching: &'a Matching,
-        at: usize,
+        index: usize,
     ) -> Option<&'a Arc<HistogramSnapshot>> {
-        match matching.earlier_histogram(at) {
+        match matching.earlier_histogram(index) {
             Some(earlier) => self.histograms.get(earlier)?.as_ref(),
-            None => matching.baseline_histogram(at).filter(|_| self.has_histograms),
+            None if self.has_histograms => matching.baseline_histogram(index),
+            None => None,
         }
     }
 }
@@ -244,7 +249,7 @@ impl State {
 /// the snapshot's columns.
 #[derive(Clone, Copy, Debug)]
 pub struct Diff<'a> {
-    committed: &'a State,
+    committed: &'a Checkpoint,
     matching: &'a Matching,
     snapshot: &'a Snapshot,
 }
@@ -273,41 +278,41 @@ impl<'a> Diff<'a> {
 
     /// Returns the increase of a counter of integers.
     #[inline]
-    pub fn counter(self, at: usize) -> CounterIncrease<u64> {
-        let (earlier, now) = self.earlier_and_current_bits(at);
+    pub fn counter(self, index: usize) -> CounterIncrease<u64> {
+        let (earlier, now) = self.earlier_and_current_bits(index);
         CounterIncrease::new(earlier, now, earlier == Some(now))
     }
 
     /// Returns the increase of a counter of floats. The counter is reported as unchanged while its
     /// value is NaN.
     #[inline]
-    pub fn float_counter(self, at: usize) -> CounterIncrease<f64> {
-        let (earlier, now) = self.earlier_and_current_bits(at);
+    pub fn float_counter(self, index: usize) -> CounterIncrease<f64> {
+        let (earlier, now) = self.earlier_and_current_bits(index);
         let (earlier, now) = (earlier.map(f64::from_bits), f64::from_bits(now));
         CounterIncrease::new(earlier, now, now.is_nan() || earlier == Some(now))
     }
 
     /// Returns the bits of the value to count from, if there is one, and of the current value.
     #[inline]
-    fn earlier_and_current_bits(self, at: usize) -> (Option<u64>, u64) {
-        (self.committed.scalar(self.matching, at), self.snapshot.columns.scalars[at])
+    fn earlier_and_current_bits(self, index: usize) -> (Option<u64>, u64) {
+        (self.committed.scalar(self.matching, index), self.snapshot.columns.scalars[index])
     }
 
-    /// Sets `increase` to the values that a histogram has gained.
-    pub fn histogram(self, at: usize, increase: &mut HistogramIncrease) -> Change {
-        let earlier = self.committed.histogram(self.matching, at);
-        increase.set(&self.snapshot.columns.histograms[at], earlier.map(Arc::as_ref))
+    /// Sets `increase` to the values that were added to a histogram.
+    pub fn histogram(self, index: usize, increase: &mut HistogramIncrease) -> Change {
+        let earlier = self.committed.histogram(self.matching, index);
+        increase.set(&self.snapshot.columns.histograms[index], earlier.map(Arc::as_ref))
     }
 
     /// Returns the index that a histogram had in the committed snapshot, or `None` if it has
     /// started since.
-    pub fn earlier_histogram_index(self, at: usize) -> Option<usize> {
-        self.matching.earlier_histogram(at)
+    pub fn earlier_histogram_index(self, index: usize) -> Option<usize> {
+        self.matching.earlier_histogram(index)
     }
 
     /// Returns the contents that a histogram had in the committed snapshot, or `None` if it has
     /// started since.
-    pub fn earlier_histogram(self, at: usize) -> Option<&'a HistogramSnapshot> {
-        self.committed.histograms.get(self.earlier_histogram_index(at)?)?.as_deref()
+    pub fn earlier_histogram(self, index: usize) -> Option<&'a HistogramSnapshot> {
+        self.committed.histograms.get(self.earlier_histogram_index(index)?)?.as_deref()
     }
 }

@@ -52,19 +52,19 @@ impl Snapshot {
                 layout.families.push(FamilyLayout { definition, bounds, series: selected.into() });
             }
         }
+
         layout.scalars = subset.scalars.len();
         layout.histograms = subset.histograms.len();
         subset.layout = Arc::new(layout);
+
         let mut header = self.header.clone();
         if !keep(super::REJECTED_RECORDS, &[]) {
             header.rejected.clear();
         }
         header.slowest.retain(|operation| {
             let labels = &SlowOperationParts::of(operation).labels;
-            subset
-                .layout
-                .family(operation.metric())
-                .is_some_and(|family| family.find(labels).is_some())
+            let family = subset.layout.family(operation.metric());
+            family.is_some_and(|family| family.find(labels).is_some())
         });
         Snapshot { header, columns: subset }
     }

@@ -1,4 +1,4 @@
-//! A histogram's *gain*: the increase of its buckets between two snapshots.
+//! The increase of a histogram's buckets between two snapshots.
 
 use super::HistogramSnapshot;
 use crate::histogram::HistogramExt as _;
@@ -37,7 +37,7 @@ impl Gain {
     /// Returns all observations of a histogram as a gain.
     pub fn whole(histogram: &HistogramSnapshot) -> Gain {
         let counts = histogram.counts().to_counts();
-        let buckets = HistogramCells(&counts).ordinals().map(|(at, count)| (at as u32, count));
+        let buckets = HistogramCells(&counts).ordinals().map(|(ordinal, n)| (ordinal as u32, n));
         Gain { buckets: buckets.collect(), sum: counts.sum() }
     }
 
@@ -71,6 +71,7 @@ fn append_increases(
         append_values(shape, values.clone(), buckets);
         return Some(values.map(u128::from).sum());
     }
+
     let later = later.counts().to_counts();
     let earlier = earlier.counts().to_counts();
     let mut earlier_octaves = earlier.octaves().peekable();
@@ -101,26 +102,30 @@ fn append_increases(
 /// Appends the ordinal and the count of each bucket that holds any of `values`, in ascending order.
 /// There are at most [`LOG_VALUES`] values.
 fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut Vec<(u32, u64)>) {
-    let (mut ordinals, mut len) = ([0; LOG_VALUES], 0);
+    let mut ordinals = [0; LOG_VALUES];
+    let mut len = 0;
     for value in values {
         let (octave, index) = shape.locate(value);
         ordinals[len] = (shape.first_ordinal(octave) + index) as u32;
         len += 1;
     }
+
     // Each ordinal is placed at its rank, which is the number of smaller ordinals. Unlike a sort,
     // this takes no unpredictable branch.
-    let (ordinals, start) = (&ordinals[..len], buckets.len());
+    let ordinals = &ordinals[..len];
+    let start = buckets.len();
     buckets.resize(start + len, (0, 0));
     for &ordinal in ordinals {
         let rank: u32 = ordinals.iter().map(|&other| u32::from(other < ordinal)).sum();
         let bucket = &mut buckets[start + rank as usize];
         *bucket = (ordinal, bucket.1 + 1);
     }
+
     // Equal ordinals have the same rank, which leaves empty entries. Remove them.
     let mut end = start;
-    for at in start..start + len {
-        buckets[end] = buckets[at];
-        end += usize::from(buckets[at].1 > 0);
+    for index in start..start + len {
+        buckets[end] = buckets[index];
+        end += usize::from(buckets[index].1 > 0);
     }
     buckets.truncate(end);
 }
@@ -158,42 +163,43 @@ impl Gains {
     }
 
     /// Computes and stores the gain from `before` to `now`, which are two states of the histogram
-    /// at index `at`. The index must increase from call to call.
-    pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
-        let begin = self.words.len();
-        self.buckets.clear();
-        self.entries.resize(at, GainEntry { earlier_address: 0, end: begin, sum: 0 });
+    /// at `index`. The index must increase from call to call.
+    pub fn push(&mut self, index: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
+        let unknown = GainEntry { earlier_address: 0, end: self.words.len(), sum: 0 };
+        self.entries.resize(index + 1, unknown);
         // Skip a histogram that is unchanged or was empty. Readers can work out its gain
         // themselves: it is nothing, or the whole histogram.
-        let should_compute = !std::ptr::eq(now, &**before) && !before.is_empty();
-        let sum =
-            if should_compute { append_increases(now, before, &mut self.buckets) } else { None };
-        if sum.is_some() {
-            for &(ordinal, count) in &self.buckets {
-                debug_assert!(ordinal <= 0xFFFF, "no precision has more buckets");
-                match u16::try_from(count) {
-                    Ok(count @ 1..) => self.words.push(ordinal << 16 | u32::from(count)),
-                    _ => self.words.extend([ordinal << 16, (count >> 32) as u32, count as u32]),
-                }
+        if std::ptr::eq(now, &**before) || before.is_empty() {
+            return;
+        }
+
+        self.buckets.clear();
+        let Some(sum) = append_increases(now, before, &mut self.buckets) else { return };
+        for &(ordinal, count) in &self.buckets {
+            debug_assert!(ordinal <= 0xFFFF, "no precision has more buckets");
+            match u16::try_from(count) {
+                Ok(count @ 1..) => self.words.push(ordinal << 16 | u32::from(count)),
+                _ => self.words.extend([ordinal << 16, (count >> 32) as u32, count as u32]),
             }
         }
-        let earlier_address = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
-        self.entries.push(GainEntry {
-            earlier_address,
-            end: self.words.len(),
-            sum: sum.unwrap_or_default(),
-        });
+        let earlier_address = Arc::as_ptr(before).addr();
+        self.entries[index] = GainEntry { earlier_address, end: self.words.len(), sum };
     }
 
-    /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
-    /// if that gain was not computed.
-    pub fn copy_into(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
-        let entry = self
-            .entries
-            .get(at)
-            .filter(|entry| entry.earlier_address == Arc::as_ptr(before).addr());
-        let Some(entry) = entry else { return false };
-        let begin = if at == 0 { 0 } else { self.entries[at - 1].end };
+    /// Sets `gain` to the gain of histogram `index` since its earlier state `before`. Returns
+    /// `false` if that gain was not computed.
+    pub fn copy_into(
+        &self,
+        index: usize,
+        before: &Arc<HistogramSnapshot>,
+        gain: &mut Gain,
+    ) -> bool {
+        let Some(entry) = self.entries.get(index) else { return false };
+        if entry.earlier_address != Arc::as_ptr(before).addr() {
+            return false;
+        }
+
+        let begin = if index == 0 { 0 } else { self.entries[index - 1].end };
         gain.buckets.clear();
         let mut words = self.words[begin..entry.end].iter().copied();
         while let Some(word) = words.next() {

@@ -62,9 +62,8 @@ impl HdrInterval {
         let mut intervals = Vec::new();
         let log = tachometer_support::input::text::utf8(log);
         for (line, number) in String::from_utf8_lossy(&log).lines().zip(1..) {
-            match Line::parse(line)
-                .map_err(|reason| unreadable(format!("line {number}"), reason))?
-            {
+            let line = Line::parse(line);
+            match line.map_err(|reason| unreadable(format!("line {number}"), reason))? {
                 Line::Ignored => {}
                 Line::StartTime(time) => start_time = time,
                 Line::BaseTime(time) => base = Some(time),
@@ -76,9 +75,9 @@ impl HdrInterval {
                             unreadable(at, reason)
                         })?;
                     let is_relative = start_time.saturating_sub(timestamp) > YEAR;
-                    let base = base.or(is_relative.then_some(start_time)).unwrap_or_default();
+                    let default_base = if is_relative { start_time } else { Duration::ZERO };
                     let tag = tag.map(str::to_owned);
-                    let start = base.saturating_add(timestamp);
+                    let start = base.unwrap_or(default_base).saturating_add(timestamp);
                     intervals.push(HdrInterval { tag, start, duration, histogram });
                 }
             }
@@ -117,12 +116,11 @@ impl HdrInterval {
             for (low, _, count) in histogram.buckets() {
                 hdr.saturating_record_n(low, count);
             }
-            log.write_histogram(&hdr, *start - base, *duration, tag.transpose()?).map_err(
-                |error| match error {
-                    IntervalLogWriterError::IoError(error) => error,
-                    IntervalLogWriterError::SerializeError(error) => invalid(error.to_string()),
-                },
-            )?;
+            let result = log.write_histogram(&hdr, *start - base, *duration, tag.transpose()?);
+            result.map_err(|error| match error {
+                IntervalLogWriterError::IoError(error) => error,
+                IntervalLogWriterError::SerializeError(error) => invalid(error.to_string()),
+            })?;
         }
         Ok(())
     }
@@ -198,11 +196,13 @@ fn unquote(text: &str) -> &str {
 /// that writes an exponent has already rounded the time.
 fn parse_seconds(text: &str) -> Result<Duration, String> {
     let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
-    let whole = whole.parse().ok().filter(|_| fraction.bytes().all(|byte| byte.is_ascii_digit()));
-    let whole = whole.ok_or_else(|| {
-        let text = tachometer_support::input::text::truncate(text, 40);
-        format!("{text:?} is not a time; expected seconds, such as 1.5")
-    })?;
+    let whole = match whole.parse() {
+        Ok(whole) if fraction.bytes().all(|byte| byte.is_ascii_digit()) => whole,
+        _ => {
+            let text = tachometer_support::input::text::truncate(text, 40);
+            return Err(format!("{text:?} is not a time; expected seconds, such as 1.5"));
+        }
+    };
     // Pad or truncate the fraction to nine digits, which are the nanoseconds.
     let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(9);
     Ok(Duration::new(whole, digits.fold(0, |nanos, digit| 10 * nanos + u32::from(digit - b'0'))))

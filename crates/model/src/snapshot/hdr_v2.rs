@@ -6,7 +6,7 @@
 //! by each count as a variable-length integer, with a run of zeros as one negative number. The
 //! result is compressed with zlib.
 
-use crate::definition::precision_of;
+use crate::definition::try_precision_of;
 use crate::histogram::HistogramExt as _;
 use crate::histogram::parts::{Parts, Sums, bucket_count_of, bucket_range};
 use crate::limits::MAX_JSON_COUNT;
@@ -92,13 +92,13 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.extend_from_slice(&1u64.to_be_bytes());
     // The highest trackable value. Some readers use signed integers, so exceed `i64::MAX` only if
     // necessary.
-    let highest = histogram.max().unwrap_or(0).max(i64::MAX as u64);
-    let highest = if highest > i64::MAX as u64 { u64::MAX } else { highest };
+    let signed_max = i64::MAX as u64;
+    let highest = if histogram.max().unwrap_or(0) > signed_max { u64::MAX } else { signed_max };
     out.extend_from_slice(&highest.to_be_bytes());
     // The ratio for converting integers to doubles.
     out.extend_from_slice(&1f64.to_be_bytes());
-    // Write each non-empty bucket after the run of empty buckets that precedes it. An *ordinal* is
-    // a bucket's index among all buckets.
+
+    // Write each non-empty bucket after the run of empty buckets that precedes it.
     let mut next_ordinal = 0;
     for (ordinal, count) in histogram.bucket_counts().ordinals() {
         match ordinal - next_ordinal {
@@ -154,36 +154,28 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     if length as usize != compressed.len() {
         return Err(format!("the header declares {length} bytes, but {} follow", compressed.len()));
     }
+
     let payload = inflate(compressed)?;
     let header = payload.get(..HEADER_LEN).ok_or("the header is truncated")?;
     // The header has the cookie at offset 0, the length of the counts at 4, the index offset at 8,
     // the significant figures at 12, and the lowest discernible value at 16.
-    let header_word =
-        |at: usize| u32::from_be_bytes(header[at..at + 4].try_into().expect("four bytes"));
-    let counts = &payload[HEADER_LEN..];
-    let precision = match header_word(12) {
-        figures @ 1..=3 => precision_of(figures as u8),
-        figures => {
-            return Err(format!(
-                "the histogram has {figures} significant figures; only 1, 2 and 3 are supported"
-            ));
-        }
+    let header_word = |offset: usize| {
+        u32::from_be_bytes(header[offset..offset + 4].try_into().expect("four bytes"))
     };
-    match (header_word(0), header_word(4) as usize, header_word(8)) {
-        (COOKIE, length, 0) if length == counts.len() => {}
-        (COOKIE, length, 0) => {
-            return Err(format!(
-                "the header declares {length} bytes of counts, but {} follow",
-                counts.len()
-            ));
-        }
-        (COOKIE, ..) => return Err("shifted buckets are not supported".to_owned()),
-        (other, ..) => {
-            return Err(format!(
-                "the decompressed data starts with the unknown cookie {other:#010x}"
-            ));
-        }
+    let counts = &payload[HEADER_LEN..];
+    let precision = try_precision_of(header_word(12))?;
+    let cookie = header_word(0);
+    if cookie != COOKIE {
+        return Err(format!("the decompressed data starts with the unknown cookie {cookie:#010x}"));
     }
+    if header_word(8) != 0 {
+        return Err("shifted buckets are not supported".to_owned());
+    }
+    let (declared, actual) = (header_word(4) as usize, counts.len());
+    if declared != actual {
+        return Err(format!("the header declares {declared} bytes of counts, but {actual} follow"));
+    }
+
     let lowest = u64::from(header_word(16)) << 32 | u64::from(header_word(20));
     let magnitude = lowest.checked_ilog2().ok_or("the lowest discernible value is 0")?;
     let mut buckets = read_buckets(precision, counts)?;
@@ -253,7 +245,9 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
 /// Returns the ordinal and count of each non-empty bucket in the encoded counts.
 fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, DecodeError> {
     let max_buckets = bucket_count_of(precision);
-    let (mut buckets, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
+    let mut buckets = Vec::new();
+    let mut ordinal = 0;
+    let mut total = 0u64;
     while !bytes.is_empty() {
         let (value, rest) = read_integer(bytes)?;
         bytes = rest;
@@ -279,11 +273,11 @@ fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u6
 /// the inverse of [`write_integer`].
 fn read_integer(bytes: &[u8]) -> Result<(i64, &[u8]), DecodeError> {
     let mut value = 0u64;
-    for (at, &byte) in bytes.iter().enumerate().take(MAX_INTEGER_LEN) {
-        let is_last = at == MAX_INTEGER_LEN - 1;
-        value |= u64::from(if is_last { byte } else { byte & 0x7F }) << (7 * at);
+    for (offset, &byte) in bytes.iter().enumerate().take(MAX_INTEGER_LEN) {
+        let is_last = offset == MAX_INTEGER_LEN - 1;
+        value |= u64::from(if is_last { byte } else { byte & 0x7F }) << (7 * offset);
         if is_last || byte < 0x80 {
-            return Ok(((value >> 1) as i64 ^ -((value & 1) as i64), &bytes[at + 1..]));
+            return Ok(((value >> 1) as i64 ^ -((value & 1) as i64), &bytes[offset + 1..]));
         }
     }
     Err("the last count is truncated".to_owned())

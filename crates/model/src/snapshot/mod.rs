@@ -126,7 +126,6 @@ impl Snapshot {
             }
             _ => &[],
         };
-        let identity = series.identity();
         SeriesView {
             definition,
             labels: &series.labels,
@@ -134,7 +133,7 @@ impl Snapshot {
             created: series.created(),
             extremes,
             exemplars,
-            identity,
+            identity: series.identity(),
         }
     }
 
@@ -155,12 +154,9 @@ impl Snapshot {
         name: &'a str,
         labels: &'a [(&'a str, &'a str)],
     ) -> impl Iterator<Item = (&'a Definition, &'a SeriesLayout)> {
+        let is_match = move |series: &&SeriesLayout| series::has_labels(&series.labels, labels);
         self.columns.layout.family(name).into_iter().flat_map(move |family| {
-            let matching = family
-                .series
-                .iter()
-                .filter(move |series| series::has_labels(&series.labels, labels));
-            matching.map(move |series| (&*family.definition, series))
+            family.series.iter().filter(is_match).map(move |series| (&*family.definition, series))
         })
     }
 
@@ -401,20 +397,16 @@ impl SnapshotExt for Snapshot {
     }
 
     fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_> {
+        let Columns { scalars, histograms, .. } = &self.columns;
+        let index = series.value_index;
         match definition.kind {
-            Kind::Counter => Value::Counter(self.columns.scalars[series.value_index]),
-            Kind::UpDownCounter => {
-                Value::UpDownCounter(self.columns.scalars[series.value_index] as i64)
-            }
-            Kind::FloatCounter => {
-                Value::FloatCounter(f64::from_bits(self.columns.scalars[series.value_index]))
-            }
+            Kind::Counter => Value::Counter(scalars[index]),
+            Kind::UpDownCounter => Value::UpDownCounter(scalars[index] as i64),
+            Kind::FloatCounter => Value::FloatCounter(f64::from_bits(scalars[index])),
             Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary => {
-                Value::Gauge(f64::from_bits(self.columns.scalars[series.value_index]))
+                Value::Gauge(f64::from_bits(scalars[index]))
             }
-            Kind::Histogram | Kind::FloatHistogram => {
-                Value::Histogram(&self.columns.histograms[series.value_index])
-            }
+            Kind::Histogram | Kind::FloatHistogram => Value::Histogram(&histograms[index]),
         }
     }
 

@@ -12,11 +12,9 @@ use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
 use super::gain::Gains;
 use super::{Columns, Snapshot, SnapshotExt as _};
-use crate::definition::{DefinitionExt as _, is_cumulative, is_summary};
+use crate::definition::{DefinitionExt as _, is_cumulative, is_histogram, is_summary};
 use crate::histogram::HistogramExt as _;
-use crate::layout::{
-    FamilyLayout, Labels, Layout, Position, SeriesLayout, ValueSource, with_constants,
-};
+use crate::layout::{Constants, FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,12 +48,11 @@ enum StoredValue {
 }
 
 impl StoredValue {
-    fn read(columns: &Columns, kind: Kind, at: usize) -> StoredValue {
-        match kind {
-            Kind::Histogram | Kind::FloatHistogram => {
-                StoredValue::Histogram(columns.histogram_row(at))
-            }
-            _ => StoredValue::Scalar(columns.scalars[at]),
+    fn read(columns: &Columns, kind: Kind, index: usize) -> StoredValue {
+        if is_histogram(kind) {
+            StoredValue::Histogram(columns.histogram_row(index))
+        } else {
+            StoredValue::Scalar(columns.scalars[index])
         }
     }
 
@@ -91,10 +88,11 @@ impl FinalValue {
     /// happened after this series was removed.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
         let StoredValue::Histogram(row) = &self.value else { return None };
-        let is_same_metric =
-            Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
-        let converted = row.histogram.to_billionths(definition.unit);
-        let histogram = Arc::new(converted.filter(|_| is_same_metric)?);
+        let histogram = Arc::new(row.histogram.to_billionths(definition.unit)?);
+        let converted = Definition { unit: definition.unit, ..(*self.definition).clone() };
+        if converted != **definition {
+            return None;
+        }
         let value = StoredValue::Histogram(HistogramRow {
             histogram,
             version: row.version,
@@ -129,13 +127,13 @@ impl RemovedSeries {
         let mut removed = RemovedSeries::default();
         matching.update(&earlier_columns.layout, later_layout);
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
-            let Position { family, at } = ended.position;
-            let family = &earlier_columns.layout.families[family];
+            let family = &earlier_columns.layout.families[ended.position.family];
             let FamilyLayout { definition, bounds, series } = family;
-            if is_excluded(&earlier_columns.layout, family, &series[at]) {
+            let series = &series[ended.position.at];
+            if is_excluded(&earlier_columns.layout, family, series) {
                 continue;
             }
-            let series = series[at].clone();
+            let series = series.clone();
             let accumulates = is_cumulative(definition.kind) || series.is_summary_sum();
             let has_final_value =
                 !matches!(series.source, ValueSource::One | ValueSource::External(_));
@@ -225,6 +223,25 @@ struct FamilyDraft {
     ended: Vec<SeriesLayout>,
 }
 
+impl FamilyDraft {
+    fn new(definition: &Arc<Definition>, bounds: &[u64], series: Vec<SeriesLayout>) -> Self {
+        let definition = definition.clone();
+        FamilyDraft { definition, bounds: bounds.into(), series, ended: Vec::new() }
+    }
+
+    /// Adds the `constant` labels to all series, and sorts the series by their new labels.
+    fn finish(self, constant: &Labels) -> FamilyLayout {
+        let FamilyDraft { definition, bounds, mut series, ended } = self;
+        series.extend(ended);
+        let labels = Constants::new(constant).add(series.iter().map(|member| &member.labels));
+        for (member, labels) in series.iter_mut().zip(labels) {
+            member.labels = labels;
+        }
+        series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        FamilyLayout { definition, bounds, series: series.into() }
+    }
+}
+
 /// Returns the properties that two definitions must share for their values to be added. The last
 /// element holds the bounds of a float histogram, and is empty for other kinds.
 fn merge_key(definition: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
@@ -267,16 +284,14 @@ impl Outgoing {
         is_final: bool,
     ) -> (Arc<Snapshot>, bool) {
         let source = &now.columns;
-        let internal = source
-            .layout
-            .families
-            .iter()
-            .filter(|family| is_internal_counter(&family.definition))
-            .flat_map(|family| &family.series);
+        let families = source.layout.families.iter();
+        let internal = families.filter(|family| is_internal_counter(&family.definition));
+        let internal = internal.flat_map(|family| &family.series);
         let zero_series = internal.filter(|series| source.scalars[series.value_index] == 0).count();
         if removed_series.is_empty() && self.constant.is_empty() && zero_series == 0 {
             return (now.clone(), false);
         }
+
         let mut columns = Columns {
             layout: self.cached_layout.clone(),
             scalars: source.scalars.clone(),
@@ -290,50 +305,34 @@ impl Outgoing {
             demand: source.demand.clone(),
             gains: Gains::default(),
         };
-        let mut has_deferred = false;
         let is_cached =
             self.cached_source_id == source.layout.id && self.cached_zero_series == zero_series;
-        if !removed_series.is_empty() || !is_cached {
-            let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| FamilyDraft {
-                definition: definition.clone(),
-                bounds: bounds.clone(),
-                series: series.iter().cloned().collect(),
-                ended: Vec::new(),
-            };
-            let mut families: Vec<_> = source.layout.families.iter().map(draft).collect();
-            let internal =
-                families.iter_mut().filter(|family| is_internal_counter(&family.definition));
-            for family in internal {
-                remove_zero_series(family, &source.scalars);
-            }
-            families.retain(|family| !family.series.is_empty());
-            for removed in
-                removed_series.accumulating.values().chain(removed_series.gauges.values())
-            {
-                has_deferred |= removed.insert_into(&mut families, &mut columns, is_final);
-            }
-            for family in &mut families {
-                family.series.append(&mut family.ended);
-                let labels = family.series.iter().map(|series| &series.labels);
-                let labels = with_constants(labels, &self.constant);
-                for (member, labels) in family.series.iter_mut().zip(labels) {
-                    member.labels = labels;
-                }
-                family.series.sort_by(|a, b| a.labels.cmp(&b.labels));
-            }
-            let finish = |FamilyDraft { definition, bounds, series, .. }| FamilyLayout {
-                definition,
-                bounds,
-                series: series.into(),
-            };
-            let families = families.into_iter().map(finish).collect();
-            let scalars = columns.scalars.len();
-            let histograms = columns.histograms.len();
-            columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            self.cached_source_id = if removed_series.is_empty() { source.layout.id } else { 0 };
-            self.cached_zero_series = zero_series;
-            self.cached_layout = columns.layout.clone();
+        if is_cached && removed_series.is_empty() {
+            return (Arc::new(now.with_columns(columns)), false);
         }
+
+        let mut families = Vec::with_capacity(source.layout.families.len());
+        for FamilyLayout { definition, bounds, series } in &source.layout.families {
+            let mut family = FamilyDraft::new(definition, bounds, series.iter().cloned().collect());
+            if is_internal_counter(definition) {
+                remove_zero_series(&mut family, &source.scalars);
+            }
+            if !family.series.is_empty() {
+                families.push(family);
+            }
+        }
+        let mut has_deferred = false;
+        for removed in removed_series.accumulating.values().chain(removed_series.gauges.values()) {
+            has_deferred |= removed.insert_into(&mut families, &mut columns, is_final);
+        }
+
+        let families = families.into_iter().map(|family| family.finish(&self.constant)).collect();
+        let scalars = columns.scalars.len();
+        let histograms = columns.histograms.len();
+        columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
+        self.cached_source_id = if removed_series.is_empty() { source.layout.id } else { 0 };
+        self.cached_zero_series = zero_series;
+        self.cached_layout = columns.layout.clone();
         (Arc::new(now.with_columns(columns)), has_deferred)
     }
 }
@@ -349,16 +348,11 @@ impl FinalValue {
     ) -> bool {
         let name = &self.definition.name;
         let found = families.binary_search_by(|family| family.definition.name.cmp(name));
-        let at = found.unwrap_or_else(|at| {
-            let definition = self.definition.clone();
-            let bounds = self.bounds.clone();
-            families.insert(
-                at,
-                FamilyDraft { definition, bounds, series: Vec::new(), ended: Vec::new() },
-            );
-            at
+        let index = found.unwrap_or_else(|index| {
+            families.insert(index, FamilyDraft::new(&self.definition, &self.bounds, Vec::new()));
+            index
         });
-        let FamilyDraft { definition, series, bounds, ended } = &mut families[at];
+        let FamilyDraft { definition, series, bounds, ended } = &mut families[index];
         if let Some(rescaled) = self.rescaled(definition, bounds) {
             return rescaled.insert_into(families, columns, is_final);
         }
@@ -367,6 +361,7 @@ impl FinalValue {
         if merge_key(definition) != merge_key(&self.definition) {
             return false;
         }
+
         let live = series.binary_search_by(|member| member.labels.cmp(&self.series.labels));
         // A removed series that accumulates displaces a live series with the same labels. So does a
         // removed quantile, so that a new summary's quantiles are deferred together with its sum
@@ -375,12 +370,13 @@ impl FinalValue {
         if live.is_ok() && !displaces {
             return false;
         }
+
         let mut value = self.value.clone();
-        if let (Ok(live), true) = (live, is_final) {
+        if is_final && let Ok(live) = live {
             let live_value = StoredValue::read(columns, definition.kind, series[live].value_index);
             value.add(&live_value, definition, &series[live]);
         }
-        let index = match value {
+        let value_index = match value {
             StoredValue::Scalar(count) => {
                 columns.scalars.push(count);
                 columns.scalars.len() - 1
@@ -390,7 +386,7 @@ impl FinalValue {
                 columns.histograms.len() - 1
             }
         };
-        let member = SeriesLayout { value_index: index, ..self.series.clone() };
+        let member = SeriesLayout { value_index, ..self.series.clone() };
         match live {
             Ok(live) => series[live] = member,
             Err(_) => ended.push(member),

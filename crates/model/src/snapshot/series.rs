@@ -47,15 +47,15 @@ impl<'a> SeriesView<'a> {
     }
 }
 
-/// Whether a series with `labels` has all of `wanted`. An empty value matches a missing label, as
+/// Whether a series with `labels` has all of `required`. An empty value matches a missing label, as
 /// in PromQL.
 pub fn has_labels<'a>(
     labels: impl IntoIterator<Item = &'a (String, String)> + Copy,
-    wanted: &[(&str, &str)],
+    required: &[(&str, &str)],
 ) -> bool {
     let value_of =
         |name| labels.into_iter().find(|label| label.0 == name).map_or("", |label| &label.1);
-    wanted.iter().all(|&(name, value)| value_of(name) == value)
+    required.iter().all(|&(name, value)| value_of(name) == value)
 }
 
 /// The value of a series.

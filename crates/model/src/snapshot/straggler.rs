@@ -51,11 +51,10 @@ fn thread_name(thread: u32) -> String {
     if thread == 0 {
         return "without a shard".to_owned();
     }
-    let name = std::fs::read(format!("/proc/self/task/{thread}/comm"));
-    name.map_or_else(
-        |_| "unknown".to_owned(),
-        |name| String::from_utf8_lossy(name.strip_suffix(b"\n").unwrap_or(&name)).into_owned(),
-    )
+    match std::fs::read(format!("/proc/self/task/{thread}/comm")) {
+        Ok(name) => String::from_utf8_lossy(name.strip_suffix(b"\n").unwrap_or(&name)).into_owned(),
+        Err(_) => "unknown".to_owned(),
+    }
 }
 
 impl Snapshot {
@@ -70,9 +69,9 @@ impl Snapshot {
 /// or `None` if there are none.
 pub fn delay_message(snapshot: &Snapshot, min_delay: Duration) -> Option<String> {
     let delay = |straggler: &Straggler| snapshot.elapsed().saturating_sub(straggler.since);
-    let delaying: Vec<_> =
-        snapshot.stragglers().iter().filter(|straggler| delay(straggler) >= min_delay).collect();
-    let names: Vec<_> = delaying.iter().map(|straggler| straggler.to_string()).collect();
-    let explanation = "snapshots are incomplete because these threads have not finished an update or closed a group";
+    let delaying = snapshot.stragglers().iter().filter(|straggler| delay(straggler) >= min_delay);
+    let names: Vec<_> = delaying.map(Straggler::to_string).collect();
+    let explanation = "snapshots are incomplete because these threads have not finished an \
+                       update or closed a group";
     (!names.is_empty()).then(|| format!("{explanation}: {}", names.join(", ")))
 }

@@ -12,10 +12,11 @@ pub fn truncate(text: &str, max_bytes: usize) -> &str {
 /// Hashes `texts` as Prometheus hashes the names and values of labels: FNV-1a with the byte 255
 /// after each string. Returns the hash in hexadecimal.
 pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
-    // The two long literals are the 64-bit FNV prime and offset basis.
-    let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const FNV_PRIME: u64 = 0x0100_0000_01b3;
+    let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
     let bytes = texts.flat_map(|text| text.bytes().chain([255]));
-    format!("{:016x}", bytes.fold(0xcbf2_9ce4_8422_2325, add))
+    format!("{:016x}", bytes.fold(FNV_OFFSET_BASIS, add))
 }
 
 /// Decodes the contents of a text file.

@@ -13,12 +13,14 @@ pub const MAX_HTTP_CONNECTIONS: usize = 256;
 /// connection may send a health probe. Any other request is refused, unless a regular connection
 /// has closed in the meantime.
 pub const MAX_HTTP_REFUSALS: usize = 32;
-/// The maximum number of *pages* (rendered scrape responses) that are being sent at once.
+/// The maximum number of scrape responses that are being sent at once.
 ///
-/// This limits the memory that stalled clients can hold. Scrapes that arrive together share a page.
+/// This limits the memory that stalled clients can hold. Scrapes that arrive together share a
+/// response.
 pub const MAX_HTTP_PAGES: usize = 8;
-/// The default maximum number of pages (which differ by format, encoding and filter) that the
-/// listener renders before it polls its connections again. Other scrapes wait for the next round.
+/// The default maximum number of scrape responses (which differ by format, encoding and filter)
+/// that the listener renders before it polls its connections again. Other scrapes wait for the next
+/// round.
 pub const MAX_HTTP_RENDERS: usize = 4;
 /// The maximum number of name and label filters in one scrape.
 pub const MAX_HTTP_FILTERS: usize = 64;

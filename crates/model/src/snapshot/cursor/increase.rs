@@ -1,7 +1,7 @@
 //! Computes the difference between two states of a histogram without allocating.
 //!
-//! The *detail* of a histogram is its HDR buckets. A float histogram also has exact counts at
-//! explicit bounds, and some of its values may be counted only there.
+//! Every histogram has HDR buckets. A float histogram also has exact counts at explicit bounds, and
+//! some of its values may be counted only there.
 
 use super::Change;
 use crate::histogram::HistogramExt as _;
@@ -9,7 +9,7 @@ use crate::{ExplicitBuckets, HistogramSnapshot};
 use std::ops::Range;
 use tachometer_kernel::histogram::Cells;
 
-/// The values that a histogram has gained. Reuse an instance to avoid allocations.
+/// The values that were added to a histogram. Reuse an instance to avoid allocations.
 #[derive(Debug, Default)]
 pub struct HistogramIncrease {
     count: u64,
@@ -17,7 +17,7 @@ pub struct HistogramIncrease {
     earlier_sum: f64,
     cumulative: Vec<u64>,
     /// The number of new values that the HDR buckets hold: the sum of `cells`.
-    detail_count: u64,
+    hdr_count: u64,
     /// The index of each power-of-two range (octave), and the position of its buckets in `cells`.
     octaves: Vec<(usize, Range<usize>)>,
     /// The increase of each HDR bucket.
@@ -48,7 +48,7 @@ impl HistogramIncrease {
 
     /// Returns `true` if the [HDR buckets](HistogramIncrease::octaves) hold all of the values.
     pub fn is_detail_complete(&self) -> bool {
-        self.detail_count == self.count
+        self.hdr_count == self.count
     }
 
     /// Returns the power-of-two bucket ranges in ascending order, each with all of its counts. The
@@ -59,11 +59,11 @@ impl HistogramIncrease {
 
     /// Sets the increase to all values of `now`.
     pub fn set_whole(&mut self, now: &HistogramSnapshot) {
-        self.clear_detail();
+        self.clear_hdr();
         for (octave, cells) in now.bucket_counts().octaves() {
             self.push_octave(octave, cells);
         }
-        self.detail_count = now.counts().count();
+        self.hdr_count = now.counts().count();
         self.count = now.count();
         self.sum = now.sum_exported();
         self.earlier_sum = 0.0;
@@ -94,16 +94,16 @@ impl HistogramIncrease {
         let earlier = rescaled.as_ref().unwrap_or(earlier);
         self.earlier_sum = earlier.sum_exported();
         self.cumulative.clear();
-        let is_detail_valid = self.subtract_detail(now, earlier);
+        let is_hdr_valid = self.subtract_hdr(now, earlier);
         match (now.explicit(), earlier.explicit()) {
-            (None, None) if is_detail_valid => {
-                self.count = self.detail_count;
+            (None, None) if is_hdr_valid => {
+                self.count = self.hdr_count;
                 self.sum = (now.sum() - earlier.sum()) as f64 / now.unit().divisor() as f64;
                 true
             }
             (Some(now), Some(earlier)) => {
-                if !is_detail_valid {
-                    self.clear_detail();
+                if !is_hdr_valid {
+                    self.clear_hdr();
                 }
                 self.subtract_explicit(now, earlier)
             }
@@ -126,15 +126,15 @@ impl HistogramIncrease {
     }
 
     /// Subtracts the HDR buckets. Returns `false` if a count decreased.
-    fn subtract_detail(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
-        self.clear_detail();
+    fn subtract_hdr(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
+        self.clear_hdr();
         if now.counts().is_clone_of(earlier.counts()) {
             return true;
         }
         if now.counts().sum() < earlier.counts().sum() || now.precision() != earlier.precision() {
             return false;
         }
-        self.detail_count = now.counts().count().wrapping_sub(earlier.counts().count());
+        self.hdr_count = now.counts().count().wrapping_sub(earlier.counts().count());
         let mut earlier_octaves = earlier.bucket_counts().octaves().peekable();
         for (octave, cells) in now.bucket_counts().octaves() {
             let cells = self.push_octave(octave, cells);
@@ -153,8 +153,8 @@ impl HistogramIncrease {
         earlier_octaves.next().is_none()
     }
 
-    fn clear_detail(&mut self) {
-        self.detail_count = 0;
+    fn clear_hdr(&mut self) {
+        self.hdr_count = 0;
         self.octaves.clear();
         self.cells.clear();
     }
@@ -203,9 +203,9 @@ mod tests {
         ] {
             let mut cells = after.to_vec();
             assert_eq!(subtract(&mut cells, before), is_monotonic, "{after:?} after {before:?}");
-            let wanted =
+            let expected =
                 after.iter().zip(before).map(|(after, before)| after.wrapping_sub(*before));
-            assert!(!is_monotonic || cells.iter().copied().eq(wanted), "{cells:?}");
+            assert!(!is_monotonic || cells.iter().copied().eq(expected), "{cells:?}");
         }
     }
 

@@ -54,8 +54,8 @@ impl<T> Column<T> {
 /// The relation between the series of two layouts.
 #[derive(Debug, Default)]
 pub(crate) struct Matching {
-    /// The IDs of the earlier and the later layout.
-    layouts: (u64, u64),
+    earlier_layout_id: u64,
+    later_layout_id: u64,
     scalars: Column<u64>,
     histograms: Column<Arc<HistogramSnapshot>>,
     ended: Vec<Ended>,
@@ -64,23 +64,26 @@ pub(crate) struct Matching {
 impl Matching {
     /// Compares two layouts, unless the previous call compared the same two.
     pub(crate) fn update(&mut self, earlier: &Layout, later: &Layout) {
-        if self.layouts == (earlier.id, later.id) {
+        if self.earlier_layout_id == earlier.id && self.later_layout_id == later.id {
             return;
         }
-        self.layouts = (earlier.id, later.id);
+        self.earlier_layout_id = earlier.id;
+        self.later_layout_id = later.id;
         self.ended.clear();
         if earlier.id == later.id {
             return;
         }
-        let Some(changes) = later.changes.as_ref().filter(|entry| entry.since == earlier.id) else {
+        let Some(changes) = later.changes.as_ref().filter(|changes| changes.since == earlier.id)
+        else {
             return self.match_by_walking(earlier, later);
         };
+
         // Every series that `changes` does not list has kept its index.
-        self.scalars.reset(later.scalars, |at| Some(at as u32));
-        self.histograms.reset(later.histograms, |at| Some(at as u32));
-        for &Position { family, at } in &changes.added {
-            let family = &later.families[family];
-            let (definition, series) = (&family.definition, &family.series[at]);
+        self.scalars.reset(later.scalars, |index| Some(index as u32));
+        self.histograms.reset(later.histograms, |index| Some(index as u32));
+        for position in &changes.added {
+            let family = &later.families[position.family];
+            let (definition, series) = (&family.definition, &family.series[position.at]);
             // An added series is not new if it continues a registration of the earlier layout.
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
                 Some(same) => self.set_earlier_index(definition, series, Some(same.value_index)),
@@ -105,7 +108,7 @@ impl Matching {
         let mut later_series = later.series().peekable();
         for (family, earlier_family) in earlier.families.iter().enumerate() {
             let definition = &*earlier_family.definition;
-            for (at, series) in earlier_family.series.iter().enumerate() {
+            for (index, series) in earlier_family.series.iter().enumerate() {
                 let key = (&definition.name, &series.labels);
                 while let Some(next) =
                     later_series.next_if(|(metric, next)| (&metric.name, &next.labels) < key)
@@ -121,7 +124,9 @@ impl Matching {
                     Some((metric, same)) => {
                         self.set_earlier_index(metric, same, Some(series.value_index))
                     }
-                    None => unmatched_earlier.push((Position { family, at }, definition, series)),
+                    None => {
+                        unmatched_earlier.push((Position { family, at: index }, definition, series))
+                    }
                 }
             }
         }
@@ -162,7 +167,7 @@ impl Matching {
         } else {
             &mut self.scalars.earlier
         };
-        column[series.value_index] = earlier.map(|at| at as u32);
+        column[series.value_index] = earlier.map(|index| index as u32);
     }
 
     /// Records that `series` is new, and stores its baseline if it has one.
@@ -197,33 +202,33 @@ impl Matching {
         &self.ended
     }
 
-    /// The earlier index of the scalar at `at`, or `None` if its series is new.
+    /// The earlier index of the scalar at `index`, or `None` if its series is new.
     #[inline]
-    pub(super) fn earlier_scalar(&self, at: usize) -> Option<usize> {
-        self.earlier_index(&self.scalars, at)
+    pub(super) fn earlier_scalar(&self, index: usize) -> Option<usize> {
+        self.earlier_index(&self.scalars, index)
     }
 
-    /// The earlier index of the histogram at `at`, or `None` if its series is new.
-    pub(super) fn earlier_histogram(&self, at: usize) -> Option<usize> {
-        self.earlier_index(&self.histograms, at)
+    /// The earlier index of the histogram at `index`, or `None` if its series is new.
+    pub(super) fn earlier_histogram(&self, index: usize) -> Option<usize> {
+        self.earlier_index(&self.histograms, index)
     }
 
     #[inline]
-    fn earlier_index<T>(&self, column: &Column<T>, at: usize) -> Option<usize> {
-        if self.layouts.0 == self.layouts.1 {
-            return Some(at);
+    fn earlier_index<T>(&self, column: &Column<T>, index: usize) -> Option<usize> {
+        if self.earlier_layout_id == self.later_layout_id {
+            return Some(index);
         }
-        column.earlier[at].map(|earlier| earlier as usize)
+        column.earlier[index].map(|earlier| earlier as usize)
     }
 
     /// The baseline of a new counter that resumes an interrupted one.
-    pub(super) fn baseline_count(&self, at: usize) -> Option<u64> {
-        self.scalars.baselines.get(&at).copied()
+    pub(super) fn baseline_count(&self, index: usize) -> Option<u64> {
+        self.scalars.baselines.get(&index).copied()
     }
 
     /// The baseline of a new histogram that resumes an interrupted one.
-    pub(super) fn baseline_histogram(&self, at: usize) -> Option<&Arc<HistogramSnapshot>> {
-        self.histograms.baselines.get(&at)
+    pub(super) fn baseline_histogram(&self, index: usize) -> Option<&Arc<HistogramSnapshot>> {
+        self.histograms.baselines.get(&index)
     }
 }
 

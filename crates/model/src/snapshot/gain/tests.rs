@@ -62,19 +62,19 @@ proptest! {
                     Arc::make_mut(histogram).merge(&added).unwrap();
                 }
             }
-            for (at, (now, last)) in histograms.iter().zip(&last).enumerate() {
-                gains.push(at, now, last);
+            for (index, (now, last)) in histograms.iter().zip(&last).enumerate() {
+                gains.push(index, now, last);
             }
-            for (at, (now, last)) in histograms.iter().zip(&last).enumerate() {
+            for (index, (now, last)) in histograms.iter().zip(&last).enumerate() {
                 let (mut computed, mut stored) = (Gain::default(), Gain::default());
                 let is_monotonic = computed.set(now, last);
-                let is_known = gains.copy_into(at, last, &mut stored);
+                let is_known = gains.copy_into(index, last, &mut stored);
                 prop_assert_eq!(is_known, is_monotonic && !last.is_empty() && !Arc::ptr_eq(now, last));
                 if is_known {
                     prop_assert_eq!(stored, computed);
                 }
                 let other = Arc::new(HistogramSnapshot::clone(last));
-                prop_assert!(!gains.copy_into(at, &other, &mut Gain::default()), "the gain since another histogram is unknown");
+                prop_assert!(!gains.copy_into(index, &other, &mut Gain::default()), "the gain since another histogram is unknown");
             }
             std::mem::swap(&mut previous_gains, &mut gains);
         }
@@ -95,7 +95,7 @@ proptest! {
         let after = snapshot(Precision::Two, &after);
         let mut gain = Gain::default();
         let counts: std::collections::HashMap<_, _> = after.bucket_counts().ordinals().collect();
-        let is_monotonic = before.bucket_counts().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
+        let is_monotonic = before.bucket_counts().ordinals().all(|(index, count)| counts.get(&index).is_some_and(|now| *now >= count));
         // An engine never produces a power-of-two range in which one bucket falls and another rises
         // while the count and the sum stay the same. `Gain::set` does not detect that case, so the
         // test skips it.

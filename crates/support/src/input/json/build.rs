@@ -110,15 +110,14 @@ impl<'de> Visitor<'de> for Appender<'_> {
         let start = self.open(OBJECT);
         let mut is_first = true;
         while members.next_key_seed(Appender(self.0))?.is_some() {
-            if std::mem::take(&mut is_first)
-                && Json(&self.0.bytes[start..]).string_bytes() == NUMBER_KEY
-            {
+            if is_first && Json(&self.0.bytes[start..]).string_bytes() == NUMBER_KEY {
                 // This map stands for a float, so replace the started object by the number.
                 self.0.bytes.truncate(tag_offset);
                 let digits: String = members.next_value()?;
                 return self.visit_f64(digits.parse().map_err(A::Error::custom)?);
             }
             members.next_value_seed(Appender(self.0))?;
+            is_first = false;
         }
         self.close(start)
     }
