@@ -106,7 +106,7 @@ impl Source for CommandSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let stdout = run(&self.program, &self.arguments, limits)?;
         match &self.output {
-            Output::Metrics(format) => format::read(*format, &stdout, Some(limits)),
+            Output::Metrics(format) => format::parse(*format, &stdout, Some(limits)),
             Output::Mapped(mapping) => mapping.read_with_limits(&stdout, Some(limits)),
         }
     }

@@ -31,8 +31,10 @@ fn merge_series(family: &mut SampleFamily) {
         let is_duplicate = !original_labels.insert(sample.labels.clone());
         sample.labels.retain(|(_, value)| !value.is_empty());
         let position = *positions.entry(sample.labels.clone()).or_insert(family.series.len());
-        let earlier = family.series.get_mut(position).filter(|_| !is_duplicate);
-        if !earlier.is_some_and(|earlier| try_add(family.kind, &mut earlier.value, &sample.value)) {
+        let is_merged = !is_duplicate
+            && position < family.series.len()
+            && try_add(family.kind, &mut family.series[position].value, &sample.value);
+        if !is_merged {
             family.series.push(sample);
         }
     }
@@ -56,8 +58,8 @@ fn try_add(kind: SampleKind, total: &mut SampleValue, addend: &SampleValue) -> b
             if !total.buckets.iter().map(bound).eq(addend.buckets.iter().map(bound)) {
                 return false;
             }
-            for (sum, bucket) in total.buckets.iter_mut().zip(&addend.buckets) {
-                sum.1 += bucket.1;
+            for ((_, total_count), (_, count)) in total.buckets.iter_mut().zip(&addend.buckets) {
+                *total_count += count;
             }
             total.count += addend.count;
             total.sum = total.sum.zip(addend.sum).map(|(total, addend)| total + addend);

@@ -51,7 +51,8 @@ fn flatten_sample<'a>(
         SampleValue::Malformed(_) => {}
         SampleValue::Number(value) => emit("", None, scalar_kind(family, *value), Number(*value)),
         SampleValue::Hdr(histogram) => {
-            let kind = histogram.explicit().map_or(Kind::Histogram, |_| Kind::FloatHistogram);
+            let kind =
+                if histogram.explicit().is_some() { Kind::FloatHistogram } else { Kind::Histogram };
             emit("", None, kind, ExternalValue::Histogram(histogram));
         }
         SampleValue::Classic(ClassicHistogram { buckets, count, sum }) => {
@@ -120,7 +121,6 @@ impl FlatSeries<'_> {
     }
 
     pub(super) fn definition(&self) -> Definition {
-        let help = &self.family.help;
         let (precision, buckets) = match self.value {
             ExternalValue::Histogram(histogram) => {
                 let explicit =
@@ -132,7 +132,7 @@ impl FlatSeries<'_> {
         };
         Definition {
             name: escape_metric_name(&self.family.name) + self.suffix,
-            help: truncate(help, MAX_HELP_BYTES).to_owned(),
+            help: truncate(&self.family.help, MAX_HELP_BYTES).to_owned(),
             kind: self.kind,
             unit: self.unit(),
             precision,
@@ -143,25 +143,20 @@ impl FlatSeries<'_> {
 
 /// Makes `name` a valid metric name. See [`escape_name`].
 pub(super) fn escape_metric_name(name: &str) -> String {
-    let allow_colons = true;
-    escape_name(name, allow_colons)
+    escape_name(name, &['_', ':'])
 }
 
 /// Makes `name` a valid label name. See [`escape_name`].
 pub(super) fn escape_label_name(name: &str) -> String {
-    let allow_colons = false;
-    escape_name(name, allow_colons)
+    escape_name(name, &['_'])
 }
 
 /// Replaces invalid characters with underscores, as Prometheus does for clients without UTF-8
 /// names: `http.requests` becomes `http_requests`. See
 /// <https://prometheus.io/docs/instrumenting/escaping_schemes/>.
-fn escape_name(name: &str, allow_colons: bool) -> String {
+fn escape_name(name: &str, valid_symbols: &[char]) -> String {
     let is_valid = |offset, c: char| {
-        c == '_'
-            || c.is_ascii_alphabetic()
-            || (allow_colons && c == ':')
-            || (offset > 0 && c.is_ascii_digit())
+        c.is_ascii_alphabetic() || valid_symbols.contains(&c) || (offset > 0 && c.is_ascii_digit())
     };
     name.char_indices().map(|(offset, c)| if is_valid(offset, c) { c } else { '_' }).collect()
 }

@@ -38,9 +38,16 @@ pub struct HostSource {
     /// A path on the file system whose usage is reported.
     disk: PathBuf,
     node_id: Option<String>,
-    /// The total and idle CPU ticks at the previous poll.
-    last_cpu_ticks: Option<(f64, f64)>,
+    last_cpu_ticks: Option<CpuTicks>,
     traffic: Traffic,
+}
+
+/// The time of all CPUs since the machine started, in clock ticks.
+#[derive(Clone, Copy, Debug)]
+struct CpuTicks {
+    total: f64,
+    /// Includes the time spent waiting for I/O.
+    idle: f64,
 }
 
 /// Received and sent bytes, accumulated per interface so that the totals do not fall when an
@@ -73,23 +80,24 @@ impl Traffic {
 impl HostSource {
     /// Creates a source that reads the procfs mounted at `/proc`.
     pub fn new(name: impl Into<String>) -> HostSource {
-        let mut source = HostSource {
+        let source = HostSource {
             name: name.into(),
-            root: "/proc".into(),
+            root: PathBuf::new(),
             disk: "/".into(),
             node_id: None,
             last_cpu_ticks: None,
             traffic: Traffic::default(),
         };
-        source.reset_cpu_baseline();
-        source
+        source.root("/proc")
     }
 
     /// Sets the mount point of the machine's procfs, such as `/host/proc` in a container.
     #[must_use]
     pub fn root(mut self, root: impl Into<PathBuf>) -> HostSource {
         self.root = root.into();
-        self.reset_cpu_baseline();
+        // The first poll reports the CPU usage since this reading.
+        self.last_cpu_ticks =
+            self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
         self
     }
 
@@ -105,12 +113,6 @@ impl HostSource {
     pub fn node_id(mut self, node: impl Into<String>) -> HostSource {
         self.node_id = Some(node.into());
         self
-    }
-
-    /// Starts measuring CPU usage from now.
-    fn reset_cpu_baseline(&mut self) {
-        self.last_cpu_ticks =
-            self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
     }
 
     /// Reads a file of at most `limit` bytes under the procfs root.
@@ -133,9 +135,8 @@ impl Source for HostSource {
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let mut samples = Samples::new();
-        let node = self.node_id.clone();
         let sample = |value, direction: Option<&'static str>| {
-            let node = node.iter().map(|node| ("node_id", &**node));
+            let node = self.node_id.iter().map(|id| ("node_id", id.as_str()));
             Sample::number(node.chain(direction.map(|direction| ("direction", direction))), value)
         };
         let mut add_gauge = |name: &str, help: &str, value: Option<f64>| {
@@ -149,14 +150,18 @@ impl Source for HostSource {
         let help = "The fraction of CPU time that was not idle since the previous poll.";
         add_gauge("node_cpu_usage", help, cpu_usage(self.last_cpu_ticks, ticks));
         self.last_cpu_ticks = ticks;
+
         let memory = self.read_file("meminfo", limits.bytes).unwrap_or_default();
         let help = "The fraction of memory that is not available to programs.";
         add_gauge("node_memory_usage", help, memory_usage(&memory));
+
         let help = "The used fraction of the file system.";
         add_gauge("node_disk_usage", help, disk_usage(&self.disk));
+
         let uptime = self.read_file("uptime", limits.bytes).unwrap_or_default();
         let help = "The time since the machine started.";
         add_gauge("system_uptime_seconds", help, first_number(&uptime));
+
         let devices = self.read_file("net/dev", limits.bytes).ok();
         if let Some([received, sent]) = devices.and_then(|text| self.traffic.update(&text)) {
             let help = "Bytes transferred by all network interfaces except loopback, by direction.";
@@ -176,23 +181,23 @@ fn first_number(text: &str) -> Option<f64> {
     text.split_whitespace().next()?.parse().ok()
 }
 
-/// Returns the total and idle ticks of all CPUs. Idle time includes I/O wait.
-fn cpu_ticks(stat: &str) -> Option<(f64, f64)> {
+/// Parses the contents of `/proc/stat`.
+fn cpu_ticks(stat: &str) -> Option<CpuTicks> {
     let line = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
     let ticks: Vec<f64> = line.split_whitespace().map_while(|word| word.parse().ok()).collect();
     // The first columns are `user`, `nice`, `system`, `idle` and `iowait`. Sum only eight columns:
     // the later ones are guest time, which is already included in `user` and `nice`.
     let total = ticks.iter().take(8).sum();
-    Some((total, ticks.get(3)? + ticks.get(4).unwrap_or(&0.0)))
+    Some(CpuTicks { total, idle: ticks.get(3)? + ticks.get(4).unwrap_or(&0.0) })
 }
 
-/// Returns the non-idle fraction of the time between two results of [`cpu_ticks`], or `None` if one
-/// is missing or no time has passed.
-fn cpu_usage(before: Option<(f64, f64)>, now: Option<(f64, f64)>) -> Option<f64> {
-    let ((total_before, idle_before), (total, idle)) = (before?, now?);
-    let elapsed_ticks = total - total_before;
+/// Returns the non-idle fraction of the time between two readings, or `None` if a reading is
+/// missing or no time has passed.
+fn cpu_usage(before: Option<CpuTicks>, now: Option<CpuTicks>) -> Option<f64> {
+    let (before, now) = (before?, now?);
+    let elapsed_ticks = now.total - before.total;
     // Clamp the fraction, because the kernel's idle time can decrease slightly.
-    (elapsed_ticks > 0.0).then(|| (1.0 - (idle - idle_before) / elapsed_ticks).clamp(0.0, 1.0))
+    (elapsed_ticks > 0.0).then(|| (1.0 - (now.idle - before.idle) / elapsed_ticks).clamp(0.0, 1.0))
 }
 
 fn memory_usage(meminfo: &str) -> Option<f64> {

@@ -1,7 +1,7 @@
 //! Includes the registry of another metrics library in each snapshot.
 
 use super::flat::{escape_label_name, escape_metric_name};
-use super::format::{PageFormat, read};
+use super::format::{self, PageFormat};
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
 use tachometer_engine::Registry;
@@ -19,12 +19,12 @@ use tachometer_support::sync::Mutex;
 /// use tachometer::{Registry, source};
 /// let registry = Registry::global();
 ///
-/// source::include(registry, |page| {
-///     prometheus::TextEncoder::new().encode_utf8(&prometheus::gather(), page)
+/// source::include(registry, |text| {
+///     prometheus::TextEncoder::new().encode_utf8(&prometheus::gather(), text)
 /// });
 ///
 /// let client = prometheus_client::registry::Registry::default();
-/// source::include(registry, move |page| encode(page, &client));
+/// source::include(registry, move |text| encode(text, &client));
 /// ```
 ///
 /// Unlike a [`Source`](crate::Source), `encode` is not polled. It is called just before each
@@ -63,9 +63,8 @@ pub fn include<E: Display>(
         let problem = match encoded.and_then(|()| parse(text)) {
             Ok(samples) => {
                 let malformed = samples.malformed().next().map(ToString::to_string);
-                publisher.publish(
-                    &samples.families.into_iter().map(to_collected_family).collect::<Vec<_>>(),
-                );
+                let families = samples.families.into_iter().map(to_collected_family);
+                publisher.publish(&families.collect::<Vec<_>>());
                 malformed
             }
             Err(error) => {
@@ -86,18 +85,17 @@ pub fn include<E: Display>(
 fn parse(text: &str) -> Result<Samples, String> {
     let is_open_metrics = text.trim_end().lines().next_back() == Some("# EOF");
     let format = if is_open_metrics { PageFormat::OpenMetrics } else { PageFormat::Text };
-    read(format, text.as_bytes(), None).map_err(|error| error.to_string())
+    format::parse(format, text.as_bytes(), None).map_err(|error| error.to_string())
 }
 
-fn to_collected_family(
-    SampleFamily { name, kind, help, series, .. }: SampleFamily,
-) -> CollectedFamily {
+fn to_collected_family(family: SampleFamily) -> CollectedFamily {
+    let SampleFamily { name, kind, help, series, .. } = family;
     let convert = |Sample { mut labels, value, .. }| {
         for (name, _) in &mut labels {
             *name = escape_label_name(name);
         }
-        // Keep the labels sorted, because `prometheus-client` writes them in the order of a map,
-        // which can change. The parser has sorted them, but escaping a name can affect the order.
+        // Escaping can change the order of the labels, so sort them again. A series needs the same
+        // order in every snapshot, which `prometheus-client` does not guarantee.
         labels.sort_unstable();
         Some((labels, to_collected_value(kind, value)?))
     };

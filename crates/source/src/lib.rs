@@ -22,9 +22,9 @@ mod json;
 pub mod limits;
 mod mapping;
 mod metrics;
-mod page;
 mod polled;
 mod samples;
+mod scrape;
 mod series;
 mod set;
 mod settings;
@@ -38,11 +38,11 @@ pub use include::include;
 pub use json::{JsonSource, JsonSourceBuilder};
 pub use mapping::{Mapping, MetricMapping};
 pub use metrics::self_monitoring_declarations;
-pub use page::{PageSource, PageSourceBuilder};
 pub use samples::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
     SummaryValue,
 };
+pub use scrape::{PageSource, PageSourceBuilder};
 pub use set::{Sources, SourcesBuilder, unreported_sources};
 pub use settings::{PollLimits, PollSettings, check_settings};
 pub use status::SourceStatus;

@@ -1,4 +1,4 @@
-//! Self-monitoring metrics for sources, recorded if the engine records its own metrics.
+//! Self-monitoring metrics for sources.
 
 use super::SourceError;
 use super::series::{LeftOutReason, LeftOutSeries};
@@ -41,7 +41,7 @@ tachometer_engine::bundle! {
     }
 }
 
-/// Returns the declarations of this crate's own metrics.
+/// Returns the declarations of this crate's self-monitoring metrics.
 pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![Sources::declaration()]
 }
@@ -99,8 +99,8 @@ impl SourceMetrics {
     }
 
     /// Records a poll that completed or timed out.
-    pub(super) fn record_poll(&self, took: Duration, error: Option<&SourceError>) {
-        self.duration.record_duration(took);
+    pub(super) fn record_poll(&self, duration: Duration, error: Option<&SourceError>) {
+        self.duration.record_duration(duration);
         self.polls.inc();
         if let Some(error) = error {
             self.record_failure(error.reason());
@@ -120,7 +120,7 @@ impl SourceMetrics {
     }
 
     pub(super) fn record_failure(&self, reason: &str) {
-        if let Some(index) = REASONS.iter().position(|known| *known == reason) {
+        if let Some(index) = REASONS.iter().position(|candidate| *candidate == reason) {
             self.failures[index].inc();
         }
     }

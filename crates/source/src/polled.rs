@@ -9,12 +9,10 @@
 use super::metrics::{RECEIVER_PANIC_REASON, SourceMetrics, Sources};
 use super::series::{LeftOutReason, LeftOutSeries, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_engine::Moment;
-use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
+use tachometer_engine::{Moment, Registry};
 use tachometer_net::delivery::with_jitter;
 use tachometer_support::sync::Mutex;
 
@@ -24,18 +22,18 @@ pub(super) struct PolledSource {
     /// Locked for the duration of a poll.
     pub(super) source: Mutex<Box<dyn Source>>,
     state: Mutex<State>,
-    /// Whether the last poll's result has yet to appear in a snapshot.
-    awaits_snapshot: AtomicBool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
+    /// Whether the last poll's result has yet to appear in a snapshot.
+    awaits_snapshot: bool,
     /// When the poll in progress started.
-    started: Option<Moment>,
+    started_at: Option<Moment>,
     /// Whether the poll in progress has already been reported as timed out.
-    timed_out: bool,
+    has_timed_out: bool,
     /// Whether the source was removed. Later results are discarded.
-    removed: bool,
+    is_removed: bool,
     /// When the last successful poll started.
     last_success: Option<Moment>,
     /// The status after the last poll. [`PolledSource::status`] fills in the fields that change
@@ -46,22 +44,21 @@ struct State {
     /// The source's series in the engine. `None` if [`PollSettings::shown`] is off, in which case
     /// only receivers get the samples.
     series: Option<SourceSeries>,
-    /// The `up` series, if it is enabled and `stale_after` is set. A failed poll must then change
-    /// `up` but keep the other series. An update replaces everything in a `SourceSeries`, so `up`
-    /// is stored separately.
+    /// Holds `up` apart from `series`, so that a failed poll can change `up` and keep the other
+    /// series. `None` unless both `up_metric` and `stale_after` are set.
     separate_up: Option<SourceSeries>,
     /// Logs the source's problems and shows them in health reports as degraded monitoring. `None`
     /// after the source is removed, or if the application reports the problems itself.
     condition: Option<Condition>,
-    /// `None` if the engine does not record its own metrics.
+    /// `None` if self-monitoring is disabled.
     metrics: Option<SourceMetrics>,
 }
 
 /// The result of [`PolledSource::check_deadlines`].
 #[derive(Debug, Default)]
 pub(super) struct CheckResult {
-    /// The start, timeout and error of a poll that has just timed out.
-    pub(super) timed_out: Option<(Moment, Duration, SourceError)>,
+    /// If a poll has just timed out, the time at which it started.
+    pub(super) timed_out_poll_start: Option<Moment>,
     /// Whether the source's series have just ended.
     pub(super) series_ended: bool,
     /// When to check again, on the engine's monotonic clock.
@@ -70,7 +67,7 @@ pub(super) struct CheckResult {
 
 /// The result of [`PolledSource::finish_poll`].
 pub(super) struct CompletedPoll {
-    pub(super) started: Moment,
+    pub(super) started_at: Moment,
     pub(super) took: Duration,
     pub(super) result: Result<Samples, SourceError>,
     /// Whether this poll ended the source's series.
@@ -88,29 +85,22 @@ impl PolledSource {
     ) -> PolledSource {
         let name = source.name().to_owned();
         let series = settings
-            .shown
+            .publishes_series
             .then(|| SourceSeries::new(registry, &name, &settings, source.is_distinct()));
-        let has_separate_up = settings.up_metric && settings.stale_after.is_some();
+        let needs_separate_up = settings.up_metric && settings.stale_after.is_some();
+        let separate_up =
+            if needs_separate_up { series.as_ref().map(SourceSeries::new_for_up) } else { None };
         let state = State {
             metrics: metrics.map(|metrics| SourceMetrics::new(metrics, &name)),
-            started: None,
-            timed_out: false,
-            removed: false,
-            last_success: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             next_poll_at: engine.now().elapsed,
-            separate_up: series.as_ref().filter(|_| has_separate_up).map(SourceSeries::new_for_up),
+            separate_up,
             series,
             condition: reports_degradation
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
+            ..State::default()
         };
-        PolledSource {
-            name,
-            settings,
-            source: Mutex::new(source),
-            state: Mutex::new(state),
-            awaits_snapshot: AtomicBool::new(false),
-        }
+        PolledSource { name, settings, source: Mutex::new(source), state: Mutex::new(state) }
     }
 
     /// When the next poll is due, on the engine's monotonic clock.
@@ -119,22 +109,22 @@ impl PolledSource {
     }
 
     pub(super) fn is_polling(&self) -> bool {
-        self.state.lock().started.is_some()
+        self.state.lock().started_at.is_some()
     }
 
     /// Returns `true` if no snapshot has included the last poll's result yet.
     pub(super) fn awaits_snapshot(&self) -> bool {
-        self.awaits_snapshot.load(Ordering::Relaxed)
+        self.state.lock().awaits_snapshot
     }
 
     /// Marks the start of a poll. Returns `false` if the source was removed.
     pub(super) fn begin_poll(&self, now: Moment) -> bool {
         let mut state = self.state.lock();
-        if !state.removed {
-            state.started = Some(now);
-            state.timed_out = false;
+        if !state.is_removed {
+            state.started_at = Some(now);
+            state.has_timed_out = false;
         }
-        !state.removed
+        !state.is_removed
     }
 
     /// Publishes the result of the poll in progress, and schedules the next poll. Returns `None` if
@@ -148,10 +138,10 @@ impl PolledSource {
         is_manual_clock: bool,
     ) -> Option<CompletedPoll> {
         let mut state = self.state.lock();
-        let started = state.started.take()?;
-        let timed_out = std::mem::take(&mut state.timed_out);
-        let took = now.elapsed.saturating_sub(started.elapsed);
-        if state.removed {
+        let started_at = state.started_at.take()?;
+        let has_timed_out = std::mem::take(&mut state.has_timed_out);
+        let took = now.elapsed.saturating_sub(started_at.elapsed);
+        if state.is_removed {
             return None;
         }
         let limits = &self.settings.limits;
@@ -164,48 +154,21 @@ impl PolledSource {
             }
             result => result,
         };
-        state.schedule_next_poll(started.elapsed, self.settings.interval, is_manual_clock);
-        if timed_out {
+        state.schedule_next_poll(started_at.elapsed, self.settings.interval, is_manual_clock);
+        if has_timed_out {
             return None;
         }
         let series_ended = match &mut result {
             Ok(samples) => {
                 samples.remove_empty_labels();
-                let oversized = samples.drop_oversized();
-                state.publish_success(started, samples, oversized, &self.settings);
+                let oversized_count = samples.drop_oversized();
+                state.publish_success(started_at, samples, oversized_count, &self.settings);
                 false
             }
-            Err(_) => state.publish_failure(started, &self.settings),
+            Err(_) => state.publish_failure(started_at, &self.settings),
         };
-        self.record_poll(&mut state, took, result.as_ref());
-        Some(CompletedPoll { started, took, result, series_ended })
-    }
-
-    /// Updates the status, the metrics and the log after a poll has completed or timed out.
-    fn record_poll(
-        &self,
-        state: &mut State,
-        took: Duration,
-        result: Result<&Samples, &SourceError>,
-    ) {
-        let error = result.err();
-        let problem = match result {
-            Ok(samples) => samples.malformed().next(),
-            Err(error) => Some(error),
-        };
-        let status = &mut state.status;
-        status.polls += 1;
-        status.failures += u64::from(error.is_some());
-        status.took = took;
-        status.up = error.is_none();
-        status.error = error.cloned();
-        status.problem = problem.map(ToString::to_string);
-        if let Some(metrics) = &mut state.metrics {
-            metrics.record_poll(took, error);
-            metrics.set_problem(status.problem.as_deref());
-        }
-        state.report_problems();
-        self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
+        state.record_poll(took, result.as_ref());
+        Some(CompletedPoll { started_at, took, result, series_ended })
     }
 
     /// Counts a panic in a receiver of this source's polls.
@@ -219,23 +182,28 @@ impl PolledSource {
     pub(super) fn check_deadlines(&self, now: Duration) -> CheckResult {
         let mut state = self.state.lock();
         let mut result = CheckResult::default();
-        if state.removed {
+        if state.is_removed {
             return result;
         }
-        if let Some(started) = state.started.filter(|_| !state.timed_out) {
+
+        if !state.has_timed_out
+            && let Some(started_at) = state.started_at
+        {
             let limit = self.settings.limits.time;
-            let deadline = started.elapsed.saturating_add(limit);
+            let deadline = started_at.elapsed.saturating_add(limit);
             if now > deadline {
-                let error = SourceError::TimedOut { limit };
-                state.timed_out = true;
-                result.series_ended = state.publish_failure(started, &self.settings);
-                self.record_poll(&mut state, limit, Err(&error));
-                result.timed_out = Some((started, limit, error));
+                state.has_timed_out = true;
+                result.series_ended = state.publish_failure(started_at, &self.settings);
+                state.record_poll(limit, Err(&SourceError::TimedOut { limit }));
+                result.timed_out_poll_start = Some(started_at);
             } else {
                 result.next_check = Some(deadline);
             }
         }
-        if let Some(last_success) = state.last_success.filter(|_| !state.status.stale) {
+
+        if !state.status.stale
+            && let Some(last_success) = state.last_success
+        {
             let stale_at = last_success.elapsed.saturating_add(self.settings.stale_timeout());
             if now > stale_at {
                 state.status.stale = true;
@@ -244,8 +212,7 @@ impl PolledSource {
                 }
                 result.series_ended = true;
             } else {
-                result.next_check =
-                    Some(result.next_check.map_or(stale_at, |deadline| deadline.min(stale_at)));
+                result.next_check = Some(result.next_check.unwrap_or(Duration::MAX).min(stale_at));
             }
         }
         result
@@ -254,12 +221,12 @@ impl PolledSource {
     /// Updates the self-monitoring gauges before a snapshot. That snapshot will include the last
     /// poll, so this also clears `awaits_snapshot`.
     pub(super) fn update_gauges(&self, now: Duration) {
-        let state = self.state.lock();
-        self.awaits_snapshot.store(false, Ordering::Relaxed);
-        if !state.removed
+        let mut state = self.state.lock();
+        state.awaits_snapshot = false;
+        if !state.is_removed
             && let Some(metrics) = &state.metrics
         {
-            let age = state.last_success.map(|started| now.saturating_sub(started.elapsed));
+            let age = state.last_success.map(|started_at| now.saturating_sub(started_at.elapsed));
             let series = state.series.as_ref().map_or(0, SourceSeries::len);
             metrics.set_gauges(state.status.up, age, series);
         }
@@ -277,7 +244,7 @@ impl PolledSource {
     /// was already stale.
     pub(super) fn mark_removed(&self) -> bool {
         let mut state = self.state.lock();
-        state.removed = true;
+        state.is_removed = true;
         state.condition = None;
         state.end_series()
     }
@@ -285,7 +252,7 @@ impl PolledSource {
     pub(super) fn status(&self, now: Duration) -> SourceStatus {
         let state = self.state.lock();
         SourceStatus {
-            age: state.last_success.map(|started| now.saturating_sub(started.elapsed)),
+            age: state.last_success.map(|started_at| now.saturating_sub(started_at.elapsed)),
             series: state.series.as_ref().map_or(0, SourceSeries::len),
             ..state.status.clone()
         }
@@ -295,16 +262,21 @@ impl PolledSource {
 impl State {
     /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed. If
     /// the poll that has just ended started early, or at least one interval late, the schedule
-    /// restarts from that poll's start, `started`.
-    fn schedule_next_poll(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
+    /// restarts from that poll's start, `started_at`.
+    fn schedule_next_poll(
+        &mut self,
+        started_at: Duration,
+        interval: Duration,
+        is_manual_clock: bool,
+    ) {
         let next = self.next_poll_at.saturating_add(interval);
         self.next_poll_at = if self.status.polls == 0 && !is_manual_clock {
             // Shorten the first interval at random, to spread out sources that started together.
-            started.saturating_add(with_jitter(interval))
-        } else if (self.next_poll_at..next).contains(&started) {
+            started_at.saturating_add(with_jitter(interval))
+        } else if (self.next_poll_at..next).contains(&started_at) {
             next
         } else {
-            started.saturating_add(interval)
+            started_at.saturating_add(interval)
         };
     }
 
@@ -317,38 +289,38 @@ impl State {
     }
 
     /// Publishes a failed poll. Returns whether that ended the source's series.
-    fn publish_failure(&mut self, started: Moment, settings: &PollSettings) -> bool {
+    fn publish_failure(&mut self, started_at: Moment, settings: &PollSettings) -> bool {
         let ends_series = settings.stale_after.is_none();
         let series = if ends_series { &mut self.series } else { &mut self.separate_up };
         if let Some(series) = series {
-            series.record_failure(started.unix, settings.up_metric.then_some(false));
+            series.record_failure(started_at.unix, settings.up_metric.then_some(false));
         }
         ends_series && !std::mem::replace(&mut self.status.stale, true)
     }
 
     /// Publishes the samples of a successful poll, and reports the series that were left out.
-    /// `oversized` is the number of series that `Samples::drop_oversized` has already removed.
+    /// `oversized_count` is the number of series that `Samples::drop_oversized` has removed.
     fn publish_success(
         &mut self,
-        started: Moment,
+        started_at: Moment,
         samples: &Samples,
-        oversized: u64,
+        oversized_count: u64,
         settings: &PollSettings,
     ) {
         // `up` is published once: in `separate_up` if that exists, and otherwise with the samples.
         let mut up = settings.up_metric.then_some(true);
         if let Some(separate) = &mut self.separate_up {
-            separate.update(started.unix, &Samples::new(), up.take());
+            separate.update(started_at.unix, &Samples::new(), up.take());
         }
-        let update = |series: &mut SourceSeries| series.update(started.unix, samples, up);
+        let update = |series: &mut SourceSeries| series.update(started_at.unix, samples, up);
         let mut left_out = self.series.as_mut().map_or_else(LeftOutSeries::default, update);
         let too_long = || "a name or label is too long, or there are too many labels".to_owned();
-        left_out.add(LeftOutReason::Invalid, oversized, too_long);
+        left_out.add(LeftOutReason::Invalid, oversized_count, too_long);
         for error in samples.malformed() {
             left_out.add(LeftOutReason::Malformed, 1, || error.to_string());
         }
-        self.last_success = Some(started);
-        self.status.last_good = Some(started.unix);
+        self.last_success = Some(started_at);
+        self.status.last_good = Some(started_at.unix);
         self.status.stale = false;
         let reasons =
             left_out.by_reason.iter().filter_map(|(count, error)| Some((*count, error.clone()?)));
@@ -356,6 +328,28 @@ impl State {
         if let Some(metrics) = &self.metrics {
             metrics.record_left_out(&left_out);
         }
+    }
+
+    /// Updates the status, the metrics and the log after a poll has completed or timed out.
+    fn record_poll(&mut self, took: Duration, result: Result<&Samples, &SourceError>) {
+        let error = result.err();
+        let problem = match result {
+            Ok(samples) => samples.malformed().next(),
+            Err(error) => Some(error),
+        };
+        self.status.polls += 1;
+        self.status.failures += u64::from(error.is_some());
+        self.status.took = took;
+        self.status.up = error.is_none();
+        self.status.error = error.cloned();
+        self.status.problem = problem.map(ToString::to_string);
+
+        if let Some(metrics) = &mut self.metrics {
+            metrics.record_poll(took, error);
+            metrics.set_problem(self.status.problem.as_deref());
+        }
+        self.report_problems();
+        self.awaits_snapshot = self.series.is_some();
     }
 
     /// Reports monitoring as degraded if the last poll failed or series were left out.

@@ -314,13 +314,12 @@ impl Sample {
 impl SampleValue {
     /// Converts a histogram from another engine, to [`SampleValue::Hdr`] if possible.
     ///
-    /// The bounds of a float histogram must be `'static`, so `set_exported_bounds` interns them in
-    /// a table of limited size. That fails if the table is full or a bound is negative, which
-    /// leaves the exported bounds at `Buckets::Auto`. This function then returns a classic
-    /// histogram, which owns its bounds.
+    /// A float histogram needs `'static` bounds, which are interned in a table of limited size. If
+    /// the table is full or a bound is negative, the result is a classic histogram instead.
     fn from_received_histogram(mut histogram: HistogramSnapshot) -> SampleValue {
         if let Some(explicit) = histogram.explicit().cloned() {
             histogram.set_exported_bounds(explicit.bounds());
+            // The bounds remain `Auto` if they could not be interned.
             if histogram.exported_bounds() == Buckets::Auto {
                 return SampleValue::Classic(ClassicHistogram::from_explicit(&explicit));
             }
@@ -362,7 +361,7 @@ impl SampleValue {
 /// Converts a tachometer JSON snapshot, preserving its histograms exactly.
 impl From<tachometer_export::JsonSnapshot> for Samples {
     fn from(snapshot: tachometer_export::JsonSnapshot) -> Samples {
-        use tachometer_engine::{Kind, Unit};
+        use tachometer_engine::Kind;
         use tachometer_export::JsonValue;
         let convert_family = |family: tachometer_export::JsonFamily| {
             // Dividing converts the recorded unit, such as nanoseconds, to the exported unit.
@@ -383,21 +382,16 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
             });
             let kind = match family.kind {
                 Kind::Counter | Kind::FloatCounter => SampleKind::Counter,
-                Kind::UpDownCounter | Kind::Gauge => SampleKind::Gauge,
-                // A summary's samples are its quantiles. The sum and the count are families of
-                // their own.
+                // This family has only the quantiles. The sum and the count are separate families.
                 Kind::Summary => SampleKind::Summary,
                 Kind::Histogram | Kind::FloatHistogram => SampleKind::Histogram,
                 Kind::Info => SampleKind::Info,
                 Kind::StateSet => SampleKind::StateSet,
                 _ => SampleKind::Gauge,
             };
-            let unit = match family.unit {
-                Unit::None => "",
-                unit => unit.suffix().unwrap_or_default(),
-            };
-            let (name, help) = (family.name, family.help);
-            SampleFamily { name, kind, unit: unit.to_owned(), help, series: series.collect() }
+            let unit = family.unit.suffix().unwrap_or_default().to_owned();
+            let series = series.collect();
+            SampleFamily { name: family.name, kind, unit, help: family.help, series }
         };
         Samples { families: snapshot.families.into_iter().map(convert_family).collect() }
     }

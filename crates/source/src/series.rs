@@ -34,18 +34,18 @@ pub(super) struct LeftOutSeries {
 }
 
 impl LeftOutSeries {
-    /// Counts `series` more series that were left out. `example` returns the error message, and is
-    /// called only for the first series with this reason.
+    /// Counts `series` more series that were left out. `describe_error` is called only for the
+    /// first series with this reason.
     pub(super) fn add(
         &mut self,
         reason: LeftOutReason,
         series: u64,
-        example: impl FnOnce() -> String,
+        describe_error: impl FnOnce() -> String,
     ) {
-        let (count, first) = &mut self.by_reason[reason as usize];
+        let (count, first_error) = &mut self.by_reason[reason as usize];
         *count += series;
         if series > 0 {
-            first.get_or_insert_with(example);
+            first_error.get_or_insert_with(describe_error);
         }
     }
 }
@@ -96,15 +96,14 @@ impl SourceSeries {
         if settings.source_label.unwrap_or(!is_distinct) && !has_source_label {
             added_labels.push((SOURCE_LABEL.to_owned(), name.to_owned()));
         }
-        let (table, name) = (Table::new(registry, Origin::Scraped), name.to_owned());
         let info = SourceInfo {
             registry: registry.clone(),
-            name,
+            name: name.to_owned(),
             added_labels,
             time_ms: None,
             publishes_poll_time: false,
         };
-        SourceSeries { table, info, has_up: false }
+        SourceSeries { table: Table::new(registry, Origin::Scraped), info, has_up: false }
     }
 
     /// Returns an empty `SourceSeries` with the same labels, to hold only `up`. A failed poll can
@@ -119,8 +118,8 @@ impl SourceSeries {
 
     /// Returns the number of series that came from the source, excluding `up` and the poll time.
     pub(super) fn len(&self) -> usize {
-        let synthetic = [self.has_up && self.table.contains(UP), self.table.contains(POLL_TIME)];
-        self.table.len() - synthetic.into_iter().map(usize::from).sum::<usize>()
+        let has_up = self.has_up && self.table.contains(UP);
+        self.table.len() - usize::from(has_up) - usize::from(self.table.contains(POLL_TIME))
     }
 
     /// Replaces all series with the `samples` of the poll that began at `time`. Also sets `up` if
@@ -181,13 +180,13 @@ impl SourceSeries {
 impl SourceInfo {
     /// Records the start of a poll. `time` is the time since the Unix epoch.
     fn record_poll_start(&mut self, time: Duration) {
-        let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let now_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         // The history identifies polls by their times, so the times must increase: if the clock has
         // not advanced, use the previous time plus 1 ms. If the clock goes back by a second or
         // more, treat that as a clock adjustment and accept the earlier time.
         self.time_ms = Some(match self.time_ms {
-            Some(last) if last >= now && last - now < 1_000 => last + 1,
-            _ => now,
+            Some(last_ms) if last_ms >= now_ms && last_ms - now_ms < 1_000 => last_ms + 1,
+            _ => now_ms,
         });
         self.publishes_poll_time = self.publishes_poll_time || needs_scrape_times(&self.registry);
     }
@@ -202,19 +201,17 @@ impl SourceInfo {
             precision: Precision::Two,
             buckets: Buckets::Auto,
         };
-        if let Some(time_ms) = self.time_ms.filter(|_| self.publishes_poll_time) {
-            update.set(
-                POLL_TIME,
-                Kind::Gauge,
-                ExternalValue::ScrapeTime(time_ms as f64 / 1e3),
-                || {
-                    let help =
-                        "When the source's last scrape started, in seconds since the Unix epoch.";
-                    let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
-                    let labels = [&self.added_labels[..], &[source]].concat();
-                    (gauge(SCRAPE_TIME, help, Unit::Seconds), labels)
-                },
-            );
+        if self.publishes_poll_time
+            && let Some(time_ms) = self.time_ms
+        {
+            let value = ExternalValue::ScrapeTime(time_ms as f64 / 1e3);
+            update.set(POLL_TIME, Kind::Gauge, value, || {
+                let help =
+                    "When the source's last scrape started, in seconds since the Unix epoch.";
+                let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
+                let labels = [&self.added_labels[..], &[source]].concat();
+                (gauge(SCRAPE_TIME, help, Unit::Seconds), labels)
+            });
         }
         if let Some(up) = up {
             update.set(UP, Kind::Gauge, ExternalValue::Number(f64::from(up)), || {

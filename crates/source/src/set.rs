@@ -9,12 +9,10 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_engine::Registry;
 use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::external::needs_scrape_times;
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
-use tachometer_engine::{Engine, Error, Moment};
+use tachometer_engine::runtime::{EngineExt as _, EngineHandle, register_own_metrics};
+use tachometer_engine::{Engine, Error, Moment, Registry};
 use tachometer_net::caller::Caller;
 use tachometer_support::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use tachometer_support::sync::Mutex;
@@ -48,7 +46,7 @@ pub(super) struct SourceSet {
     entries: Mutex<Vec<Arc<PolledSource>>>,
     receivers: Vec<Arc<dyn Receiver>>,
     caller_reports_failures: bool,
-    /// `None` if the engine does not record its own metrics.
+    /// `None` if self-monitoring is disabled.
     metrics: Option<metrics::Sources>,
     /// The thread that detects timeouts and stale series.
     watchdog: OnceLock<Caller>,
@@ -82,7 +80,7 @@ impl SourcesBuilder {
 
     /// Starts polling. Each source is polled immediately, and then at its interval.
     ///
-    /// The sources do not keep `engine` running. If `engine` records its own metrics, the
+    /// The sources do not keep `engine` running. If `engine` records self-monitoring metrics, the
     /// `tachometer_source_*` metrics are added to the same registry.
     ///
     /// # Errors
@@ -165,9 +163,8 @@ impl Sources {
                     advice: "combine several endpoints in one source, or poll some from another process",
                 });
             }
-            let source = Box::new(source);
             let entry = Arc::new(PolledSource::new(
-                source,
+                Box::new(source),
                 settings,
                 &shared.registry,
                 shared.metrics.as_ref(),
@@ -275,7 +272,7 @@ impl SourceSet {
         let result = result.unwrap_or(Err(SourceError::Panicked));
         let completed = entry.finish_poll(self.engine.now(), result, self.engine.is_manual());
         self.schedule_watchdog(entry);
-        if let Some(CompletedPoll { started: time, took, result, series_ended }) = completed {
+        if let Some(CompletedPoll { started_at: time, took, result, series_ended }) = completed {
             let polled = Polled { source: &entry.name, time, took, outcome: result.as_ref() };
             self.notify_receivers(entry, |receiver| receiver.polled(&polled));
             if series_ended {
@@ -287,11 +284,15 @@ impl SourceSet {
     /// Handles timeouts and stale series. Returns the time until the next check.
     fn check_deadlines(&self) -> Duration {
         let now = self.engine.now();
-        let mut next_check: Option<Duration> = None;
+        let mut delay = MAX_SLEEP;
         for entry in self.entries() {
             let result = entry.check_deadlines(now.elapsed);
-            next_check = next_check.into_iter().chain(result.next_check).min();
-            if let Some((time, took, error)) = result.timed_out {
+            if let Some(deadline) = result.next_check {
+                delay = delay.min(deadline.saturating_sub(now.elapsed) + DEADLINE_MARGIN);
+            }
+            if let Some(time) = result.timed_out_poll_start {
+                let took = entry.settings.limits.time;
+                let error = SourceError::TimedOut { limit: took };
                 let polled = Polled { source: &entry.name, time, took, outcome: Err(&error) };
                 self.notify_receivers(&entry, |receiver| receiver.polled(&polled));
             }
@@ -299,10 +300,7 @@ impl SourceSet {
                 self.notify_ended(&entry, now);
             }
         }
-        // A deadline expires only once the time is strictly later, so wake up 1 ms after it.
-        next_check
-            .map_or(MAX_SLEEP, |time| time.saturating_sub(now.elapsed) + Duration::from_millis(1))
-            .min(MAX_SLEEP)
+        delay
     }
 
     /// Ends the series of a source that is removed.
@@ -375,17 +373,18 @@ impl SourceSet {
     fn schedule_watchdog(&self, entry: &PolledSource) {
         if let Some(watchdog) = self.watchdog.get() {
             let settings = &entry.settings;
-            let within = settings.limits.time.min(settings.stale_timeout());
-            watchdog.call_within(within + Duration::from_millis(1));
+            let delay = settings.limits.time.min(settings.stale_timeout());
+            watchdog.call_within(delay + DEADLINE_MARGIN);
         }
     }
 }
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// The history stores a poll only if a snapshot is taken before the next poll, so a source forces a
-/// snapshot when needed. It does so only if its poll interval is at least this value or the
-/// engine's snapshot interval, whichever is shorter.
+/// How long after a deadline the watchdog wakes. A deadline expires only at a strictly later time.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(1);
+/// Limits how often a source forces a snapshot for the history. A source whose poll interval is
+/// below both this value and the engine's snapshot interval never forces one.
 const MIN_FORCED_SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);

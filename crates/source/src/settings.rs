@@ -1,7 +1,8 @@
 //! Polling settings and limits.
 
 use std::time::Duration;
-use tachometer_engine::Error;
+use tachometer_engine::naming::checked_labels;
+use tachometer_engine::{Error, Kind};
 use tachometer_support::limits::{
     DEFAULT_SOURCE_BYTES, DEFAULT_SOURCE_INTERVAL, DEFAULT_SOURCE_SERIES,
     DEFAULT_SOURCE_TIME_LIMIT, MAX_SOURCE_TIME, MIN_SOURCE_TIME, SOURCE_STALE_INTERVALS,
@@ -45,7 +46,7 @@ pub struct PollSettings {
     pub(super) stale_after: Option<Duration>,
     pub(super) labels: Vec<(String, String)>,
     pub(super) source_label: Option<bool>,
-    pub(super) shown: bool,
+    pub(super) publishes_series: bool,
     pub(super) up_metric: bool,
 }
 
@@ -64,7 +65,7 @@ impl PollSettings {
             stale_after: None,
             labels: Vec::new(),
             source_label: None,
-            shown: true,
+            publishes_series: true,
             up_metric: false,
         }
     }
@@ -88,7 +89,7 @@ impl PollSettings {
         ///
         /// By default, the series end at the first failed poll, as in Prometheus, or after
         /// [`SOURCE_STALE_INTERVALS`] intervals in which no poll has completed.
-        stale_after(span: Duration) => stale_after;
+        stale_after(duration: Duration) => stale_after;
     }
 
     /// Adds a label to each of the source's series in the engine.
@@ -104,42 +105,38 @@ impl PollSettings {
         /// Sets whether the series in the engine get a `source` label with the source's name. By
         /// default they do, unless the source's series already
         /// [identify their origin](super::Source::is_distinct).
-        source_label(wanted: bool) => source_label;
+        source_label(enabled: bool) => source_label;
         /// Sets whether the samples become series in the engine, and so appear in scrape responses,
         /// history and pushes. The default is `true`. [Receivers](super::Receiver) get the samples
         /// either way.
-        shown(shown: bool) => shown;
+        shown(shown: bool) => publishes_series;
         /// Sets whether to add Prometheus's `up` series, which has the source's labels and is 1 if
         /// the last poll succeeded and 0 if it failed. The default is `false`.
-        up_metric(wanted: bool) => up_metric;
+        up_metric(enabled: bool) => up_metric;
     }
 
-    /// Returns how long the series last without a successful poll. The default is capped so that a
-    /// valid interval cannot make it exceed [`MAX_SOURCE_TIME`].
+    /// Returns how long the series last without a successful poll.
     pub(super) fn stale_timeout(&self) -> Duration {
-        self.stale_after.unwrap_or_else(|| {
-            self.interval
-                .saturating_mul(SOURCE_STALE_INTERVALS)
-                .min(MAX_SOURCE_TIME.max(self.interval))
-        })
+        let default = self.interval.saturating_mul(SOURCE_STALE_INTERVALS).min(MAX_SOURCE_TIME);
+        self.stale_after.unwrap_or(default)
     }
 }
 
 /// Returns an error if one of the `settings` of the source `name` is invalid.
 pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> {
     let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
-    let spans = [
+    let durations = [
         ("interval", settings.interval),
         ("time_limit", settings.limits.time),
         ("stale_after", settings.stale_timeout()),
     ];
-    for (setting, span) in spans {
-        let violation = match span {
-            _ if span < MIN_SOURCE_TIME => format!("below {MIN_SOURCE_TIME:?}"),
-            _ if span > MAX_SOURCE_TIME => format!("above {MAX_SOURCE_TIME:?}"),
+    for (setting, duration) in durations {
+        let violation = match duration {
+            _ if duration < MIN_SOURCE_TIME => format!("below {MIN_SOURCE_TIME:?}"),
+            _ if duration > MAX_SOURCE_TIME => format!("above {MAX_SOURCE_TIME:?}"),
             _ => continue,
         };
-        return invalid(setting, format!("{span:?} for source {name:?} is {violation}"));
+        return invalid(setting, format!("{duration:?} for source {name:?} is {violation}"));
     }
     for (setting, limit) in
         [("max_bytes", settings.limits.bytes), ("max_series", settings.limits.series)]
@@ -150,9 +147,5 @@ pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> 
         }
     }
     // Any polled series may be a histogram, so apply the rules for histograms, which reserve `le`.
-    tachometer_engine::naming::checked_labels(
-        settings.labels.clone(),
-        tachometer_engine::Kind::Histogram,
-    )
-    .map(drop)
+    checked_labels(settings.labels.clone(), Kind::Histogram).map(drop)
 }

@@ -31,12 +31,15 @@ impl Child {
             name.extend([OsStr::new("="), &value]);
             name
         }))?;
-        let ((stdout, stdout_writer), (stderr, stderr_writer)) = (io::pipe()?, io::pipe()?);
+
+        let (stdout, stdout_writer) = io::pipe()?;
+        let (stderr, stderr_writer) = io::pipe()?;
         // If this process has closed a standard stream, a pipe can get descriptor 0, 1 or 2, and
         // redirecting that stream in the child would close the pipe. Replace the writers by clones,
         // because `try_clone` returns descriptors above 2.
-        let (stdout_writer, stderr_writer) =
-            (stdout_writer.try_clone()?, stderr_writer.try_clone()?);
+        let stdout_writer = stdout_writer.try_clone()?;
+        let stderr_writer = stderr_writer.try_clone()?;
+
         let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());
         let (actions, attributes) = (actions.as_mut_ptr(), attributes.as_mut_ptr());
         let mut id = 0;

@@ -71,7 +71,7 @@ fn read_output(
     limits: &PollLimits,
     deadline: Option<Instant>,
 ) -> Result<(Vec<u8>, Vec<u8>), SourceError> {
-    let failed =
+    let read_error =
         |error: std::io::Error| SourceError::failed(format!("its output cannot be read: {error}"));
     let (mut stdout, mut stderr) = (child.stdout.take(), child.stderr.take());
     let (mut output, mut stderr_tail) = (Vec::new(), Vec::new());
@@ -95,7 +95,7 @@ fn read_output(
             reads_left = if stderr_ready { reads_left - 1 } else { 0 };
         }
         if stdout_ready && let Some(pipe) = &mut stdout {
-            match pipe.read(&mut buffer).map_err(failed)? {
+            match pipe.read(&mut buffer).map_err(read_error)? {
                 0 => stdout = None,
                 len if output.len() + len > limits.bytes => {
                     return Err(SourceError::TooLarge { limit: limits.bytes });
@@ -104,7 +104,7 @@ fn read_output(
             }
         }
         if stderr_ready && let Some(pipe) = &mut stderr {
-            match pipe.read(&mut buffer).map_err(failed)? {
+            match pipe.read(&mut buffer).map_err(read_error)? {
                 0 => stderr = None,
                 len => stderr_tail.extend_from_slice(&buffer[..len]),
             }
@@ -120,9 +120,9 @@ fn read_output(
 fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [bool; 2] {
     let timeout = Timespec::try_from(timeout.min(Duration::from_secs(60))).expect("a minute fits");
     let open = pipes.iter().flatten().map(|pipe| PollFd::from_borrowed_fd(*pipe, PollFlags::IN));
-    let mut polled: Vec<PollFd<'_>> = open.collect();
-    let any_ready = poll(&mut polled, Some(&timeout)).is_ok_and(|ready| ready > 0);
-    let mut readiness = polled.iter().map(|fd| any_ready && !fd.revents().is_empty());
+    let mut poll_fds: Vec<PollFd<'_>> = open.collect();
+    let any_ready = poll(&mut poll_fds, Some(&timeout)).is_ok_and(|ready| ready > 0);
+    let mut readiness = poll_fds.iter().map(|fd| any_ready && !fd.revents().is_empty());
     pipes.map(|pipe| pipe.is_some() && readiness.next() == Some(true))
 }
 

@@ -1,11 +1,11 @@
 //! Builds families line by line: finds the family of each sample, and joins the parts of histograms
 //! and summaries.
 
-use super::super::{
+use super::line::{Line, parse_number};
+use crate::{
     ClassicHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples, SourceError,
     SummaryValue,
 };
-use super::line::{Line, parse_number};
 use std::collections::HashMap;
 use std::mem::take;
 
@@ -53,10 +53,7 @@ impl Families {
 
     /// Returns the index of the family `name`, adding it if necessary.
     fn find_or_add(&mut self, name: &str) -> usize {
-        if let Some(&index) = self.by_name.get(name) {
-            return index;
-        }
-        self.add(name)
+        self.by_name.get(name).copied().unwrap_or_else(|| self.add(name))
     }
 
     /// Starts a new family and returns its index. If a family with that name exists, later lookups
@@ -144,13 +141,18 @@ impl Families {
     /// Returns the index of the family `name`. A missing family is added only if a `# TYPE` line
     /// declares it.
     fn find_or_add_declared(&mut self, name: &str) -> Option<usize> {
-        let is_declared = self.declared_kinds.contains_key(name);
-        self.by_name.get(name).copied().or_else(|| is_declared.then(|| self.add(name)))
+        match self.by_name.get(name) {
+            None if self.declared_kinds.contains_key(name) => Some(self.add(name)),
+            index => index.copied(),
+        }
     }
 
     pub(super) fn finish(self) -> Samples {
-        let families = self.builders.into_iter().flat_map(FamilyBuilder::finish).flatten();
-        Samples { families: families.filter(|family| !family.series.is_empty()).collect() }
+        let mut families = Vec::new();
+        for builder in self.builders {
+            builder.finish(&mut families);
+        }
+        Samples { families }
     }
 }
 
@@ -200,8 +202,7 @@ impl FamilyBuilder {
                 let sample = Sample::new(take(&mut line.labels), SampleValue::Number(line.value));
                 let series =
                     if suffix.is_empty() { &mut self.family.series } else { &mut self.suffixed };
-                // Reserve room for only one series. Many families have no more, and `push` would
-                // allocate room for four.
+                // Many families have only one series, but `push` would allocate capacity for four.
                 if series.is_empty() {
                     series.reserve_exact(1);
                 }
@@ -229,34 +230,34 @@ impl FamilyBuilder {
     /// Returns the histogram or summary with `labels`, adding it if necessary.
     fn series_mut(&mut self, labels: Labels, time_ms: Option<i64>) -> &mut SampleValue {
         let SampleFamily { kind, series, .. } = &mut self.family;
-        let is_last = series.last().is_some_and(|last| last.labels == labels);
-        let index = match self.by_labels.get(&labels) {
-            _ if is_last => series.len() - 1,
-            Some(&index) => index,
-            None => {
-                let value = match kind {
-                    SampleKind::Summary => SampleValue::Summary(SummaryValue::default()),
-                    // NaN marks a missing count, which `complete_histogram` fills in.
-                    _ => SampleValue::Classic(ClassicHistogram {
-                        count: f64::NAN,
-                        ..ClassicHistogram::default()
-                    }),
-                };
-                self.by_labels.insert(labels.clone(), series.len());
-                series.push(Sample { time_ms, ..Sample::new(labels, value) });
-                series.len() - 1
-            }
+        // The lines of a series are usually adjacent, so try the last series first.
+        let index = if series.last().is_some_and(|last| last.labels == labels) {
+            series.len() - 1
+        } else if let Some(&index) = self.by_labels.get(&labels) {
+            index
+        } else {
+            let value = match kind {
+                SampleKind::Summary => SampleValue::Summary(SummaryValue::default()),
+                // NaN marks a missing count, which `complete_histogram` fills in.
+                _ => {
+                    SampleValue::Classic(ClassicHistogram { count: f64::NAN, ..Default::default() })
+                }
+            };
+            self.by_labels.insert(labels.clone(), series.len());
+            series.push(Sample { time_ms, ..Sample::new(labels, value) });
+            series.len() - 1
         };
         &mut series[index].value
     }
 
-    /// Returns the family. If some samples have the suffix `_total` or `_info`, also returns a
-    /// second family that holds those samples and has the suffix in its name.
-    fn finish(self) -> [Option<SampleFamily>; 2] {
+    /// Appends the family to `families`, unless it is empty. Samples with the suffix `_total` or
+    /// `_info` form a second family, which has the suffix in its name.
+    fn finish(self, families: &mut Vec<SampleFamily>) {
         let FamilyBuilder { mut family, mut suffixed, created, malformed, .. } = self;
         if let Some(error) = malformed {
             let malformed = SampleFamily::malformed(&family.name, error);
-            return [Some(SampleFamily { kind: family.kind, ..malformed }), None];
+            families.push(SampleFamily { kind: family.kind, ..malformed });
+            return;
         }
         for sample in &mut family.series {
             match &mut sample.value {
@@ -273,13 +274,17 @@ impl FamilyBuilder {
                 sample.created = created.get(&sample.labels).copied();
             }
         }
-        let suffixed = (!suffixed.is_empty()).then(|| {
+
+        let suffixed_family = (!suffixed.is_empty()).then(|| {
             let SampleFamily { name, kind, unit, help, .. } = &family;
             let name = name.clone() + if *kind == SampleKind::Info { "_info" } else { "_total" };
             let (unit, help) = (unit.clone(), help.clone());
             SampleFamily { name, kind: *kind, unit, help, series: suffixed }
         });
-        [Some(family), suffixed]
+        if !family.series.is_empty() {
+            families.push(family);
+        }
+        families.extend(suffixed_family);
     }
 }
 

@@ -22,7 +22,7 @@ struct Cursor<'a> {
 /// Parses a line that is neither empty nor a comment.
 pub(super) fn parse(line: &str, is_open_metrics: bool) -> Result<Line<'_>, String> {
     let mut cursor = Cursor { rest: line };
-    let mut name = cursor.unquoted_name(|byte| byte == b':').map(Cow::Borrowed);
+    let mut name = cursor.unquoted_name(b"_:").map(Cow::Borrowed);
     let mut labels = Vec::new();
     cursor.skip_blanks();
     if cursor.eat('{') {
@@ -50,9 +50,9 @@ pub(super) fn parse(line: &str, is_open_metrics: bool) -> Result<Line<'_>, Strin
 pub(super) fn split_metric_name(comment: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut cursor = Cursor { rest: comment };
     cursor.skip_blanks();
-    let quoted = cursor.eat('"');
+    let is_quoted = cursor.eat('"');
     let name =
-        if quoted { cursor.quoted_string().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
+        if is_quoted { cursor.quoted_string().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
     cursor.skip_blanks();
     (!name.is_empty()).then_some((name, cursor.rest))
 }
@@ -77,17 +77,13 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Parses an unquoted name of letters, digits, underscores and the bytes that `is_also_valid`
-    /// accepts.
-    fn unquoted_name(&mut self, is_also_valid: impl Fn(u8) -> bool) -> Option<&'a str> {
-        let is_valid = |(offset, byte): (usize, u8)| {
-            byte == b'_'
-                || byte.is_ascii_alphabetic()
-                || is_also_valid(byte)
-                || (offset > 0 && byte.is_ascii_digit())
-        };
-        let end = self.rest.bytes().enumerate().position(|indexed_byte| !is_valid(indexed_byte));
-        let (name, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+    /// Parses a name of letters, digits and `valid_symbols`. It must not start with a digit.
+    fn unquoted_name(&mut self, valid_symbols: &[u8]) -> Option<&'a str> {
+        if self.rest.starts_with(|c: char| c.is_ascii_digit()) {
+            return None;
+        }
+        let is_valid = |byte: &u8| byte.is_ascii_alphanumeric() || valid_symbols.contains(byte);
+        let (name, rest) = self.rest.split_at(self.rest.bytes().take_while(is_valid).count());
         self.rest = rest;
         (!name.is_empty()).then_some(name)
     }
@@ -133,10 +129,10 @@ impl<'a> Cursor<'a> {
             if self.eat('}') {
                 break;
             }
-            let quoted = self.eat('"');
-            let label = if quoted {
+            let is_quoted = self.eat('"');
+            let label = if is_quoted {
                 self.quoted_string()?
-            } else if let Some(label) = self.unquoted_name(|_| false) {
+            } else if let Some(label) = self.unquoted_name(b"_") {
                 Cow::Borrowed(label)
             } else {
                 return Err(self.expected_error("a label or '}'"));
@@ -152,7 +148,7 @@ impl<'a> Cursor<'a> {
                     return Err("a label name must not be empty".to_owned());
                 }
                 labels.push((label.into_owned(), value.into_owned()));
-            } else if quoted && name.is_none() && !label.is_empty() {
+            } else if is_quoted && name.is_none() && !label.is_empty() {
                 *name = Some(label);
             } else {
                 return Err(self.expected_error(&format!("'=' after label {label:?}")));
@@ -163,10 +159,15 @@ impl<'a> Cursor<'a> {
             }
         }
         labels.sort_by(|a, b| a.0.cmp(&b.0));
-        if let Some(pair) = labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            return Err(format!("label {:?} occurs twice", pair[0].0));
-        }
-        Ok(())
+        check_unique_names(labels)
+    }
+}
+
+/// Returns an error if two of the sorted `labels` have the same name.
+pub(super) fn check_unique_names(labels: &[(String, String)]) -> Result<(), String> {
+    match labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
+        Some(pair) => Err(format!("label {:?} occurs twice", pair[0].0)),
+        None => Ok(()),
     }
 }
 
@@ -192,10 +193,7 @@ fn skip_exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
 
 /// Parses a number in Prometheus syntax.
 pub(super) fn parse_number(word: &str) -> Result<f64, String> {
-    // Allow only digits, signs, points and letters. Letters occur in exponents, `Inf` and `NaN`.
-    let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
-    let value = word.parse().ok().filter(|_| is_plain);
-    value.ok_or_else(|| format!("expected a number, found {}", excerpt(word, EXCERPT_CHARS)))
+    word.parse().map_err(|_| format!("expected a number, found {}", excerpt(word, EXCERPT_CHARS)))
 }
 
 /// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the Prometheus text format

@@ -22,7 +22,7 @@ use super::{PollLimits, Samples, SourceError};
 ///
 /// Returns an error if the response is not in the given format, is truncated, has only malformed
 /// families, or needs more memory than [`allowance()`] permits.
-pub(super) fn read(
+pub(super) fn parse(
     format: PageFormat,
     input: &[u8],
     limits: Option<&PollLimits>,
@@ -38,9 +38,12 @@ pub(super) fn read(
             .map_err(|error| SourceError::malformed(error.to_string()))?,
     };
     samples.remove_empty_labels();
-    let all_malformed = samples.malformed().count() == samples.len();
-    let error = samples.malformed().next().filter(|_| all_malformed).cloned();
-    error.map_or(Ok(samples), Err)
+    if let Some(error) = samples.malformed().next()
+        && samples.malformed().count() == samples.len()
+    {
+        return Err(error.clone());
+    }
+    Ok(samples)
 }
 
 /// The format of a scrape response.
@@ -90,7 +93,7 @@ impl PageFormat {
         let parameter = |name: &str| {
             let values = parts.clone().filter_map(|part| part.split_once('='));
             let mut values = values.filter(|(key, _)| key.trim().eq_ignore_ascii_case(name));
-            values.next().map(|(_, value)| value.trim().trim_matches('"').to_owned())
+            values.next().map(|(_, value)| value.trim().trim_matches('"'))
         };
         match &*kind {
             // Servers use `application/octet-stream` for files with an unknown extension, such as
@@ -100,11 +103,11 @@ impl PageFormat {
             "application/json" => Some(PageFormat::Json),
             "application/vnd.google.protobuf" => {
                 let message = parameter("proto");
-                let delimited =
+                let is_delimited =
                     parameter("encoding").is_none_or(|encoding| encoding == "delimited");
                 let is_metric_family =
                     message.is_none_or(|name| name == "io.prometheus.client.MetricFamily");
-                (is_metric_family && delimited).then_some(PageFormat::Protobuf)
+                (is_metric_family && is_delimited).then_some(PageFormat::Protobuf)
             }
             _ => None,
         }
@@ -118,8 +121,8 @@ impl Samples {
     ///
     /// ```
     /// use tachometer::source::{PageFormat, SampleKind, Samples};
-    /// let page = b"# TYPE requests_total counter\nrequests_total{code=\"200\"} 12\n";
-    /// let samples = Samples::parse(PageFormat::Text, page)?;
+    /// let text = b"# TYPE requests_total counter\nrequests_total{code=\"200\"} 12\n";
+    /// let samples = Samples::parse(PageFormat::Text, text)?;
     /// assert_eq!(samples.families[0].kind, SampleKind::Counter);
     /// let error = Samples::parse(PageFormat::Text, b"up 1\nup{ 1\n").unwrap_err();
     /// assert!(error.to_string().starts_with("line 2: "), "{error}");
@@ -133,7 +136,7 @@ impl Samples {
     ///
     /// Returns `Failed` if the samples would use far more memory than the input itself.
     pub fn parse(format: PageFormat, input: &[u8]) -> Result<Samples, SourceError> {
-        let samples = read(format, input, None)?;
+        let samples = parse(format, input, None)?;
         let error = samples.malformed().next().cloned();
         error.map_or(Ok(samples), Err)
     }

@@ -1,12 +1,13 @@
 //! Parses Prometheus's protobuf format: length-delimited `io.prometheus.client.MetricFamily`
 //! messages. The field numbers are those of `metrics.proto` in Prometheus's `client_model`.
 
-use super::super::{
+use super::allowance::exceeded_error;
+use super::families::complete_histogram;
+use super::line::check_unique_names;
+use crate::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
     SourceError, SummaryValue,
 };
-use super::allowance::exceeded_error;
-use super::families::complete_histogram;
 use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_support::input::Allowance;
 
@@ -35,12 +36,12 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
 /// Matches the fields of a message by number, in input order, with `$field` bound to the value of
 /// each. Unknown fields are skipped.
 macro_rules! read_fields {
-    ($message:expr, $field:ident { $($number:pat $(if $is:expr)? => $read:expr,)* }) => {
+    ($message:expr, $field:ident { $($number:pat $(if $guard:expr)? => $read:expr,)* }) => {
         let mut fields = Fields::of($message);
-        for found in fields.by_ref() {
-            let $field = found.value;
-            match found.number {
-                $($number $(if $is)? => $read,)*
+        for entry in fields.by_ref() {
+            let $field = entry.value;
+            match entry.number {
+                $($number $(if $guard)? => $read,)*
                 _ => {}
             }
         }
@@ -51,7 +52,8 @@ macro_rules! read_fields {
 fn parse_family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
     let mut family = SampleFamily::default();
     // A missing enum field has the value 0.
-    let (mut kind, mut metrics) = (0, Vec::new());
+    let mut kind = 0;
+    let mut metrics = Vec::new();
     read_fields!(bytes, field {
         1 => family.name = field.text()?,
         2 => family.help = field.text()?,
@@ -107,10 +109,8 @@ fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result
     let value = value.ok_or_else(|| format!("a series has no {} value", kind.name()))?;
     allowance.take(value.heap_bytes())?;
     let sample = Sample { time_ms, created, ..Sample::new(labels, value) };
-    match sample.labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        Some(pair) => Err(format!("label {:?} occurs twice", pair[0].0)),
-        None => Ok(sample),
-    }
+    check_unique_names(&sample.labels)?;
+    Ok(sample)
 }
 
 fn parse_label(bytes: &[u8]) -> Result<(String, String), String> {
@@ -160,12 +160,12 @@ fn parse_summary(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue,
 
 /// Parses a quantile and its value.
 fn parse_quantile(bytes: &[u8]) -> Result<(f64, f64), String> {
-    let mut pair = (0.0, 0.0);
+    let (mut quantile, mut value) = (0.0, 0.0);
     read_fields!(bytes, field {
-        1 => pair.0 = field.double()?,
-        2 => pair.1 = field.double()?,
+        1 => quantile = field.double()?,
+        2 => value = field.double()?,
     });
-    Ok(pair)
+    Ok((quantile, value))
 }
 
 /// Parses a bucket into its upper bound and cumulative count.
@@ -185,7 +185,7 @@ fn parse_bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
 /// The buckets of a native histogram as they are encoded: spans of adjacent buckets, with either
 /// float counts or integer deltas. A delta is the difference from the previous bucket's count.
 #[derive(Debug, Default)]
-struct Buckets {
+struct EncodedBuckets {
     /// The offset and length of each span. The first offset is a bucket index, and each later one
     /// is the gap after the previous span.
     spans: Vec<(i64, u64)>,
@@ -195,7 +195,7 @@ struct Buckets {
 
 fn parse_histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut native = NativeHistogram::default();
-    let (mut positive, mut negative) = (Buckets::default(), Buckets::default());
+    let (mut positive, mut negative) = (EncodedBuckets::default(), EncodedBuckets::default());
     let (mut integer_count, mut float_count) = (0.0, None);
     let (mut integer_zero_count, mut float_zero_count) = (0.0, None);
     read_fields!(bytes, field {
@@ -247,38 +247,38 @@ fn parse_histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValu
 
 /// Parses a span of native buckets into its offset and length.
 fn parse_span(field: Value<'_>) -> Result<(i64, u64), String> {
-    let mut span = (0, 0);
+    let (mut offset, mut len) = (0, 0);
     read_fields!(field.bytes()?, field {
-        1 => span.0 = field.sint()?,
-        2 => span.1 = field.uint()?,
+        1 => offset = field.sint()?,
+        2 => len = field.uint()?,
     });
-    Ok(span)
+    Ok((offset, len))
 }
 
-impl Buckets {
+impl EncodedBuckets {
     /// Returns the index and count of each bucket that is not empty.
     fn decode(self) -> Result<Vec<(i32, f64)>, String> {
-        let Buckets { spans, deltas, counts } = self;
-        let available = deltas.len().max(counts.len());
-        let mut out = Vec::with_capacity(available);
-        let (mut index, mut count, mut consumed) = (0i64, 0i64, 0);
+        let EncodedBuckets { spans, deltas, counts } = self;
+        let encoded_len = deltas.len().max(counts.len());
+        let mut out = Vec::with_capacity(encoded_len);
+        let (mut index, mut count, mut decoded_len) = (0i64, 0i64, 0);
         for (span_index, (offset, len)) in spans.into_iter().enumerate() {
             if span_index > 0 && offset < 0 {
                 return Err("bucket spans overlap".to_owned());
             }
             index = index.saturating_add(offset);
             for _ in 0..len {
-                if consumed == available {
+                if decoded_len == encoded_len {
                     return Err("there are fewer buckets than their spans declare".to_owned());
                 }
-                let value = match deltas.get(consumed) {
+                let value = match deltas.get(decoded_len) {
                     Some(delta) => {
                         count = count.saturating_add(*delta);
                         count as f64
                     }
-                    None => counts[consumed],
+                    None => counts[decoded_len],
                 };
-                consumed += 1;
+                decoded_len += 1;
                 if value < 0.0 {
                     return Err(format!("bucket {index} has the negative count {value}"));
                 }
@@ -289,7 +289,7 @@ impl Buckets {
                 index = index.saturating_add(1);
             }
         }
-        if consumed != available {
+        if decoded_len != encoded_len {
             return Err("there are more buckets than their spans declare".to_owned());
         }
         Ok(out)

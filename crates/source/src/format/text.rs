@@ -1,9 +1,9 @@
 //! Parses the Prometheus 0.0.4 and OpenMetrics 1.0 text formats.
 
-use super::super::{PollLimits, Sample, SampleKind, Samples, SourceError};
 use super::allowance::{allowance, exceeded_error};
 use super::families::Families;
 use super::line::{self, EXCERPT_CHARS, excerpt, split_metric_name, unescape};
+use crate::{PollLimits, Sample, SampleKind, Samples, SourceError};
 use std::borrow::Cow;
 use tachometer_support::input::text::utf8;
 

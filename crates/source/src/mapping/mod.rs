@@ -29,14 +29,14 @@ use tachometer_support::limits::MAX_MAPPING_METRICS;
 ///         .label_path("peer", "peers[*].id")
 ///         .help("Open connections."),
 /// ])?;
-/// let page = br#"{
+/// let json = br#"{
 ///     "stats": {
 ///         "packets": {"processed": 1200, "dropped": 3},
 ///         "latency_ms": {"count": 4, "sum": 70, "buckets": {"10": 1, "50": 4, "+Inf": 4}}
 ///     },
 ///     "peers": [{"id": "a", "connections": 2}, {"id": "b", "connections": 5}]
 /// }"#;
-/// let samples = mapping.read(page)?;
+/// let samples = mapping.read(json)?;
 /// let b = samples.get("betanet_connections", &[("peer", "b")]).and_then(Sample::as_number);
 /// assert_eq!(b, Some(5.0));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -151,7 +151,7 @@ impl MetricMapping {
         let mut labels = Vec::new();
         for (name, text) in &self.label_paths {
             let label_path = Path::parse(text).map_err(invalid)?;
-            if !path.0.starts_with(label_path.split_after_last_wildcard().0) {
+            if !path.steps.starts_with(label_path.split_after_last_wildcard().0) {
                 return Err(invalid(format!(
                     "label {name:?} is read from {text:?}, which must match the metric's path {:?} up to its last [*]",
                     self.path
@@ -214,7 +214,7 @@ impl CompiledMetric {
     fn read(&self, root: Json<'_>, allowance: &Allowance) -> Result<SampleFamily, String> {
         let mut family = self.metric.family.clone();
         let mut last_lookups = vec![None; self.labels.len()];
-        walk(&self.path.0, root, &mut Vec::new(), &mut |value, matches| {
+        walk(&self.path.steps, root, &mut Vec::new(), &mut |value, matches| {
             let converted = value::read(value, family.kind, self.metric.scale)
                 .map_err(|reason| format!("{}{reason}", self.path.format_with(matches)))?;
             let Some(value) = converted else { return Ok(()) };
@@ -265,12 +265,12 @@ fn label_value<'a>(
         Some(wildcard) => wildcard.value,
         None => root,
     };
-    let found = match *last_lookup {
-        Some((from, found)) if from.is_same(start) => found,
+    let label = match *last_lookup {
+        Some((last_start, result)) if last_start.is_same(start) => result,
         _ => look_up(start, rest),
     };
-    *last_lookup = Some((start, found));
-    match found.map(Json::value) {
+    *last_lookup = Some((start, label));
+    match label.map(Json::value) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.to_owned()).filter(|text| !text.is_empty())),
         Some(Value::Number(number)) => Ok(Some(number.to_string())),

@@ -13,7 +13,9 @@ pub(super) enum Step {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Path(pub(super) Vec<Step>);
+pub(super) struct Path {
+    pub(super) steps: Vec<Step>,
+}
 
 /// The member or element that a `[*]` matched.
 #[derive(Clone, Debug)]
@@ -31,62 +33,32 @@ impl Path {
         let mut rest = text.strip_prefix('$').unwrap_or(text);
         while !rest.is_empty() {
             let offset = text.len() - rest.len();
-            let syntax_error = |reason: &str| format!("{text:?}, at byte {offset}: {reason}");
-            let step;
-            (step, rest) = if let Some(quoted) = rest.strip_prefix("[\"") {
-                let end = quoted.split_once("\"]");
-                let (key, remainder) =
-                    end.ok_or_else(|| syntax_error("a name in [\"…\"] is not closed"))?;
-                (Step::Key(key.to_owned()), remainder)
-            } else if let Some(inside) = rest.strip_prefix('[') {
-                let (index, remainder) = inside
-                    .split_once(']')
-                    .ok_or_else(|| syntax_error("'[' has no matching ']'"))?;
-                let invalid_index =
-                    |_| syntax_error("expected an index, '*' or a quoted name inside []");
-                match index {
-                    "*" => (Step::Wildcard, remainder),
-                    index => (Step::Index(index.parse().map_err(invalid_index)?), remainder),
-                }
-            } else {
-                let name_and_rest = match rest.strip_prefix('.') {
-                    Some(name_and_rest) => name_and_rest,
-                    // Only the first name may omit the dot.
-                    None if steps.is_empty() => rest,
-                    None => return Err(syntax_error("expected '.' or '['")),
-                };
-                let end = name_and_rest.find(['.', '[', ']']).unwrap_or(name_and_rest.len());
-                let (name, remainder) = name_and_rest.split_at(end);
-                if name.is_empty() || remainder.starts_with(']') {
-                    let reason = "expected a name; write a name with special characters as [\"…\"]";
-                    return Err(syntax_error(reason));
-                }
-                let step = if name == "*" { Step::Wildcard } else { Step::Key(name.to_owned()) };
-                (step, remainder)
-            };
+            let (step, remainder) = parse_step(rest, steps.is_empty())
+                .map_err(|reason| format!("{text:?}, at byte {offset}: {reason}"))?;
+            rest = remainder;
             steps.push(step);
             if steps.len() > MAX_MAPPING_STEPS {
                 return Err(format!("{text:?} has more than {MAX_MAPPING_STEPS} steps"));
             }
         }
-        Ok(Path(steps))
+        Ok(Path { steps })
     }
 
     pub(super) fn wildcard_count(&self) -> usize {
-        self.0.iter().filter(|step| **step == Step::Wildcard).count()
+        self.steps.iter().filter(|step| **step == Step::Wildcard).count()
     }
 
     /// Splits the steps into those up to and including the last `[*]`, and the rest.
     pub(super) fn split_after_last_wildcard(&self) -> (&[Step], &[Step]) {
-        let last = self.0.iter().rposition(|step| *step == Step::Wildcard);
-        self.0.split_at(last.map_or(0, |index| index + 1))
+        let last = self.steps.iter().rposition(|step| *step == Step::Wildcard);
+        self.steps.split_at(last.map_or(0, |index| index + 1))
     }
 
     /// Formats the path, replacing each `[*]` with its match.
     pub(super) fn format_with(&self, matches: &[Match<'_>]) -> String {
         let mut out = String::new();
         let mut matches = matches.iter();
-        for step in &self.0 {
+        for step in &self.steps {
             let matched = if *step == Step::Wildcard { matches.next() } else { None };
             // Writing to a string does not fail.
             let _ = write!(out, "{}", matched.map_or(step, |matched| &matched.step));
@@ -97,6 +69,36 @@ impl Path {
             None => out,
         }
     }
+}
+
+/// Parses the step at the start of `text`, and returns it with the remaining text.
+fn parse_step(text: &str, is_first: bool) -> Result<(Step, &str), &'static str> {
+    if let Some(text) = text.strip_prefix("[\"") {
+        let (key, rest) = text.split_once("\"]").ok_or("a name in [\"…\"] is not closed")?;
+        return Ok((Step::Key(key.to_owned()), rest));
+    }
+    if let Some(rest) = text.strip_prefix("[*]") {
+        return Ok((Step::Wildcard, rest));
+    }
+    if let Some(text) = text.strip_prefix('[') {
+        let (index, rest) = text.split_once(']').ok_or("'[' has no matching ']'")?;
+        let index =
+            index.parse().map_err(|_| "expected an index, '*' or a quoted name inside []")?;
+        return Ok((Step::Index(index), rest));
+    }
+
+    let text = match text.strip_prefix('.') {
+        Some(text) => text,
+        // Only the first name may omit the dot.
+        None if is_first => text,
+        None => return Err("expected '.' or '['"),
+    };
+    let (name, rest) = text.split_at(text.find(['.', '[', ']']).unwrap_or(text.len()));
+    if name.is_empty() || rest.starts_with(']') {
+        return Err("expected a name; write a name with special characters as [\"…\"]");
+    }
+    let step = if name == "*" { Step::Wildcard } else { Step::Key(name.to_owned()) };
+    Ok((step, rest))
 }
 
 /// Calls `on_match` for every value that `steps` leads to from `value`. The second argument of
@@ -113,13 +115,13 @@ pub(super) fn walk<'a>(
     }
     let mut visit = |step, value| {
         matches.push(Match { step, value });
-        let walked = walk(rest, value, matches, on_match);
+        let result = walk(rest, value, matches, on_match);
         matches.pop();
-        walked
+        result
     };
     match value.value() {
         Value::Array(children) => {
-            children.enumerate().try_for_each(|(at, value)| visit(Step::Index(at), value))
+            children.enumerate().try_for_each(|(index, value)| visit(Step::Index(index), value))
         }
         Value::Object(children) => {
             children.members().try_for_each(|(key, value)| visit(Step::Key(key.to_owned()), value))
@@ -170,7 +172,7 @@ mod tests {
             ("[2][\"a.b\"].c", vec![Step::Index(2), key("a.b"), key("c")]),
             ("peers.*.rtt", vec![key("peers"), Step::Wildcard, key("rtt")]),
         ] {
-            assert_eq!(Path::parse(text), Ok(Path(steps)), "{text}");
+            assert_eq!(Path::parse(text), Ok(Path { steps }), "{text}");
         }
         for (text, expected) in [
             ("a..b", "a name"),

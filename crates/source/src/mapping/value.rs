@@ -1,7 +1,7 @@
 //! Converts JSON values to sample values.
 
-use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
 use crate::format::{EXCERPT_CHARS, complete_histogram, excerpt};
+use crate::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
 use tachometer_support::input::json::{Json, Value};
 
 /// Converts a JSON value to a sample value of the given `kind`. Returns `None` for `null`.
@@ -30,8 +30,8 @@ pub(super) fn read(
             Ok(Some(SampleValue::Classic(histogram)))
         }
         SampleKind::Summary => {
-            let (count, sum) =
-                (numeric_member(value, "count")?, scaled(numeric_member(value, "sum")?));
+            let count = numeric_member(value, "count")?;
+            let sum = scaled(numeric_member(value, "sum")?);
             let pairs = read_pairs(value, "quantiles", "quantile", "value")?;
             let mut quantiles: Vec<_> =
                 pairs.into_iter().map(|(quantile, value)| (quantile, value * scale)).collect();
@@ -67,12 +67,11 @@ fn numeric_member(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     let Some(object) = value.as_object() else {
         return Err(": expected an object with the parts of a distribution".to_owned());
     };
-    match object.get(name).filter(|found| !found.is_null()) {
-        None => Ok(None),
-        Some(found) => number(found)
-            .map(Some)
-            .map_err(|found| format!(".{name}{}", expected_number_error(found))),
-    }
+    let member = object.get(name).filter(|member| !member.is_null());
+    member
+        .map(number)
+        .transpose()
+        .map_err(|found| format!(".{name}{}", expected_number_error(found)))
 }
 
 /// Reads the member `name` as pairs of a bound and a count, or of a quantile and a value.
@@ -85,7 +84,9 @@ fn read_pairs(
     first_key: &str,
     second_key: &str,
 ) -> Result<Vec<(f64, f64)>, String> {
-    let pair = |position: String, bound: Option<Result<f64, String>>, value: Option<Json<'_>>| {
+    let read_pair = |position: String,
+                     bound: Option<Result<f64, String>>,
+                     value: Option<Json<'_>>| {
         let (Some(bound), Some(value)) = (bound, value) else {
             return Err(format!(
                 ".{name}[{position}]: expected two numbers, or an object with {first_key:?} and {second_key:?}"
@@ -98,10 +99,12 @@ fn read_pairs(
         }
     };
     let element = |(position, value): (usize, Json<'_>)| match value.as_array() {
-        Some(mut items) => pair(position.to_string(), items.next().map(number), items.next()),
-        None => pair(position.to_string(), value.get(first_key).map(number), value.get(second_key)),
+        Some(mut items) => read_pair(position.to_string(), items.next().map(number), items.next()),
+        None => {
+            read_pair(position.to_string(), value.get(first_key).map(number), value.get(second_key))
+        }
     };
-    let member = |(key, value)| pair(format!("{key:?}"), Some(parse_number(key)), Some(value));
+    let member = |(key, value)| read_pair(format!("{key:?}"), Some(parse_number(key)), Some(value));
     match value.get(name).map(Json::value) {
         None | Some(Value::Null) => Ok(Vec::new()),
         Some(Value::Object(items)) => items.members().map(member).collect(),

@@ -45,7 +45,7 @@ pub struct PageSourceBuilder {
 }
 
 /// The default formats to request, in order of preference.
-const FORMATS: [PageFormat; 4] =
+const DEFAULT_FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
 
 /// The number of polls for which JSON is not requested after an invalid JSON response. A server
@@ -67,8 +67,8 @@ impl PageSource {
     /// The URL can also name a Unix socket: `unix:/run/node.sock`, or `unix:/run/node.sock:/stats`
     /// to request a path other than `/metrics`.
     pub fn builder(name: impl Into<String>, url: impl Into<String>) -> PageSourceBuilder {
-        let (name, url, formats) = (name.into(), url.into(), FORMATS.to_vec());
-        PageSourceBuilder { name, url, http: Settings::default(), formats }
+        let formats = DEFAULT_FORMATS.to_vec();
+        PageSourceBuilder { name: name.into(), url: url.into(), http: Settings::default(), formats }
     }
 
     /// Returns the `Accept` header, which weights the formats `q=0.9`, `q=0.8` and so on, down to
@@ -81,19 +81,19 @@ impl PageSource {
         });
         weighted.collect::<Vec<_>>().join(",")
     }
+}
 
-    /// Parses `response` in the format that its content type names.
-    fn read(&self, response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
-        let Some(format) = PageFormat::of_content_type(&response.content_type) else {
-            // The server chooses the content type, so limit how much of it the error quotes.
-            let kind: String = response.content_type.chars().take(80).collect();
-            let reason = format!(
-                "the content type {kind:?} is none of the requested formats; check that this is the URL of the metrics"
-            );
-            return Err(SourceError::malformed(reason));
-        };
-        format::read(format, &response.body, Some(limits))
-    }
+/// Parses `response` in the format that its content type names.
+fn parse_response(response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
+    let Some(format) = PageFormat::of_content_type(&response.content_type) else {
+        // The server chooses the content type, so limit how much of it the error quotes.
+        let kind: String = response.content_type.chars().take(80).collect();
+        let reason = format!(
+            "the content type {kind:?} is none of the requested formats; check that this is the URL of the metrics"
+        );
+        return Err(SourceError::malformed(reason));
+    };
+    format::parse(format, &response.body, Some(limits))
 }
 
 tachometer_net::http_settings!(PageSourceBuilder);
@@ -130,7 +130,7 @@ impl Source for PageSource {
         let start = std::time::Instant::now();
         self.polls_until_json = self.polls_until_json.saturating_sub(1);
         let response = http::get(&self.client, &self.accept_header(), limits)?;
-        let result = self.read(&response, limits);
+        let result = parse_response(&response, limits);
         let is_json = PageFormat::of_content_type(&response.content_type) == Some(PageFormat::Json);
         let has_other_formats = self.formats.iter().any(|format| *format != PageFormat::Json);
         if result.is_ok() || !is_json || !has_other_formats || self.polls_until_json > 0 {
@@ -141,7 +141,7 @@ impl Source for PageSource {
         let remaining = PollLimits { time: limits.time.saturating_sub(start.elapsed()), ..*limits };
         match http::get(&self.client, &self.accept_header(), &remaining) {
             Err(SourceError::TimedOut { .. }) => Err(SourceError::TimedOut { limit: limits.time }),
-            response => self.read(&response?, limits),
+            response => parse_response(&response?, limits),
         }
     }
 }
