@@ -66,8 +66,7 @@ impl<K, V> fmt::Debug for Cache<K, V> {
 
 impl<K: Clone, V: Clone> Cache<K, V> {
     pub(crate) fn new() -> Self {
-        let partitions =
-            (0..PARTITIONS).map(|_| ArcSwap::from_pointee(Partition::default())).collect();
+        let partitions = (0..PARTITIONS).map(|_| ArcSwap::default()).collect();
         Cache { partitions, write_lock: Mutex::new(()), len: AtomicUsize::new(0) }
     }
 
@@ -150,15 +149,15 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     /// the copy. The caller must hold `write_lock`.
     fn update(&self, hash: u64, change: impl FnOnce(&mut Vec<(K, V)>)) {
         let partition = self.partition(hash);
-        let mut changed = Partition::clone(&partition.load());
-        let mut entries = changed.remove(&hash).unwrap_or_default();
-        let other_entries = self.len() - entries.len();
+        let mut copy = Partition::clone(&partition.load());
+        let mut entries = copy.remove(&hash).unwrap_or_default();
+        let unaffected_len = self.len() - entries.len();
         change(&mut entries);
-        self.len.store(other_entries + entries.len(), Ordering::Relaxed);
+        self.len.store(unaffected_len + entries.len(), Ordering::Relaxed);
         if !entries.is_empty() {
-            changed.insert(hash, entries);
+            copy.insert(hash, entries);
         }
-        partition.store(Arc::new(changed));
+        partition.store(Arc::new(copy));
     }
 }
 

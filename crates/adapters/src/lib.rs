@@ -25,8 +25,6 @@ mod consensus;
 pub mod limits;
 #[cfg(feature = "metrics")]
 pub mod metrics;
-#[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
-mod names;
 #[cfg(feature = "openraft-base")]
 pub mod openraft;
 #[cfg(feature = "openraft-0-10")]
@@ -40,6 +38,8 @@ pub mod opentelemetry;
 pub mod process;
 #[cfg(feature = "raft-base")]
 pub mod raft;
+#[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
+mod registrar;
 #[cfg(feature = "tokio")]
 pub mod tokio;
 #[cfg(feature = "tower")]

@@ -2,11 +2,11 @@
 
 /// The number of handles of each type that a thread caches for the macros of the `metrics` crate.
 pub const METRICS_THREAD_HANDLES: usize = 2_048;
-/// The maximum number of *marks* that track a Raft node's log. A mark holds the append time and the
-/// size of a run of consecutive entries.
+/// The maximum number of runs of consecutive entries whose append time and size are tracked for a
+/// Raft node's log.
 ///
-/// This many marks take 20 KiB. The age of an entry is estimated from the marks. The estimate is
-/// never too high, and at most an eighth too low.
+/// This many runs take 20 KiB. The age of an entry is estimated from its run. The estimate is never
+/// too high, and at most an eighth too low.
 pub const MAX_OPENRAFT_MARKS: usize = 512;
 /// Unused, because an openraft node's log is not read at startup. Kept for compatibility.
 pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;

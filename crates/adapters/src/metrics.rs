@@ -77,13 +77,13 @@ mod compat;
 mod handle;
 mod key;
 mod summaries;
-mod table;
+mod thread_cache;
 mod versions;
 
 pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
-use super::names::{Labels, Names, NativeMetric};
+use super::registrar::{Labels, NativeMetric, Registrar};
 use handle::{Handle, RefusedHandle};
 use key::{AnyKey, Key};
 use std::collections::HashMap;
@@ -91,11 +91,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use summaries::CompatSummaries;
-use table::ThreadCached;
 use tachometer_engine::adapter::{Sweep, SweepContext, add_sweeper};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
 use tachometer_support::sync::Mutex;
+use thread_cache::ThreadCached;
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
 /// documentation](self).
@@ -109,7 +109,7 @@ pub struct Recorder {
 /// The series of a recorder.
 #[derive(Debug)]
 struct SeriesStore {
-    names: Arc<Names>,
+    registrar: Arc<Registrar>,
     /// Unset if series do not expire.
     idle_timeout: OnceLock<Duration>,
     counters: HandleStore<Counter>,
@@ -144,11 +144,11 @@ impl Recorder {
     /// Creates a recorder that records into `registry`.
     ///
     /// # Errors
-    /// Returns an error if the recorder's own metrics cannot be registered.
+    /// Returns an error if the recorder's self-monitoring metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<Recorder, Error> {
-        static IDS: AtomicU64 = AtomicU64::new(0);
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         let series = SeriesStore {
-            names: Arc::new(Names::new(registry, "metrics")?),
+            registrar: Arc::new(Registrar::new(registry, "metrics")?),
             idle_timeout: OnceLock::new(),
             counters: HandleStore::new(),
             gauges: HandleStore::new(),
@@ -157,13 +157,13 @@ impl Recorder {
             compat: OnceLock::new(),
         };
         // Relaxed: the ID only has to be unique.
-        Ok(Recorder { id: IDS.fetch_add(1, Ordering::Relaxed), series: Arc::new(series) })
+        Ok(Recorder { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), series: Arc::new(series) })
     }
 
     /// Sets the maximum number of series per metric. The default is
     /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
     pub fn limit(self, series: usize) -> Self {
-        self.series.names.set_limit(series);
+        self.series.registrar.set_limit(series);
         self
     }
 
@@ -175,17 +175,17 @@ impl Recorder {
     /// has been called before.
     pub fn prometheus_compat(self, settings: PrometheusCompat) -> Result<Self, Error> {
         settings.check()?;
-        let SeriesStore { names, counters, gauges, histograms, compat, .. } = &*self.series;
+        let SeriesStore { registrar, counters, gauges, histograms, compat, .. } = &*self.series;
         let is_used = counters.cache.len() + gauges.cache.len() + histograms.cache.len() > 0;
         if is_used || compat.set(CompatSummaries::new(settings)).is_err() {
             let reason = "set it once, before the first metric is recorded".to_owned();
             return Err(Error::InvalidSetting { setting: "prometheus_compat", reason });
         }
-        names.enable_exporter_names();
+        registrar.enable_exporter_names();
         Ok(self)
     }
 
-    /// Expires counters and histograms that have not been updated for `idle`, measured by the
+    /// Expires counters and histograms that have not been updated for `timeout`, measured by the
     /// engine's clock.
     ///
     /// Call this once, before the first metric is recorded. Gauges do not expire, because a gauge's
@@ -207,20 +207,21 @@ impl Recorder {
     /// let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     /// let recorder = Recorder::new(&registry)?.idle_timeout(Duration::from_secs(60));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    /// let kept = metrics::with_local_recorder(&recorder, || metrics::counter!("jobs_total"));
-    /// kept.increment(5);
+    /// let jobs = metrics::with_local_recorder(&recorder, || metrics::counter!("jobs_total"));
+    /// jobs.increment(5);
     /// for _ in 0..5 {
     ///     engine.refresh();
     ///     clock.advance(Duration::from_secs(60));
     /// }
-    /// assert!(engine.refresh().counter("jobs_total").is_err(), "gone");
-    /// kept.increment(1);
+    /// assert!(engine.refresh().counter("jobs_total").is_err(), "expired");
+    /// jobs.increment(1);
     /// assert_eq!(engine.refresh().counter("jobs_total")?, 1);
     /// # Ok::<(), tachometer::Error>(())
     /// ```
-    pub fn idle_timeout(self, idle: Duration) -> Self {
-        let registry = self.series.names.registry.upgrade();
-        if let Some(registry) = registry.filter(|_| self.series.idle_timeout.set(idle).is_ok()) {
+    pub fn idle_timeout(self, timeout: Duration) -> Self {
+        if let Some(registry) = self.series.registrar.registry.upgrade()
+            && self.series.idle_timeout.set(timeout).is_ok()
+        {
             let sweeper: Arc<dyn Sweep> = self.series.clone();
             add_sweeper(&registry, Arc::downgrade(&sweeper));
         }
@@ -263,7 +264,7 @@ impl Recorder {
         store: &HandleStore<M>,
         key: &K,
     ) -> Option<Arc<Handle<M>>> {
-        table::find(self.id, key).or_else(|| self.find_or_create(store, key))
+        thread_cache::find(self.id, key).or_else(|| self.find_or_create(store, key))
     }
 
     /// Like `handle`, for a key that is not in the thread-local table.
@@ -283,7 +284,7 @@ impl Recorder {
             None => self.series.find_or_register(store, key)?,
         };
         if !is_overflow {
-            table::insert(self.id, key, &handle);
+            thread_cache::insert(self.id, key, &handle);
         }
         Some(handle)
     }
@@ -292,9 +293,9 @@ impl Recorder {
     /// `None` for a duplicate process metric, whose updates are ignored without being counted.
     #[cold]
     fn refused_handle(&self, kind: Kind, name: &str) -> Option<Arc<RefusedHandle>> {
-        let names = &self.series.names;
-        let is_ignored = kind != Kind::Histogram && names.is_duplicate_process_metric(name);
-        (!is_ignored).then(|| Arc::new(RefusedHandle(names.refused.conflict.clone())))
+        let registrar = &self.series.registrar;
+        let is_ignored = kind != Kind::Histogram && registrar.is_duplicate_process_metric(name);
+        (!is_ignored).then(|| Arc::new(RefusedHandle(registrar.refused.conflict.clone())))
     }
 }
 
@@ -307,7 +308,7 @@ impl SeriesStore {
         key: &impl Key,
     ) -> Option<(Arc<Handle<M>>, bool)> {
         let bounds = match M::KIND {
-            Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.names, key.name())?),
+            Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.registrar, key.name())?),
             _ => None,
         };
         let mut by_series = store.by_series.lock();
@@ -315,8 +316,10 @@ impl SeriesStore {
         if let Some(handle) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
             return Some((handle, false));
         }
+
+        // A different key can name the same series, for example with its labels in another order.
         let name_and_labels =
-            (key.name().to_owned(), self.names.sanitized_labels(M::KIND, key.labels()));
+            (key.name().to_owned(), self.registrar.sanitized_labels(M::KIND, key.labels()));
         if let Some(StoredHandle { handle: Some(handle), is_cached }) =
             by_series.get_mut(&name_and_labels)
         {
@@ -325,17 +328,16 @@ impl SeriesStore {
             }
             return Some((handle.clone(), false));
         }
+
         let resolved =
-            self.names.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
+            self.registrar.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
         let is_overflow = resolved.is_overflow;
         let key = key.retained().into_any();
-        let handle = Arc::new(Handle::new(key.clone(), resolved, self.names.clone()));
+        let handle = Arc::new(Handle::new(key.clone(), resolved, self.registrar.clone()));
         if !is_overflow {
             store.cache.insert(key.hash(), key, handle.clone());
-            by_series.insert(
-                name_and_labels,
-                StoredHandle { handle: Some(handle.clone()), is_cached: true },
-            );
+            let stored = StoredHandle { handle: Some(handle.clone()), is_cached: true };
+            by_series.insert(name_and_labels, stored);
         }
         Some((handle, is_overflow))
     }
@@ -346,18 +348,17 @@ impl<M: NativeMetric> HandleStore<M> {
         HandleStore { cache: Cache::new(), by_series: Mutex::default() }
     }
 
-    /// Expires the series that have not been updated for the duration `idle`. Called for each
-    /// snapshot, which `generation` describes.
+    /// Expires the series that have not been updated for `timeout`. Called for each snapshot.
     ///
     /// The handle of an expired series is first removed from `cache`. A later sweep drops the
     /// handle if it has no other owner.
-    fn sweep(&self, idle: Duration, generation: &SweepContext<'_>) {
+    fn sweep(&self, timeout: Duration, context: &SweepContext<'_>) {
         // The thread that holds the lock may be waiting for the current snapshot, so skip this
         // sweep instead of blocking.
         let Some(mut by_series) = self.by_series.try_lock() else { return };
         by_series.retain(|_, stored| {
             let Some(handle) = stored.handle.take() else { return false };
-            if !handle.advance_expiry(idle, generation) {
+            if !handle.advance_expiry(timeout, context) {
                 stored.handle = Some(handle);
             } else if std::mem::take(&mut stored.is_cached) {
                 self.cache.remove(handle.key.hash(), &handle.key);
@@ -367,7 +368,8 @@ impl<M: NativeMetric> HandleStore<M> {
                 // thread-local table again. Drop it unless it has another owner, or an update has
                 // restored its series in the meantime.
                 stored.handle = match Arc::try_unwrap(handle) {
-                    Ok(last) => (!last.is_expired()).then(|| Arc::new(last)),
+                    Ok(handle) if handle.is_expired() => None,
+                    Ok(handle) => Some(Arc::new(handle)),
                     Err(handle) => Some(handle),
                 };
             }
@@ -377,11 +379,11 @@ impl<M: NativeMetric> HandleStore<M> {
 }
 
 impl Sweep for SeriesStore {
-    fn sweep(&self, generation: &SweepContext<'_>) {
-        let Some(&idle) = self.idle_timeout.get() else { return };
-        self.counters.sweep(idle, generation);
-        self.histograms.sweep(idle, generation);
-        self.float_histograms.sweep(idle, generation);
+    fn sweep(&self, context: &SweepContext<'_>) {
+        let Some(&timeout) = self.idle_timeout.get() else { return };
+        self.counters.sweep(timeout, context);
+        self.histograms.sweep(timeout, context);
+        self.float_histograms.sweep(timeout, context);
         if let Some(compat) = self.compat.get() {
             compat.sweep();
         }

@@ -70,11 +70,11 @@
 //! (`opentelemetry/experimental_metrics_bound_instruments`): the API then returns handles that
 //! record nothing.
 
-mod observed;
+mod observable;
 
 use super::cache::{Cache, HASHER};
-use super::names::{Conversion, Names, NativeMetric, Refused, ResolvedSeries};
-use observed::ObservableInstrument;
+use super::registrar::{Conversion, NativeMetric, RefusalCounters, Registrar, ResolvedSeries};
+use observable::ObservableInstrument;
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
     Meter, SyncInstrument,
@@ -90,7 +90,7 @@ use tachometer_engine::{
 
 /// How many instruments a provider caches. Instruments beyond this limit still work, but get an
 /// empty series cache each time they are built.
-const CACHED_INSTRUMENTS: usize = 4_096;
+const MAX_CACHED_INSTRUMENTS: usize = 4_096;
 
 /// Creates meters whose instruments record into a [`Registry`]. See the [module
 /// documentation](self).
@@ -108,16 +108,16 @@ impl MeterProvider {
     /// Creates a provider whose meters record into `registry`.
     ///
     /// # Errors
-    /// Returns an error if the provider's own metrics cannot be registered.
+    /// Returns an error if the provider's self-monitoring metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<MeterProvider, Error> {
-        let names = Arc::new(Names::new(registry, "opentelemetry")?);
-        Ok(MeterProvider { instruments: Arc::new(Instruments { names, built: Cache::new() }) })
+        let registrar = Arc::new(Registrar::new(registry, "opentelemetry")?);
+        Ok(MeterProvider { instruments: Arc::new(Instruments { registrar, cache: Cache::new() }) })
     }
 
     /// Sets the maximum number of series per metric. The default is
     /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
     pub fn limit(self, series: usize) -> Self {
-        self.instruments.names.set_limit(series);
+        self.instruments.registrar.set_limit(series);
         self
     }
 }
@@ -136,14 +136,14 @@ trait Record<M, T>: Copy + Send + Sync + 'static {
         true
     }
 
-    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &Refused);
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters);
 }
 
-impl<M, T, F: Fn(&ResolvedSeries<M>, T, &Refused) + Copy + Send + Sync + 'static> Record<M, T>
-    for F
+impl<M, T, F: Fn(&ResolvedSeries<M>, T, &RefusalCounters) + Copy + Send + Sync + 'static>
+    Record<M, T> for F
 {
     #[inline(always)]
-    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &Refused) {
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters) {
         self(resolved, value, refused);
     }
 }
@@ -163,7 +163,12 @@ macro_rules! impl_add_float {
             }
 
             #[inline(always)]
-            fn record(self, resolved: &ResolvedSeries<$metric>, value: f64, refused: &Refused) {
+            fn record(
+                self,
+                resolved: &ResolvedSeries<$metric>,
+                value: f64,
+                refused: &RefusalCounters,
+            ) {
                 if Record::<$metric, f64>::accepts(self, value) {
                     resolved.metric.add(value);
                 } else {
@@ -176,23 +181,23 @@ macro_rules! impl_add_float {
 impl_add_float!(FloatCounter, 0.0);
 impl_add_float!(Gauge, f64::MIN);
 
-fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &Refused) {
+fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &RefusalCounters) {
     resolved.metric.add(value);
 }
 
-fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Refused) {
+fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &RefusalCounters) {
     resolved.metric.add(value);
 }
 
 /// Records an integer without converting it to a float, which could round it.
-fn record_integer(resolved: &ResolvedSeries<Histogram>, value: u64, _: &Refused) {
+fn record_integer(resolved: &ResolvedSeries<Histogram>, value: u64, _: &RefusalCounters) {
     resolved.metric.record(match resolved.conversion.scale {
         1.0 => value,
         scale => value.saturating_mul(scale as u64),
     });
 }
 
-fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refused) {
+fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &RefusalCounters) {
     match resolved.conversion.to_integer(value) {
         Some(recorded) => resolved.metric.record(recorded),
         None => refused.value.inc(),
@@ -202,7 +207,7 @@ fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refu
 /// Expands to a closure that sets a gauge to a value of type `$number`.
 macro_rules! set {
     ($number:ty) => {
-        |resolved: &ResolvedSeries<Gauge>, value: $number, _: &Refused| {
+        |resolved: &ResolvedSeries<Gauge>, value: $number, _: &RefusalCounters| {
             resolved.metric.set(value as f64)
         }
     };
@@ -211,7 +216,7 @@ macro_rules! set {
 /// One instrument, with a cache that maps attributes to its series. `M` is the metric type, and `F`
 /// is the `Record` implementation that records a value in it.
 struct Instrument<M, F> {
-    names: Arc<Names>,
+    registrar: Arc<Registrar>,
     name: Cow<'static, str>,
     /// The unit that the instrument was built with, if that is a unit of time or size.
     conversion: Option<Conversion>,
@@ -231,7 +236,7 @@ impl<M: NativeMetric, F> Instrument<M, F> {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
-            let mut resolved = self.names.find_or_register::<M>(&self.name, labels)?;
+            let mut resolved = self.registrar.find_or_register::<M>(&self.name, labels)?;
             // Instruments with the same name may have different units, such as seconds and
             // milliseconds. If both convert to the same recorded unit, use this instrument's scale.
             if let Some(conversion) = self.conversion
@@ -239,7 +244,8 @@ impl<M: NativeMetric, F> Instrument<M, F> {
             {
                 resolved.conversion = conversion;
             }
-            let key = self.names.may_cache(&resolved, self.series.len()).then(|| attributes.into());
+            let key =
+                self.registrar.may_cache(&resolved, self.series.len()).then(|| attributes.into());
             Some((Arc::new(resolved), key))
         };
         let hash = HASHER.hash_one(attributes);
@@ -255,7 +261,7 @@ where
     F: Record<M, T>,
 {
     fn measure(&self, value: T, attributes: &[KeyValue]) {
-        let refused = &self.names.refused;
+        let refused = &self.registrar.refused;
         let record = |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, refused);
         if !self.record.accepts(value) {
             refused.value.inc();
@@ -266,10 +272,10 @@ where
 
     #[cfg(feature = "opentelemetry-bound")]
     fn bind(&self, attributes: &[KeyValue]) -> Box<dyn api::BoundSyncInstrument<T> + Send + Sync> {
-        let (names, record) = (self.names.clone(), self.record);
+        let registrar = self.registrar.clone();
         match self.with_series(attributes, ResolvedSeries::clone) {
-            Some(resolved) => Box::new(Bound { resolved, names, record }),
-            None => Box::new(ConflictingBound(names)),
+            Some(resolved) => Box::new(Bound { resolved, registrar, record: self.record }),
+            None => Box::new(ConflictingBound(registrar)),
         }
     }
 }
@@ -278,21 +284,21 @@ where
 #[cfg(feature = "opentelemetry-bound")]
 struct Bound<M, F> {
     resolved: ResolvedSeries<M>,
-    names: Arc<Names>,
+    registrar: Arc<Registrar>,
     record: F,
 }
 
 #[cfg(feature = "opentelemetry-bound")]
 impl<M: Send + Sync, T, F: Record<M, T>> api::BoundSyncInstrument<T> for Bound<M, F> {
     fn measure(&self, value: T) {
-        self.record.record(&self.resolved, value, &self.names.refused);
+        self.record.record(&self.resolved, value, &self.registrar.refused);
     }
 }
 
 /// The bound series of an instrument whose name is registered with another type. Every update is
 /// refused.
 #[cfg(feature = "opentelemetry-bound")]
-struct ConflictingBound(Arc<Names>);
+struct ConflictingBound(Arc<Registrar>);
 
 #[cfg(feature = "opentelemetry-bound")]
 impl<T> api::BoundSyncInstrument<T> for ConflictingBound {
@@ -320,8 +326,8 @@ fn conversion_of_unit(unit: &str) -> Option<Conversion> {
 /// The instruments of a provider, shared by its meters.
 #[derive(Debug)]
 struct Instruments {
-    names: Arc<Names>,
-    built: Cache<InstrumentKey, Arc<dyn Any + Send + Sync>>,
+    registrar: Arc<Registrar>,
+    cache: Cache<InstrumentKey, Arc<dyn Any + Send + Sync>>,
 }
 
 /// The arguments that identify an instrument.
@@ -346,7 +352,8 @@ impl Instruments {
         help: Option<Cow<'static, str>>,
         unit: Option<Cow<'static, str>>,
         bounds: Option<Vec<f64>>,
-        (record, fallback): (F, Conversion),
+        record: F,
+        fallback: Conversion,
     ) -> Arc<Instrument<M, F>> {
         let conversion = unit.as_deref().and_then(conversion_of_unit);
         let key = InstrumentKey {
@@ -357,32 +364,25 @@ impl Instruments {
             has_bounds: bounds.is_some(),
         };
         let create = || {
-            let (names, name) = (self.names.clone(), key.name.clone());
+            let registrar = self.registrar.clone();
+            let name = key.name.clone();
             let effective_conversion =
                 conversion.unwrap_or_else(|| Conversion::from_name(&name, fallback));
             if let Some(bounds) = &bounds {
-                names.set_bounds(&name, bounds, effective_conversion);
+                registrar.set_bounds(&name, bounds, effective_conversion);
             }
             // Keep an earlier description if this instrument has neither a description nor a unit.
-            if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
-                names.describe(
-                    M::KIND,
-                    &name,
-                    help.as_deref().unwrap_or_default(),
-                    Some(effective_conversion),
-                );
+            if help.is_some() || unit.is_some() || !registrar.is_described(M::KIND, &name) {
+                let help = help.as_deref().unwrap_or_default();
+                registrar.describe(M::KIND, &name, help, Some(effective_conversion));
             }
-            let instrument: Arc<dyn Any + Send + Sync> = Arc::new(Instrument::<M, F> {
-                names,
-                name,
-                conversion,
-                series: Cache::new(),
-                record,
-            });
-            Some((instrument, (self.built.len() < CACHED_INSTRUMENTS).then(|| key.clone())))
+            let series = Cache::new();
+            let instrument: Arc<dyn Any + Send + Sync> =
+                Arc::new(Instrument::<M, F> { registrar, name, conversion, series, record });
+            Some((instrument, (self.cache.len() < MAX_CACHED_INSTRUMENTS).then(|| key.clone())))
         };
         let hash = HASHER.hash_one(&key);
-        let cached = self.built.with_or_insert(hash, |other| *other == key, Arc::clone, create);
+        let cached = self.cache.with_or_insert(hash, |other| *other == key, Arc::clone, create);
         cached.and_then(|any| any.downcast().ok()).expect("the key includes the type")
     }
 }
@@ -395,15 +395,15 @@ macro_rules! instruments {
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
             let $builder { name, description, unit, $($bounds,)? .. } = builder;
             let bounds = None$(.or($bounds))?;
-            let recording = ($record, Conversion::$conversion);
-            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, recording))
+            let fallback = Conversion::$conversion;
+            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, $record, fallback))
         }
     )* };
 }
 
 /// Implements the methods for observable instruments. Each row gives the method, the API's handle
 /// type, and the `Kind` of metric that is exported.
-macro_rules! observed {
+macro_rules! observable {
     ($($name:ident: $handle:ident<$number:ty>, $kind:ident;)*) => { $(
         fn $name(
             &self,
@@ -411,9 +411,9 @@ macro_rules! observed {
         ) -> api::$handle<$number> {
             let AsyncInstrumentBuilder { name, description, callbacks, .. } = builder;
             if let Some(help) = description {
-                self.names.describe(Kind::$kind, &name, &help, None);
+                self.registrar.describe(Kind::$kind, &name, &help, None);
             }
-            ObservableInstrument::register(&self.names, (Kind::$kind, name), callbacks, |value| value as f64);
+            ObservableInstrument::register(&self.registrar, Kind::$kind, name, callbacks, |value| value as f64);
             api::$handle::new()
         }
     )* };
@@ -432,7 +432,7 @@ impl InstrumentProvider for Instruments {
         f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, record_float, BILLIONTHS, boundaries;
     }
 
-    observed! {
+    observable! {
         u64_observable_counter: ObservableCounter<u64>, Counter;
         f64_observable_counter: ObservableCounter<f64>, FloatCounter;
         i64_observable_up_down_counter: ObservableUpDownCounter<i64>, Gauge;

@@ -114,12 +114,12 @@ struct RegisteredDirectories(Mutex<Vec<PathBuf>>);
 /// Registers a series for each readable value, and a callback that updates the series before each
 /// snapshot.
 fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
-    let mut source = Procfs::new(directory);
-    let declared = ProcessMetrics::declaration();
+    let mut procfs = Procfs::new(directory);
+    let declaration = ProcessMetrics::declaration();
     let mut handles = Vec::new();
-    for (name, label, value) in source.read() {
-        let series = declared.series().iter().find(|series| series.name() == name);
-        let Some(series) = series.filter(|_| value.is_some()) else {
+    for (name, label, value) in procfs.read() {
+        let series = declaration.series().iter().find(|series| series.name() == name);
+        let (Some(series), Some(_)) = (series, value) else {
             handles.push(Handle::Absent);
             continue;
         };
@@ -133,11 +133,9 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
             _ => Handle::Gauge(builder.gauge()?),
         });
     }
-    declare_bundle(registry, &declared);
-    let state = Mutex::new(ProcessSeries { source, pid: std::process::id(), handles });
-    registry.before_snapshots(move || {
-        state.lock().update();
-    });
+    declare_bundle(registry, &declaration);
+    let state = Mutex::new(ProcessSeries { procfs, pid: std::process::id(), handles });
+    registry.before_snapshots(move || state.lock().update());
     Ok(())
 }
 
@@ -151,7 +149,7 @@ enum Handle {
 }
 
 struct ProcessSeries {
-    source: Procfs,
+    procfs: Procfs,
     /// The ID of the process that last updated the series. It changes in a forked child.
     pid: u32,
     /// One handle for each element of a `Reading`, in the same order.
@@ -169,15 +167,17 @@ impl ProcessSeries {
         let pid = std::process::id();
         let has_forked = std::mem::replace(&mut self.pid, pid) != pid;
         if has_forked {
-            self.source.last_reading = None;
+            self.procfs.last_reading = None;
         }
-        let reading = self.source.read();
+        let reading = self.procfs.read();
         for (handle, (.., value)) in self.handles.iter_mut().zip(reading) {
             match handle {
                 Handle::Absent => {}
                 Handle::Gauge(gauge) => gauge.set(value.unwrap_or(f64::NAN)),
                 Handle::Counter(counter, previous_total) => {
-                    *previous_total = if has_forked { 0 } else { *previous_total };
+                    if has_forked {
+                        *previous_total = 0;
+                    }
                     let Some(total) = value else { continue };
                     counter.add((total as u64).saturating_sub(*previous_total));
                     *previous_total = total as u64;
@@ -229,9 +229,8 @@ impl Procfs {
         numbers[field::PID] = text.split_whitespace().next().and_then(|pid| pid.parse().ok());
         // The name, in parentheses, may contain anything, so split at the last parenthesis.
         let after_name = text.rsplit_once(')').map_or("", |(_, rest)| rest);
-        for (number, word) in
-            numbers[field::NAME + 1..].iter_mut().zip(after_name.split_whitespace())
-        {
+        let words = after_name.split_whitespace();
+        for (number, word) in numbers[field::NAME + 1..].iter_mut().zip(words) {
             *number = word.parse().ok();
         }
         numbers
@@ -244,7 +243,7 @@ impl Procfs {
     }
 
     fn read(&mut self) -> Reading {
-        let rusage = self.is_self.then(usage).flatten();
+        let rusage = if self.is_self { usage() } else { None };
         if let Some((mut reading, read_at)) = self.last_reading
             && let Some(rusage) = rusage
             && is_periodic_snapshot()
@@ -253,11 +252,12 @@ impl Procfs {
             // Reuse the last reading. Update only its first three entries, which come from
             // `getrusage` instead of a file.
             let values = [rusage.cpu_ns, rusage.voluntary_switches, rusage.involuntary_switches];
-            for (entry, value) in reading.iter_mut().zip(values) {
-                entry.2 = Some(value);
+            for ((.., cached_value), value) in reading.iter_mut().zip(values) {
+                *cached_value = Some(value);
             }
             return reading;
         }
+
         let ticks_per_second = clock_ticks_per_second() as f64;
         let stat = self.stat();
         let cpu_ns = rusage.map(|rusage| rusage.cpu_ns).or_else(|| {
@@ -265,13 +265,15 @@ impl Procfs {
             Some((ticks / ticks_per_second * Unit::Nanoseconds.divisor() as f64).floor())
         });
         let io = self.read_file("io");
-        let disk = [number_after(&io, "read_bytes:"), number_after(&io, "write_bytes:")];
+        let read_bytes = number_after(&io, "read_bytes:");
+        let written_bytes = number_after(&io, "write_bytes:");
         let resident_pages =
             self.read_file("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
         let [received, sent] = self.network();
         let [max_files, max_address_space] = self.limits();
         let since_boot = stat[field::START_TICKS].map(|ticks| ticks / ticks_per_second);
         let start = since_boot.and_then(|seconds| Some(self.boot_time()? + seconds));
+
         let switches = "context_switches_total";
         let reading = [
             ("cpu_seconds_total", None, cpu_ns),
@@ -279,8 +281,8 @@ impl Procfs {
             (switches, Some("involuntary"), rusage.map(|rusage| rusage.involuntary_switches)),
             ("minor_page_faults_total", None, stat[field::MINOR_FAULTS]),
             ("major_page_faults_total", None, stat[field::MAJOR_FAULTS]),
-            ("disk_read_bytes_total", None, disk[0]),
-            ("disk_written_bytes_total", None, disk[1]),
+            ("disk_read_bytes_total", None, read_bytes),
+            ("disk_written_bytes_total", None, written_bytes),
             ("network_receive_bytes_total", None, received),
             ("network_transmit_bytes_total", None, sent),
             ("threads", None, stat[field::THREADS]),
@@ -310,19 +312,17 @@ impl Procfs {
     /// Returns the boot time in seconds since the Unix epoch. The value is cached, and is read
     /// again if the wall clock has been set, because that shifts the boot time.
     fn boot_time(&mut self) -> Option<f64> {
-        let (wall_now, steady_now) = (SystemTime::now(), Instant::now());
-        let was_clock_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
-            let elapsed = steady_now.duration_since(*steady);
-            let wall_advanced_by = |by: Duration| wall_now.duration_since(*wall + by).is_ok();
-            wall_advanced_by(elapsed + CLOCK_STEP)
-                || !wall_advanced_by(elapsed.saturating_sub(CLOCK_STEP))
-        };
-        if self.boot.as_ref().is_none_or(was_clock_set) {
+        let (wall_now, monotonic_now) = (SystemTime::now(), Instant::now());
+        let is_current = self.boot.is_some_and(|(_, wall, monotonic)| {
+            let wall_elapsed = wall_now.duration_since(wall);
+            wall_elapsed.is_ok_and(|time| time.abs_diff(monotonic_now - monotonic) < CLOCK_STEP)
+        });
+        if !is_current {
             let parse_boot_time = |text: &str| number_after(text, "btime ");
             let from_directory = parse_boot_time(&self.read_file("../stat"));
             let boot =
                 from_directory.or_else(|| parse_boot_time(&fs::read_to_string("/proc/stat").ok()?));
-            self.boot = boot.map(|boot| (boot, wall_now, steady_now));
+            self.boot = boot.map(|boot| (boot, wall_now, monotonic_now));
         }
         self.boot.map(|(boot, ..)| boot)
     }
@@ -340,10 +340,11 @@ impl Procfs {
 
     fn open_files(&self) -> Option<f64> {
         let directory = self.directory.join("fd");
-        let size = || fs::metadata(&directory).ok().map(|files| files.len());
         // Since Linux 6.2, the size of this directory is the number of open files. Earlier versions
         // report 0.
-        if let Some(count @ 1..) = self.is_self.then(size).flatten() {
+        if self.is_self
+            && let Ok(count @ 1..) = fs::metadata(&directory).map(|metadata| metadata.len())
+        {
             return Some(count as f64);
         }
         let entries = fs::read_dir(directory).ok()?.count();

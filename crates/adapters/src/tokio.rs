@@ -49,13 +49,13 @@ pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
 struct RegisteredRuntimes(Mutex<Vec<Id>>);
 
 /// A counter that mirrors a cumulative total that the runtime reports.
-struct Total {
+struct MirroredCounter {
     counter: Counter,
     /// The runtime's total at the previous reading.
     previous_total: u64,
 }
 
-impl Total {
+impl MirroredCounter {
     fn advance_to(&mut self, total: u64) {
         self.counter.add(total.saturating_sub(self.previous_total));
         self.previous_total = total;
@@ -77,7 +77,7 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
             metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
         let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
         let counters = [busy.unit(Unit::Nanoseconds).counter()?, parks.counter()?];
-        totals.push(counters.map(|counter| Total { counter, previous_total: 0 }));
+        totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
     }
     let totals = Mutex::new(totals);
     registry.before_snapshots(move || {

@@ -75,5 +75,5 @@ pub(crate) fn parse_hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
 
 /// Like [`parse_hex`], for lower-case digits only.
 fn parse_lowercase_hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
-    parse_hex(text).filter(|_| !text.iter().any(u8::is_ascii_uppercase))
+    if text.iter().any(u8::is_ascii_uppercase) { None } else { parse_hex(text) }
 }

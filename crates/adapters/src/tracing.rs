@@ -48,7 +48,7 @@
 
 use super::TraceContext;
 use super::cache::{Cache, HASHER};
-use super::names::{Conversion, Names};
+use super::registrar::{Conversion, Registrar};
 use super::trace::parse_hex;
 use std::fmt;
 use std::hash::BuildHasher as _;
@@ -99,9 +99,9 @@ impl Builder {
 
     tachometer_engine::setters! {
         /// Sets whether to also record the time during which each span is entered. Off by default.
-        busy(wanted: bool) => busy;
+        busy(enabled: bool) => busy;
         /// Sets whether to count events by target as well as by level. Off by default.
-        targets(wanted: bool) => targets;
+        targets(enabled: bool) => targets;
         /// Sets the maximum number of series per metric. The default is
         /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
         limit(series: usize) => limit;
@@ -120,12 +120,12 @@ impl Builder {
         ///     tracing::info_span!("request", trace_id, span_id).in_scope(|| ());
         /// });
         /// let engine = Engine::builder().registry(&metrics).manual(&ManualClock::at(Duration::ZERO)).start()?;
-        /// let mut page = Vec::new();
-        /// OpenMetricsEncoder::new().encode(&engine.refresh(), &mut page);
-        /// assert!(String::from_utf8(page).unwrap().contains(r#"{trace_id="4bf92f3577b34da6a3ce929d0e0e4736",span_id="#));
+        /// let mut text = Vec::new();
+        /// OpenMetricsEncoder::new().encode(&engine.refresh(), &mut text);
+        /// assert!(String::from_utf8(text).unwrap().contains(r#"{trace_id="4bf92f3577b34da6a3ce929d0e0e4736",span_id="#));
         /// # Ok::<(), tachometer::Error>(())
         /// ```
-        exemplars(wanted: bool) => exemplars;
+        exemplars(enabled: bool) => exemplars;
         /// Records exemplars with the trace that the function `trace` returns for a span and its
         /// subscriber.
         ///
@@ -153,17 +153,17 @@ impl Builder {
     /// Returns an error if one of the layer's metrics is already registered with a different
     /// definition, or if there are too many series.
     pub fn build(self, registry: &Registry) -> Result<MetricsLayer, Error> {
-        let names = Names::new(registry, "tracing")?;
+        let registrar = Registrar::new(registry, "tracing")?;
         if let Some(limit) = self.limit {
-            names.set_limit(limit);
+            registrar.set_limit(limit);
         }
         let nanoseconds = Some(Conversion::time(1.0));
         let help = "Time from a span's creation until it closes.";
-        names.describe(Kind::Histogram, DURATION_METRIC, help, nanoseconds);
+        registrar.describe(Kind::Histogram, DURATION_METRIC, help, nanoseconds);
         let help = "Time during which a span was entered.";
-        names.describe(Kind::Histogram, BUSY_METRIC, help, nanoseconds);
+        registrar.describe(Kind::Histogram, BUSY_METRIC, help, nanoseconds);
         let help = "Events, by level.";
-        names.describe(Kind::Counter, EVENTS_METRIC, help, None);
+        registrar.describe(Kind::Counter, EVENTS_METRIC, help, None);
         let mut counters_by_level = Vec::new();
         if !self.targets {
             for level in LEVELS {
@@ -177,7 +177,7 @@ impl Builder {
             counters_by_level,
             spans: Cache::new(),
             events: Cache::new(),
-            names,
+            registrar,
         })
     }
 }
@@ -191,7 +191,7 @@ pub struct MetricsLayer {
     counters_by_level: Vec<Counter>,
     spans: Cache<Arc<SpanKey>, Durations>,
     events: Cache<(Level, &'static str), Counter>,
-    names: Names,
+    registrar: Registrar,
 }
 
 impl fmt::Debug for MetricsLayer {
@@ -218,9 +218,9 @@ struct Durations {
 }
 
 /// The state of a span from its creation to its close.
-struct Timing {
+struct SpanState {
     key: SpanKey,
-    began: TimerInstant,
+    created_at: TimerInstant,
     /// When the current busy period began, or `None` while the span is not entered.
     busy_since: Option<TimerInstant>,
     /// How many times the span is currently entered. Several threads may be in a span at once.
@@ -292,8 +292,8 @@ impl MetricsLayer {
         Self::builder().build(registry)
     }
 
-    fn record_closed_span(&self, timing: &Timing, trace: Option<TraceContext>) {
-        let total = timing.began.elapsed();
+    fn record_closed_span(&self, state: &SpanState, trace: Option<TraceContext>) {
+        let total = state.created_at.elapsed();
         let exemplar = trace.and_then(TraceContext::exemplar);
         let record_duration = |histogram: &Histogram, duration: Duration| match exemplar {
             Some((trace, span)) => {
@@ -305,28 +305,28 @@ impl MetricsLayer {
         let record = |durations: &Durations| {
             record_duration(&durations.total, total);
             if let Some(busy) = &durations.busy {
-                record_duration(busy, timing.busy);
+                record_duration(busy, state.busy);
             }
         };
         let create = || {
-            let fields = self.settings.fields.iter().zip(&timing.key.values);
+            let fields = self.settings.fields.iter().zip(&state.key.values);
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
-            let labels = [("span", timing.key.name)].into_iter().chain(fields);
-            let total = self.names.find_or_register(DURATION_METRIC, labels.clone())?;
-            let busy = self
-                .settings
-                .busy
-                .then(|| self.names.find_or_register(BUSY_METRIC, labels))
-                .flatten();
-            let key = self.names.may_cache(&total, self.spans.len()).then(|| timing.key.clone());
+            let labels = [("span", state.key.name)].into_iter().chain(fields);
+            let total = self.registrar.find_or_register(DURATION_METRIC, labels.clone())?;
+            let busy = if self.settings.busy {
+                self.registrar.find_or_register(BUSY_METRIC, labels)
+            } else {
+                None
+            };
+            let key = self.registrar.may_cache(&total, self.spans.len()).then(|| state.key.clone());
             let durations =
                 Durations { total: total.metric, busy: busy.map(|resolved| resolved.metric) };
             Some((durations, key.map(Arc::new)))
         };
-        let is_key = |key: &Arc<SpanKey>| **key == timing.key;
-        let hash = HASHER.hash_one(&timing.key);
+        let is_key = |key: &Arc<SpanKey>| **key == state.key;
+        let hash = HASHER.hash_one(&state.key);
         if self.spans.with_or_insert(hash, is_key, record, create).is_none() {
-            self.names.refused.conflict.inc();
+            self.registrar.refused.conflict.inc();
         }
     }
 
@@ -338,7 +338,7 @@ impl MetricsLayer {
         span: &SpanRef<'a, R>,
     ) -> Option<TraceContext> {
         let trace_callback = self.settings.trace_callback?;
-        if span.extensions().get::<Timing>()?.trace.is_some() {
+        if span.extensions().get::<SpanState>()?.trace.is_some() {
             return None;
         }
         trace_callback(&span.id(), &self.dispatch.get()?.upgrade()?)
@@ -348,12 +348,12 @@ impl MetricsLayer {
     /// callback returned earlier. Otherwise uses the `trace_id` and `span_id` fields of the span,
     /// or of its nearest ancestor that has both.
     fn trace_of<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
-        let known_trace = span.extensions().get::<Timing>().and_then(|timing| timing.trace);
-        if known_trace.is_some() || !self.settings.exemplars {
-            return known_trace;
+        let callback_trace = span.extensions().get::<SpanState>().and_then(|state| state.trace);
+        if callback_trace.is_some() || !self.settings.exemplars {
+            return callback_trace;
         }
         span.scope()
-            .find_map(|ancestor| ancestor.extensions().get::<Timing>()?.trace_fields.context())
+            .find_map(|ancestor| ancestor.extensions().get::<SpanState>()?.trace_fields.context())
     }
 
     fn count_by_target(&self, level: Level, target: &'static str) {
@@ -361,14 +361,14 @@ impl MetricsLayer {
         let create = || {
             let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
             let resolved =
-                self.names.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
-            let key = self.names.may_cache(&resolved, self.events.len()).then_some(key);
+                self.registrar.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
+            let key = self.registrar.may_cache(&resolved, self.events.len()).then_some(key);
             Some((resolved.metric, key))
         };
         let is_key = |other: &(Level, &str)| *other == key;
         if self.events.with_or_insert(HASHER.hash_one(key), is_key, Counter::inc, create).is_none()
         {
-            self.names.refused.conflict.inc();
+            self.registrar.refused.conflict.inc();
         }
     }
 }
@@ -397,48 +397,53 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let trace = self.settings.exemplars.then_some(&mut trace_fields);
         let fields = &self.settings.fields;
         attributes.record(&mut FieldVisitor { fields, values: &mut values, trace });
-        let timing = Timing {
+        let state = SpanState {
             key: SpanKey { name: attributes.metadata().name(), values },
-            began: TimerInstant::now(),
+            created_at: TimerInstant::now(),
             busy_since: None,
             depth: 0,
             busy: Duration::ZERO,
             trace: None,
             trace_fields,
         };
-        span.extensions_mut().replace(timing);
+        span.extensions_mut().replace(state);
     }
 
     fn on_record(&self, id: &Id, record: &Record<'_>, context: Context<'_, S>) {
-        let is_needed = !self.settings.fields.is_empty() || self.settings.exemplars;
-        let Some(span) = context.span(id).filter(|_| is_needed) else { return };
-        if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
-            let trace = self.settings.exemplars.then_some(&mut timing.trace_fields);
-            let values = &mut timing.key.values;
+        if (!self.settings.fields.is_empty() || self.settings.exemplars)
+            && let Some(span) = context.span(id)
+            && let Some(state) = span.extensions_mut().get_mut::<SpanState>()
+        {
+            let trace = self.settings.exemplars.then_some(&mut state.trace_fields);
+            let values = &mut state.key.values;
             record.record(&mut FieldVisitor { fields: &self.settings.fields, values, trace });
         }
     }
 
     fn on_enter(&self, id: &Id, context: Context<'_, S>) {
-        let Some(span) = context.span(id).filter(|_| self.settings.busy) else { return };
-        if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
-            timing.depth += 1;
-            timing.busy_since.get_or_insert_with(TimerInstant::now);
+        if self.settings.busy
+            && let Some(span) = context.span(id)
+            && let Some(state) = span.extensions_mut().get_mut::<SpanState>()
+        {
+            state.depth += 1;
+            state.busy_since.get_or_insert_with(TimerInstant::now);
         }
     }
 
     fn on_exit(&self, id: &Id, context: Context<'_, S>) {
-        let is_needed = self.settings.busy || self.settings.trace_callback.is_some();
-        let Some(span) = context.span(id).filter(|_| is_needed) else { return };
+        if !self.settings.busy && self.settings.trace_callback.is_none() {
+            return;
+        }
+        let Some(span) = context.span(id) else { return };
         let new_trace = self.trace_from_callback(&span);
-        if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
-            timing.trace = timing.trace.or(new_trace);
+        if let Some(state) = span.extensions_mut().get_mut::<SpanState>() {
+            state.trace = state.trace.or(new_trace);
             // `on_enter` increments the depth only if `busy` is enabled.
-            timing.depth = timing.depth.saturating_sub(u32::from(self.settings.busy));
-            if timing.depth == 0
-                && let Some(busy_since) = timing.busy_since.take()
+            state.depth = state.depth.saturating_sub(1);
+            if state.depth == 0
+                && let Some(busy_since) = state.busy_since.take()
             {
-                timing.busy += busy_since.elapsed();
+                state.busy += busy_since.elapsed();
             }
         }
     }
@@ -446,9 +451,9 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     fn on_close(&self, id: Id, context: Context<'_, S>) {
         let Some(span) = context.span(&id) else { return };
         let trace = self.trace_from_callback(&span).or_else(|| self.trace_of(&span));
-        let timing = span.extensions_mut().remove::<Timing>();
-        if let Some(timing) = &timing {
-            self.record_closed_span(timing, trace);
+        let state = span.extensions_mut().remove::<SpanState>();
+        if let Some(state) = &state {
+            self.record_closed_span(state, trace);
         }
     }
 

@@ -1,7 +1,7 @@
 //! Sets the gauges that only a Raft leader can compute: the lag of each follower, and the number of
 //! replicas that are in sync.
 
-use super::marks::AppendHistory;
+use super::append_history::AppendHistory;
 use super::member::Peer;
 use tachometer_catalogue::raft::RaftMetrics;
 
@@ -46,7 +46,7 @@ impl Leader<'_> {
             // election, or before the follower's first response, assume that it is missing only the
             // entries appended since the election. Otherwise, assume that its log is empty, as on a
             // new member.
-            let is_progress_unknown = self.is_newly_elected || !peer.silence.has_answered();
+            let is_progress_unknown = self.is_newly_elected || !peer.response_timer.has_responded();
             let assumed_index = if is_progress_unknown { self.last_index_at_election } else { 0 };
             let replicated_index = matched.unwrap_or(assumed_index);
             let lag = self.last_index.saturating_sub(replicated_index);

@@ -1,7 +1,7 @@
 //! The series of one member of a Raft group.
 
-use super::marks::AppendHistory;
-use super::silence::Silence;
+use super::append_history::AppendHistory;
+use super::response_timer::ResponseTimer;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,9 +13,9 @@ use tachometer_support::sync::Mutex;
 pub(crate) struct Member {
     state: Gauge,
     /// 1 if the member is the leader, otherwise 0.
-    leads: Gauge,
+    leader_partitions: Gauge,
     /// 1 if the member is a follower, otherwise 0.
-    follows: Gauge,
+    follower_partitions: Gauge,
     /// The metrics of calls to the member. Unset for this node itself.
     pub peer: std::sync::OnceLock<Peer>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Member {
 pub(crate) struct Peer {
     pub metrics: PeerMetrics,
     /// How long this node, as the leader, has waited for a response from the peer.
-    pub silence: Arc<Silence>,
+    pub response_timer: Arc<ResponseTimer>,
     /// Whether this node is the peer's leader. Accesses are relaxed, because the flag only decides
     /// what is exported.
     is_our_follower: AtomicBool,
@@ -38,15 +38,15 @@ struct Progress {
     matched: Option<u64>,
     /// The index of the first entry that the follower was missing, and the time of its append. The
     /// time is copied here because [`AppendHistory`] loses it when the entry is purged.
-    missing: Option<(u64, Stamp)>,
+    oldest_missing: Option<(u64, Stamp)>,
 }
 
 impl Member {
     pub fn new(metrics: &RaftMetrics, name: &str) -> Self {
         Self {
             state: metrics.node_state.member([name]),
-            leads: metrics.leader_partitions.member([name]),
-            follows: metrics.follower_partitions.member([name]),
+            leader_partitions: metrics.leader_partitions.member([name]),
+            follower_partitions: metrics.follower_partitions.member([name]),
             peer: std::sync::OnceLock::new(),
         }
     }
@@ -56,7 +56,7 @@ impl Member {
     pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString) -> &Peer {
         self.peer.get_or_init(|| Peer {
             metrics: metrics.peer(&name.to_string()),
-            silence: Arc::new(Silence::new()),
+            response_timer: Arc::new(ResponseTimer::new()),
             is_our_follower: AtomicBool::new(false),
             progress: Mutex::default(),
         })
@@ -64,19 +64,18 @@ impl Member {
 
     /// Sets the gauges of the member's state.
     pub fn publish(&self, state: NodeState) {
-        let one_if = |wanted| f64::from(u8::from(state == wanted));
         self.state.set(state.value());
-        self.leads.set(one_if(NodeState::Leader));
-        self.follows.set(one_if(NodeState::Follower));
+        self.leader_partitions.set(f64::from(state == NodeState::Leader));
+        self.follower_partitions.set(f64::from(state == NodeState::Follower));
     }
 }
 
 impl Peer {
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self) {
-        self.silence.restart();
+        self.response_timer.restart();
         // Discard the saved append time, because another leader may have replaced that entry.
-        self.progress.lock().missing = None;
+        self.progress.lock().oldest_missing = None;
     }
 
     /// Sets the gauges of a follower. The follower has confirmed the entries up to the index
@@ -92,12 +91,13 @@ impl Peer {
         if let (Some(old_index), Some(new_index)) = (progress.matched, matched) {
             self.metrics.entries_replicated.add(new_index.saturating_sub(old_index));
         }
-        let missing_since = match progress.missing {
+        let missing_since = match progress.oldest_missing {
             _ if lag == 0 => None,
-            Some((index, at)) if index == first_missing => Some(at),
+            Some((index, time)) if index == first_missing => Some(time),
             _ => append_history.appended_at(first_missing),
         };
-        *progress = Progress { matched, missing: missing_since.map(|at| (first_missing, at)) };
+        *progress =
+            Progress { matched, oldest_missing: missing_since.map(|time| (first_missing, time)) };
         let age = Duration::from_nanos(missing_since.map_or(0, Stamp::elapsed_ns));
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
@@ -120,7 +120,7 @@ impl Peer {
     /// metrics snapshot.
     pub fn publish_last_response(&self, now: Duration) {
         let responded_at = if self.is_our_follower.load(Ordering::Relaxed) {
-            now.saturating_sub(self.silence.duration())
+            now.saturating_sub(self.response_timer.duration())
         } else {
             Duration::ZERO
         };

@@ -27,20 +27,20 @@ impl<Id> Default for Members<Id> {
 }
 
 impl<Id: Clone + PartialEq + ToString> Members<Id> {
-    /// Calls `f` with the member `id`, which is registered if it is new.
-    pub fn with<T>(&self, metrics: &RaftMetrics, id: &Id, f: impl FnOnce(&Arc<Member>) -> T) -> T {
-        let has_id = |(other, _): &(Id, _)| other == id;
-        let members = self.list.read();
-        if let Some((_, member)) = members.iter().find(|entry| has_id(entry)) {
-            return f(member);
+    /// Returns the member `id`, and registers its series if it is new.
+    pub fn get_or_register(&self, metrics: &RaftMetrics, id: &Id) -> Arc<Member> {
+        let has_id = |(other, _): &&(Id, _)| other == id;
+        if let Some((_, member)) = self.list.read().iter().find(has_id) {
+            return member.clone();
         }
-        drop(members);
         let mut members = self.list.write();
-        let position = members.iter().position(has_id).unwrap_or_else(|| {
-            members.push((id.clone(), Arc::new(Member::new(metrics, &id.to_string()))));
-            members.len() - 1
-        });
-        f(&members[position].1)
+        // Another thread may have added the member before this thread got the write lock.
+        if let Some((_, member)) = members.iter().find(has_id) {
+            return member.clone();
+        }
+        let member = Arc::new(Member::new(metrics, &id.to_string()));
+        members.push((id.clone(), member.clone()));
+        member
     }
 
     /// Counts an append-entries request from `sender`. The last sender's counter is cached, so
@@ -60,9 +60,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Returns the counter of the append-entries requests received from the member `id`.
     #[cold]
     fn appends_received(&self, metrics: &RaftMetrics, id: &Id) -> Counter {
-        self.with(metrics, id, |member| {
-            member.peer(metrics, id).metrics.append_entries_received.clone()
-        })
+        self.get_or_register(metrics, id).peer(metrics, id).metrics.append_entries_received.clone()
     }
 
     /// Returns all members.
@@ -109,9 +107,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
         // Take the write lock only if a member has left, because it blocks the threads that are
         // recording.
-        let members = self.list.read();
-        if members.iter().any(has_left) {
-            drop(members);
+        if self.list.read().iter().any(has_left) {
             self.list.write().retain(|entry| !has_left(entry));
             // Drop the cached counter, which could keep a series of a removed member registered.
             *self.last_sender.lock() = None;
@@ -145,7 +141,10 @@ mod tests {
         let (metrics, members) = (RaftMetrics::register(&registry).unwrap(), Members::default());
         let received = |peer| {
             // A series takes several snapshots to expire.
-            let snapshot = [(); 4].map(|()| engine.refresh())[3].clone();
+            for _ in 0..3 {
+                engine.refresh();
+            }
+            let snapshot = engine.refresh();
             snapshot.counter_with("raft_append_entries_received_total", &[("peer", peer)]).ok()
         };
         for sender in [2, 2, 3, 2] {

@@ -6,12 +6,12 @@
     allow(dead_code, reason = "each adapter uses a part")
 )]
 
+pub(crate) mod append_history;
 pub(crate) mod leader;
-pub(crate) mod marks;
 pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod operations;
-pub(crate) mod silence;
+pub(crate) mod response_timer;
 pub(crate) mod writes;
 
 use tachometer_catalogue::raft::{ElectionResult, RaftMetrics};

@@ -21,13 +21,13 @@ pub(crate) const READY: &str = "ready";
 /// The metrics of a node's operations in progress, for `N` kinds of operation.
 pub(crate) struct NodeOperations<const N: usize> {
     metrics: RaftOperationMetrics,
-    kinds: Arc<[Kind; N]>,
+    kinds: Arc<[KindMetrics; N]>,
     /// The callback that sets the gauges of `kinds` before each metrics snapshot.
     collector: Collector,
 }
 
 /// The tracker and the gauges of one kind of operation.
-struct Kind {
+struct KindMetrics {
     operations: Operations,
     in_progress: Gauge,
     oldest_age: Gauge,
@@ -42,13 +42,13 @@ impl<const N: usize> NodeOperations<N> {
     ) -> Result<(Self, [Operations; N]), Error> {
         let metrics = RaftOperationMetrics::register(registry)?;
         let new_tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
-        let kinds = Arc::new(names.map(|name| Kind {
+        let kinds = Arc::new(names.map(|name| KindMetrics {
             operations: Operations::clone(&attached(registry, name, new_tracker)),
             in_progress: metrics.in_progress.member([name]),
             oldest_age: metrics.oldest_age.member([name]),
         }));
         let collector = add_weak_collector(registry, &kinds, |kinds| {
-            for Kind { operations, in_progress, oldest_age } in kinds {
+            for KindMetrics { operations, in_progress, oldest_age } in kinds {
                 in_progress.set(operations.count() as f64);
                 oldest_age.set(operations.oldest_age().as_secs_f64());
             }
@@ -64,7 +64,7 @@ impl<const N: usize> NodeOperations<N> {
 
     /// Sets the gauge that reports whether an error has stopped the node.
     pub fn set_failed(&self, has_failed: bool) {
-        self.metrics.failed.set(u8::from(has_failed).into());
+        self.metrics.failed.set(has_failed.into());
     }
 
     pub fn unregister(&self) {

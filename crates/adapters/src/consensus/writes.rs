@@ -21,22 +21,21 @@ pub(crate) struct Batch {
     indexes: Range<u64>,
     /// The sequence number of the append. Appends become durable in this order.
     number: u64,
-    /// The number of entries for which `Batches::claim` has been called. Each client write claims
-    /// its entry when the write ends.
-    claimed: u64,
+    /// The number of entries whose client write has ended.
+    ended_writes: u64,
     /// The time of the batch's first proposal, or the time of the append if that is unknown.
-    proposed: Stamp,
-    appended: Stamp,
+    proposed_at: Stamp,
+    appended_at: Stamp,
     /// The value of [`Batches::log_ticks`] when the batch was appended.
     log_ticks: u64,
     // When the entries became durable, were committed and were applied. Each is `None` until then.
-    durable: Option<Stamp>,
-    committed: Option<Stamp>,
-    applied: Option<Stamp>,
+    durable_at: Option<Stamp>,
+    committed_at: Option<Stamp>,
+    applied_at: Option<Stamp>,
 }
 
 impl Batch {
-    /// Returns the stages of one write in this batch, which lasted from `proposed` until `now`.
+    /// Returns the stages of one write in this batch, which lasted from `proposed_at` until `now`.
     /// `log_ticks` is the value of [`Batches::log_ticks`] at the proposal.
     ///
     /// A node may delay an append until earlier entries are written. That delay counts as the
@@ -47,25 +46,25 @@ impl Batch {
     /// so the overlap counts as `Replication`.
     pub fn stage_times(
         &self,
-        proposed: Stamp,
+        proposed_at: Stamp,
         log_ticks: u64,
         now: Stamp,
     ) -> StageTimer<WriteStage> {
-        // `applied` may be unset, because a state machine can respond to a client before it has
+        // `applied_at` may be unset, because a state machine can respond to a client before it has
         // applied the whole batch.
-        let applied = self.applied.unwrap_or(now);
-        let mut timer = StageTimer::start_at(proposed);
+        let applied_at = self.applied_at.unwrap_or(now);
+        let mut timer = StageTimer::start_at(proposed_at);
         // The time that the log spent on earlier entries between the proposal and the append.
         let earlier_write_ticks = self.log_ticks.saturating_sub(log_ticks);
         let waiting_ended =
-            Stamp::from_bits(self.appended.to_bits().saturating_sub(earlier_write_ticks));
+            Stamp::from_bits(self.appended_at.to_bits().saturating_sub(earlier_write_ticks));
         timer.end_stage_at(WriteStage::Waiting, waiting_ended);
-        timer.end_stage_at(WriteStage::LogWrite, self.appended);
-        if let Some(durable) = self.durable.filter(|durable| *durable <= applied) {
-            timer.end_stage_at(WriteStage::LogWrite, durable);
+        timer.end_stage_at(WriteStage::LogWrite, self.appended_at);
+        if let Some(durable_at) = self.durable_at.filter(|durable_at| *durable_at <= applied_at) {
+            timer.end_stage_at(WriteStage::LogWrite, durable_at);
         }
-        timer.end_stage_at(WriteStage::Replication, self.committed.unwrap_or(applied));
-        timer.end_stage_at(WriteStage::Apply, applied);
+        timer.end_stage_at(WriteStage::Replication, self.committed_at.unwrap_or(applied_at));
+        timer.end_stage_at(WriteStage::Apply, applied_at);
         timer.end_stage_at(WriteStage::Response, now);
         timer
     }
@@ -77,7 +76,7 @@ pub(crate) struct Batches {
     list: VecDeque<Batch>,
     /// The sequence number of the latest append that became durable, and when it did. This is kept
     /// because the log can report an append as durable before [`Batches::append`] is called for it.
-    durable: Option<(u64, Stamp)>,
+    last_durable: Option<(u64, Stamp)>,
     /// The total time of finished log writes, in clock ticks.
     log_ticks: u64,
     /// When the latest finished log write ended, in clock ticks.
@@ -85,13 +84,19 @@ pub(crate) struct Batches {
 }
 
 impl Batches {
-    /// Adds a batch for the append with the sequence number `number`, which began at `appended`.
+    /// Adds a batch for the append with the sequence number `number`, which began at `appended_at`.
     /// The new entries replace any tracked entries from `indexes.start` on.
-    pub fn append(&mut self, number: u64, indexes: Range<u64>, proposed: Stamp, appended: Stamp) {
+    pub fn append(
+        &mut self,
+        number: u64,
+        indexes: Range<u64>,
+        proposed_at: Stamp,
+        appended_at: Stamp,
+    ) {
         while self.list.back().is_some_and(|last| last.indexes.start >= indexes.start) {
             self.list.pop_back();
         }
-        // At the limit, try to make room by dropping the oldest batch.
+        // At the limit, drop the oldest batch if it has been applied.
         let is_full = self.list.len() >= MAX_BATCHES && self.pop_applied().is_none();
         if let Some(last) = self.list.back_mut() {
             if is_full {
@@ -99,26 +104,27 @@ impl Batches {
                 // times must stay exact.
                 last.number = number;
                 last.indexes.end = indexes.end;
-                last.durable = None;
-                last.committed = None;
+                last.durable_at = None;
+                last.committed_at = None;
                 return;
             }
             last.indexes.end = last.indexes.end.min(indexes.start);
         }
-        let durable = self.durable.filter(|(latest, _)| *latest >= number).map(|(_, at)| at);
+        let durable_at =
+            self.last_durable.filter(|(last, _)| *last >= number).map(|(_, time)| time);
         self.list.push_back(Batch {
             indexes,
             number,
-            claimed: 0,
-            proposed,
-            appended,
+            ended_writes: 0,
+            proposed_at,
+            appended_at,
             log_ticks: self.log_ticks,
-            durable,
-            committed: None,
-            applied: None,
+            durable_at,
+            committed_at: None,
+            applied_at: None,
         });
-        if let Some(durable) = durable {
-            self.add_log_time(appended, durable);
+        if let Some(durable_at) = durable_at {
+            self.add_log_time(appended_at, durable_at);
         }
     }
 
@@ -141,14 +147,14 @@ impl Batches {
 
     /// Called when the appends up to `number` are durable.
     pub fn on_durable(&mut self, number: u64, now: Stamp) {
-        self.durable = Some((number, now));
+        self.last_durable = Some((number, now));
         let end = self.list.partition_point(|batch| batch.number <= number);
         let newly_durable =
-            self.list.range(..end).rev().take_while(|batch| batch.durable.is_none());
-        if let Some(from) = newly_durable.last().map(|oldest| oldest.appended) {
+            self.list.range(..end).rev().take_while(|batch| batch.durable_at.is_none());
+        if let Some(from) = newly_durable.last().map(|oldest| oldest.appended_at) {
             self.add_log_time(from, now);
         }
-        self.set_time(end, |batch| &mut batch.durable, now);
+        self.set_time(end, |batch| &mut batch.durable_at, now);
     }
 
     /// Called when the entries up to and including `index` are committed.
@@ -164,60 +170,57 @@ impl Batches {
             end += 1;
             self.list.insert(end, rest);
         }
-        self.set_time(end, |batch| &mut batch.committed, now);
+        self.set_time(end, |batch| &mut batch.committed_at, now);
     }
 
     /// Called when the entries up to and including `index` are applied.
     pub fn on_applied(&mut self, index: u64, now: Stamp) {
         let end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
-        self.set_time(end, |batch| &mut batch.applied, now);
+        self.set_time(end, |batch| &mut batch.applied_at, now);
     }
 
-    /// Sets one timestamp of the first `end` batches to `now`. `time` selects the field. Works
-    /// backwards, and stops at the first batch in which that field is already set.
+    /// Sets `field` to `now` in the first `end` batches. Works backwards, and stops at the first
+    /// batch in which the field is already set.
     #[inline]
     fn set_time(
         &mut self,
         end: usize,
-        time: impl Fn(&mut Batch) -> &mut Option<Stamp>,
+        field: impl Fn(&mut Batch) -> &mut Option<Stamp>,
         now: Stamp,
     ) {
-        let unset = self.list.range_mut(..end).rev().map(time).take_while(|time| time.is_none());
-        for time in unset {
+        for time in self.list.range_mut(..end).rev().map(field).take_while(|time| time.is_none()) {
             *time = Some(now);
         }
     }
 
     /// Called when the client write of the entry at `index` ends. Returns the entry's batch.
     /// Removes the batch once this has been called for each of its entries.
-    pub fn claim(&mut self, index: u64) -> Option<Batch> {
+    pub fn end_write(&mut self, index: u64) -> Option<Batch> {
         let position = self.list.partition_point(|batch| batch.indexes.end <= index);
         let batch = self.list.get_mut(position).filter(|batch| batch.indexes.contains(&index))?;
-        batch.claimed += 1;
-        if batch.claimed < batch.indexes.end - batch.indexes.start {
+        batch.ended_writes += 1;
+        if batch.ended_writes < batch.indexes.end - batch.indexes.start {
             return Some(batch.clone());
         }
         self.list.remove(position)
     }
 
-    /// Like [`Batches::on_applied`], for adapters that never claim batches. Removes each applied
-    /// batch and calls `finish` with its stages and last index.
+    /// Like [`Batches::on_applied`], for adapters that cannot see a client write end. Removes each
+    /// applied batch and calls `finish` with its stages and last index.
     pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
         if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
             let now = Stamp::now();
             self.on_applied(index, now);
             while let Some(batch) = self.pop_applied() {
-                finish(
-                    batch.stage_times(batch.proposed, batch.log_ticks, now),
-                    batch.indexes.end - 1,
-                );
+                let stages = batch.stage_times(batch.proposed_at, batch.log_ticks, now);
+                finish(stages, batch.indexes.end - 1);
             }
         }
     }
 
     /// Removes and returns the oldest batch if it is applied.
     fn pop_applied(&mut self) -> Option<Batch> {
-        self.list.front()?.applied?;
+        self.list.front()?.applied_at?;
         self.list.pop_front()
     }
 
@@ -237,8 +240,9 @@ mod tests {
 
     /// Returns when the batch was appended, durable, committed and applied, in ticks.
     fn times(batch: Option<Batch>) -> [Option<u64>; 4] {
-        let Batch { appended, durable, committed, applied, .. } = batch.unwrap();
-        [Some(appended), durable, committed, applied].map(|time| time.map(Stamp::to_bits))
+        let Batch { appended_at, durable_at, committed_at, applied_at, .. } = batch.unwrap();
+        [Some(appended_at), durable_at, committed_at, applied_at]
+            .map(|time| time.map(Stamp::to_bits))
     }
 
     #[test]
@@ -252,11 +256,11 @@ mod tests {
         batches.on_durable(2, at(6));
         batches.on_committed(13, at(7));
         batches.on_applied(12, at(8));
-        assert_eq!(times(batches.claim(13)), [Some(3), Some(6), Some(7), None]);
-        assert_eq!(times(batches.claim(12)), [1, 2, 7, 8].map(Some));
-        assert_eq!(times(batches.claim(10)), [1, 2, 4, 5].map(Some));
-        assert_eq!(times(batches.claim(11)), [1, 2, 7, 8].map(Some));
-        assert!(batches.is_empty() && batches.claim(11).is_none());
+        assert_eq!(times(batches.end_write(13)), [Some(3), Some(6), Some(7), None]);
+        assert_eq!(times(batches.end_write(12)), [1, 2, 7, 8].map(Some));
+        assert_eq!(times(batches.end_write(10)), [1, 2, 4, 5].map(Some));
+        assert_eq!(times(batches.end_write(11)), [1, 2, 7, 8].map(Some));
+        assert!(batches.is_empty() && batches.end_write(11).is_none());
     }
 
     #[test]
@@ -269,7 +273,7 @@ mod tests {
         batches.on_durable(3, at(45));
         batches.append(3, 3..4, at(0), at(40));
         // Writes 1 and 2 cover ticks 10 to 30, and write 3 adds ticks 40 to 45.
-        assert_eq!((batches.claim(3).unwrap().log_ticks, batches.log_ticks()), (20, 25));
+        assert_eq!((batches.end_write(3).unwrap().log_ticks, batches.log_ticks()), (20, 25));
     }
 
     #[test]
@@ -278,7 +282,7 @@ mod tests {
         batches.append(1, 1..4, at(0), at(1));
         batches.append(2, 4..5, at(0), at(2));
         batches.append(3, 2..3, at(0), at(3));
-        assert_eq!([1, 2].map(|index| times(batches.claim(index))[0]), [Some(1), Some(3)]);
+        assert_eq!([1, 2].map(|index| times(batches.end_write(index))[0]), [Some(1), Some(3)]);
         assert!(batches.is_empty());
     }
 
@@ -291,9 +295,9 @@ mod tests {
         batches.on_committed(last - 1, at(last));
         assert_eq!(batches.list.len(), MAX_BATCHES);
         // All appends beyond the limit were merged into the batch appended at tick `MAX_BATCHES`.
-        assert_eq!(times(batches.claim(last))[0], Some(MAX_BATCHES as u64));
+        assert_eq!(times(batches.end_write(last))[0], Some(MAX_BATCHES as u64));
         batches.on_applied(2, at(last));
         batches.append(last + 1, last + 1..last + 2, at(last), at(last));
-        assert!(batches.claim(1).is_none() && batches.claim(2).is_some());
+        assert!(batches.end_write(1).is_none() && batches.end_write(2).is_some());
     }
 }

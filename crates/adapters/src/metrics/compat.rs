@@ -1,6 +1,6 @@
 //! Settings that make the recorder export the same series as `metrics-exporter-prometheus`.
 
-use crate::names::sanitize::exporter_name;
+use crate::registrar::sanitize::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_engine::adapter::configured_buckets;

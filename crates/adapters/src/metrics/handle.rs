@@ -1,4 +1,4 @@
-//! The handle that a `metrics` macro returns. The handle records into a *slot*, which is the
+//! The handle that a `metrics` macro returns. The handle records into a slot, which is the
 //! series' storage in the engine. An idle series can release its slot, and the next update then
 //! acquires a slot again.
 //!
@@ -10,14 +10,14 @@
 //! expire.
 
 use super::key::AnyKey;
-use crate::names::{Conversion, Names, NativeMetric, ResolvedSeries};
+use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::adapter::{HeldSlot, Idle, Lease, LeasedBuckets, Step, SweepContext};
-use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
+use tachometer_engine::{Counter, FloatHistogram, Histogram, Kind};
 use tachometer_support::sync::Mutex;
 
 /// The handle of one series of the type `M`.
@@ -25,15 +25,14 @@ use tachometer_support::sync::Mutex;
 // count, which every macro call changes.
 #[repr(align(64))]
 pub(super) struct Handle<M> {
-    lease: Lease,
+    pub(super) lease: Lease,
     /// The buckets of a float histogram. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
     /// How a histogram converts its values to integers.
     conversion: Conversion,
     /// The largest value that was passed to a counter's `absolute`.
     max_absolute: AtomicU64,
-    /// The recorder's table of metric names, through which the series is registered.
-    names: Arc<Names>,
+    registrar: Arc<Registrar>,
     pub(super) key: AnyKey,
     registration: Mutex<Registration>,
     metric: PhantomData<fn() -> M>,
@@ -53,16 +52,21 @@ impl<M> fmt::Debug for Handle<M> {
 }
 
 impl<M: NativeMetric> Handle<M> {
-    pub(super) fn new(key: AnyKey, resolved: ResolvedSeries<HeldSlot>, names: Arc<Names>) -> Self {
+    pub(super) fn new(
+        key: AnyKey,
+        resolved: ResolvedSeries<HeldSlot>,
+        registrar: Arc<Registrar>,
+    ) -> Self {
+        let idle = Idle::default();
         Handle {
             lease: Lease::new(&resolved.metric),
             buckets: (M::KIND == Kind::FloatHistogram)
                 .then(|| Box::new(LeasedBuckets::new(&resolved.metric))),
             conversion: resolved.conversion,
             max_absolute: AtomicU64::new(0),
-            names,
+            registrar,
             key,
-            registration: Mutex::new(Registration::new(resolved.metric)),
+            registration: Mutex::new(Registration { slot: Some(resolved.metric), idle }),
             metric: PhantomData,
         }
     }
@@ -72,7 +76,7 @@ impl<M: NativeMetric> Handle<M> {
     fn record_or_restore(&self, record: impl Fn() -> bool) {
         while !record() {
             if !self.restore() {
-                return self.names.refused.conflict.inc();
+                return self.registrar.refused.conflict.inc();
             }
         }
     }
@@ -82,16 +86,11 @@ impl<M: NativeMetric> Handle<M> {
         let mut registration = self.registration.lock();
         if registration.slot.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
-            let Some(resolved) = self.names.find_or_register_slot(
-                M::KIND,
-                self.key.name(),
-                self.key.labels(),
-                bounds,
-            ) else {
-                return false;
-            };
+            let (name, labels) = (self.key.name(), self.key.labels());
+            let resolved = self.registrar.find_or_register_slot(M::KIND, name, labels, bounds);
+            let Some(resolved) = resolved else { return false };
             let total_at_expiry = registration.idle.last_count();
-            *registration = Registration::new(resolved.metric);
+            *registration = Registration { slot: Some(resolved.metric), idle: Idle::default() };
             self.renew(&registration);
             // Restore the old total of a counter that is set with `absolute`, because later calls
             // add only the increase over that total. The load is relaxed, because it only tests
@@ -122,26 +121,25 @@ impl<M: NativeMetric> Handle<M> {
     }
 
     /// Takes the next step toward expiry if the series has been idle for `timeout`. Called for each
-    /// snapshot, which `generation` describes. Returns `true` if the series has expired.
-    pub(super) fn advance_expiry(&self, timeout: Duration, generation: &SweepContext<'_>) -> bool {
+    /// snapshot. Returns `true` if the series has expired.
+    pub(super) fn advance_expiry(&self, timeout: Duration, context: &SweepContext<'_>) -> bool {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut registration) = self.registration.try_lock() else { return false };
-        let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {
-            return true;
-        };
+        let Some(slot) = &registration.slot else { return true };
+        let count = context.count_of(slot);
         let was_updated = registration.idle.update_count(count);
-        match registration.idle.step(generation, was_updated, |idle_time| idle_time >= timeout) {
+        match registration.idle.step(context, was_updated, |idle_time| idle_time >= timeout) {
             Step::Keep => {}
             Step::Revoke => self.lease.revoke(),
             Step::Renew => self.renew(&registration),
             Step::Unregister => {
                 let slot = registration.slot.take().expect("the slot was checked above");
                 if self.lease.end()
-                    && self.names.try_unregister(self.key.name(), self.key.labels(), &slot)
+                    && self.registrar.try_unregister(self.key.name(), self.key.labels(), &slot)
                 {
                     return true;
                 }
-                // The series was just used, or has another owner, or the table of names is locked.
+                // The series was just used, or has another owner, or the registrar is locked.
                 // Cancel the expiry; a later snapshot starts it again if the series stays idle.
                 registration.slot = Some(slot);
                 registration.idle.cancel_expiry();
@@ -149,12 +147,6 @@ impl<M: NativeMetric> Handle<M> {
             }
         }
         false
-    }
-}
-
-impl Registration {
-    fn new(slot: HeldSlot) -> Registration {
-        Registration { slot: Some(slot), idle: Idle::default() }
     }
 }
 
@@ -181,18 +173,6 @@ impl Handle<Counter> {
     }
 }
 
-impl Handle<Gauge> {
-    #[inline(always)]
-    pub(super) fn add(&self, value: f64) {
-        self.lease.gauge().add(value);
-    }
-
-    #[inline(always)]
-    pub(super) fn set_value(&self, value: f64) {
-        self.lease.gauge().set(value);
-    }
-}
-
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
@@ -207,16 +187,19 @@ impl Handle<Histogram> {
     fn record_slow(&self, value: f64, n: u64) {
         match self.conversion.to_integer(value) {
             Some(recorded) => self.record_or_restore(|| self.lease.record(recorded, n)),
-            None => self.names.refused.value.add(n),
+            None => self.registrar.refused.value.add(n),
         }
     }
 }
 
 impl Handle<FloatHistogram> {
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        match self.buckets.as_ref().filter(|_| value.is_finite()) {
-            Some(buckets) => self.record_or_restore(|| buckets.record(&self.lease, value, n)),
-            None => self.names.refused.value.add(n),
+        if value.is_finite()
+            && let Some(buckets) = &self.buckets
+        {
+            self.record_or_restore(|| buckets.record(&self.lease, value, n));
+        } else {
+            self.registrar.refused.value.add(n);
         }
     }
 }

@@ -4,7 +4,7 @@
 use super::PrometheusCompat;
 use super::key::{AnyKey, Key};
 use crate::cache::Cache;
-use crate::names::{CACHE_ENTRIES_PER_SERIES, Names, overflow_labels};
+use crate::registrar::{CACHE_ENTRIES_PER_SERIES, Registrar, overflow_labels};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
@@ -15,9 +15,16 @@ use tachometer_support::sync::Mutex;
 pub(super) struct CompatSummaries {
     settings: PrometheusCompat,
     cache: Cache<AnyKey, Arc<Handle>>,
-    /// A list of the entries in `cache`, which cannot be iterated. The `bool` is `true` for the key
-    /// that created the series. Locked while an entry is added.
-    entries: Mutex<Vec<(AnyKey, Arc<Handle>, bool)>>,
+    /// A list of the entries in `cache`, which cannot be iterated. Locked while an entry is added.
+    entries: Mutex<Vec<Entry>>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    key: AnyKey,
+    handle: Arc<Handle>,
+    /// Whether this key created the series. Later keys can name the same series.
+    is_first_key: bool,
 }
 
 /// The handle that `histogram!` returns for a summary.
@@ -34,8 +41,8 @@ impl CompatSummaries {
     }
 
     /// The bounds of the histogram `name`, or `None` if it is a summary.
-    pub(super) fn bounds(&self, names: &Names, name: &str) -> Option<&[f64]> {
-        self.settings.bounds(&names.registry.upgrade()?, &names.normalized_name(name))
+    pub(super) fn bounds(&self, registrar: &Registrar, name: &str) -> Option<&[f64]> {
+        self.settings.bounds(&registrar.registry.upgrade()?, &registrar.normalized_name(name))
     }
 
     /// The summary of `key`, if it is in the cache.
@@ -48,7 +55,7 @@ impl CompatSummaries {
     #[cold]
     pub(super) fn find_or_create(
         &self,
-        names: &Names,
+        registrar: &Registrar,
         key: &impl Key,
         idle_timeout: Option<Duration>,
     ) -> Option<Arc<Handle>> {
@@ -56,7 +63,9 @@ impl CompatSummaries {
         if let Some(handle) = self.find(key) {
             return Some(handle);
         }
-        let (registry, name) = (names.registry.upgrade()?, names.normalized_name(key.name()));
+
+        let registry = registrar.registry.upgrade()?;
+        let name = registrar.normalized_name(key.name());
         if self.settings.bounds(&registry, &name).is_some() {
             return None;
         }
@@ -64,27 +73,28 @@ impl CompatSummaries {
             ("quantile", value) => ("exported_quantile", value),
             other => other,
         });
-        let labels = names.sanitized_labels(Kind::Summary, labels);
-        let help = names.help(Kind::Histogram, key.name());
+        let labels = registrar.sanitized_labels(Kind::Summary, labels);
+        let help = registrar.help(Kind::Histogram, key.name());
         let settings = self.settings.summaries.clone();
         // `true` makes the summaries behave like those of `metrics-exporter-prometheus`.
         let family =
             Summaries::register(&registry, &name, &help, settings, true, idle_timeout).ok()?;
-        let new_handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
-        let Some((series, is_new)) = family.series(labels, names.limit()).ok()? else {
+        let new_handle =
+            |series| Arc::new(Handle { series, refused: registrar.refused.value.clone() });
+        let Some((series, is_new)) = family.series(labels, registrar.limit()).ok()? else {
             // The metric is at its series limit. Use the overflow series, which is exempt from it.
-            names.refused.limit.inc();
+            registrar.refused.limit.inc();
             let (overflow, _) = family.series(overflow_labels(), usize::MAX).ok()??;
             return Some(new_handle(overflow));
         };
         let handle = new_handle(series);
         // Several keys can name one series. Always cache the key that created the series, but limit
         // the number of other keys.
-        let series_count = || entries.iter().filter(|(.., is_new)| *is_new).count();
+        let series_count = || entries.iter().filter(|entry| entry.is_first_key).count();
         if is_new || entries.len() < (series_count() + 1) * CACHE_ENTRIES_PER_SERIES {
             let key = key.retained().into_any();
             self.cache.insert(key.hash(), key.clone(), handle.clone());
-            entries.push((key, handle.clone(), is_new));
+            entries.push(Entry { key, handle: handle.clone(), is_first_key: is_new });
         }
         Some(handle)
     }
@@ -93,7 +103,7 @@ impl CompatSummaries {
     pub(super) fn sweep(&self) {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut entries) = self.entries.try_lock() else { return };
-        for (key, ..) in entries.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
+        for Entry { key, .. } in entries.extract_if(.., |entry| has_expired(&entry.handle.series)) {
             self.cache.remove(key.hash(), &key);
         }
     }

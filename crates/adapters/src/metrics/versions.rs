@@ -4,8 +4,8 @@
 use super::Recorder;
 use super::handle::{Handle, RefusedHandle};
 use super::summaries;
-use super::table;
-use crate::names::Conversion;
+use super::thread_cache;
+use crate::registrar::Conversion;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
 /// Implements a recorder's `describe_*` and `register_*` methods for one type of metric.
@@ -15,8 +15,8 @@ use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 macro_rules! recorder_methods {
     ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {
-            let names = &self.series.names;
-            names.describe(Kind::$metric, name.as_str(), &help, unit.map(conversion_of_unit));
+            let registrar = &self.series.registrar;
+            registrar.describe(Kind::$metric, name.as_str(), &help, unit.map(conversion_of_unit));
         }
 
         #[inline]
@@ -81,7 +81,7 @@ macro_rules! impl_version {
             let compat = series.compat.get()?;
             // The histogram is a float histogram if it has buckets, and otherwise a summary. Check
             // the caches of both types before creating either.
-            if let Some(handle) = table::find::<FloatHistogram, _>(recorder.id, key) {
+            if let Some(handle) = thread_cache::find::<FloatHistogram, _>(recorder.id, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
             if let Some(summary) = compat.find(key) {
@@ -90,7 +90,7 @@ macro_rules! impl_version {
             if let Some(handle) = recorder.find_or_create(&series.float_histograms, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
-            let summary = compat.find_or_create(&series.names, key, series.idle_timeout.get().copied())?;
+            let summary = compat.find_or_create(&series.registrar, key, series.idle_timeout.get().copied())?;
             Some(api::Histogram::from_arc(summary))
         }
 
@@ -127,15 +127,15 @@ macro_rules! impl_version {
 
         impl api::GaugeFn for Handle<Gauge> {
             fn increment(&self, value: f64) {
-                self.add(value);
+                self.lease.gauge().add(value);
             }
 
             fn decrement(&self, value: f64) {
-                self.add(-value);
+                self.lease.gauge().add(-value);
             }
 
             fn set(&self, value: f64) {
-                self.set_value(value);
+                self.lease.gauge().set(value);
             }
         }
 

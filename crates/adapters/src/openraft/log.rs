@@ -2,7 +2,7 @@
 
 use super::contents::Contents;
 use super::translate::{self, StorageResult, index_of};
-use crate::openraft_common::{LogHooks, debug_as};
+use crate::openraft_common::{LogHooks, debug_wrapper};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Vote};
 use std::fmt::Debug;
@@ -29,7 +29,7 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
     }
 }
 
-debug_as! { ProbedLog, log }
+debug_wrapper! { ProbedLog, log }
 
 impl_log_reader!(ProbedLog, RaftLogStorage, log);
 
@@ -54,7 +54,7 @@ where
         };
         let record = |entry: &C::Entry| translate::add_to_append::<C, K>(&mut append, entry);
         self.log.append(entries.into_iter().inspect(record), callback).await?;
-        append.done();
+        append.finish();
         Ok(())
     }
 

@@ -82,8 +82,9 @@ macro_rules! snapshot_methods {
             let result = self.$inner.install_snapshot(meta, snapshot).await;
             let last = index_of(&meta.last_log_id).unwrap_or(0);
             let stored = &meta.last_membership;
-            let membership = (index_of(stored.log_id()), translate::roles(stored.membership()));
-            self.$hooks.on_install_ended(last, membership, install, result.is_ok());
+            let roles = translate::roles(stored.membership());
+            let membership_index = index_of(stored.log_id());
+            self.$hooks.on_install_ended(install, last, membership_index, roles, result.is_ok());
             result
         }
 

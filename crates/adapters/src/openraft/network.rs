@@ -3,7 +3,9 @@
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
 use super::contents::Contents;
-use crate::openraft_common::{Call, Connection, ProbeState, SAMPLE_EVERY, debug_as};
+use crate::openraft_common::{
+    ALWAYS_TIMED, Call, Connection, ProbeState, SAMPLE_EVERY, debug_wrapper,
+};
 use openraft::error::{
     Fatal, Infallible, InstallSnapshotError, RPCError, RaftError, ReplicationClosed, StreamingError,
 };
@@ -14,8 +16,6 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RaftTypeConfig, Snapshot, Vote};
 use std::error::Error;
-use std::future::Future;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Rpc, RpcError};
 use tachometer_engine::Sampler;
@@ -31,7 +31,7 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
-debug_as! { ProbedNetwork, network }
+debug_wrapper! { ProbedNetwork, network }
 
 impl<C, N, K> RaftNetworkFactory<C> for ProbedNetwork<C, N, K>
 where
@@ -61,7 +61,7 @@ pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     sampler: Sampler,
 }
 
-debug_as! { ProbedLink, link }
+debug_wrapper! { ProbedLink, link }
 
 impl<C, N, K> RaftNetwork<C> for ProbedLink<C, N, K>
 where
@@ -78,12 +78,10 @@ where
         let Some(connection) = recording else {
             return self.link.append_entries(request, option).await;
         };
-        // The weight is the number of calls that this call's duration represents, or 0 if this call
-        // is not timed. The other RPCs are rare, so they are always timed, with a weight of 1.
-        let weight = self.sampler.draw().map_or(0, NonZeroU32::get);
+        let weight = self.sampler.draw();
         let contents = &connection.state.contents;
-        connection
-            .count_append_sent(request.entries.iter().map(|entry| contents.bytes(entry)).sum());
+        let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
+        connection.count_append_sent(bytes);
         let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl(), weight);
         let response = self.link.append_entries(request, option).await;
         finish_call::<C, K, _, _>(call, &response);
@@ -98,7 +96,7 @@ where
         let Some(connection) = &self.connection else {
             return self.link.vote(request, option).await;
         };
-        let call = connection.start_call(Rpc::Vote, option.hard_ttl(), 1);
+        let call = connection.start_call(Rpc::Vote, option.hard_ttl(), ALWAYS_TIMED);
         let term = request.vote.leader_id().term;
         let response = self.link.vote(request, option).await;
         finish_call::<C, K, _, _>(call, &response);
@@ -117,7 +115,7 @@ where
         let Some(connection) = &self.connection else {
             return self.link.install_snapshot(request, option).await;
         };
-        let call = connection.start_call(Rpc::InstallSnapshot, option.hard_ttl(), 1);
+        let call = connection.start_call(Rpc::InstallSnapshot, option.hard_ttl(), ALWAYS_TIMED);
         let response = self.link.install_snapshot(request, option).await;
         finish_call::<C, K, _, _>(call, &response);
         response

@@ -10,7 +10,6 @@ use openraft::raft::{
 use openraft::{AsyncRuntime, OptionalSend, Raft, RaftTypeConfig};
 use std::error::Error;
 use std::fmt;
-use std::future::Future;
 use std::ops::Deref;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Rejection, SnapshotTrigger};
@@ -75,10 +74,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             return self.raft.client_write(data).await;
         };
         let write = ClientWrite::start(shared, shared.contents.proposed(&data));
-        self.raft
-            .client_write(data)
-            .await
-            .inspect(|response| write.succeeded(response.log_id.index))
+        let result = self.raft.client_write(data).await;
+        result.inspect(|response| write.succeeded(response.log_id.index))
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
@@ -90,7 +87,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
     /// Returns an error if the node has stopped.
     pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> Result<(), Fatal<C::NodeId>> {
         if let Some(shared) = &self.shared {
-            shared.set_next_snapshot_trigger(trigger);
+            *shared.next_snapshot_trigger.lock() = Some(trigger);
         }
         self.raft.trigger().snapshot().await
     }

@@ -4,7 +4,7 @@
 use super::contents::Contents;
 use super::snapshot::ProbedSnapshotBuilder;
 use super::translate::{self, AppliedState, StorageResult, index_of};
-use crate::openraft_common::{MachineHooks, debug_as};
+use crate::openraft_common::{MachineHooks, debug_wrapper};
 use openraft::storage::RaftStateMachine;
 use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta};
 use tachometer_engine::Stamp;
@@ -16,7 +16,7 @@ pub struct ProbedStateMachine<C: RaftTypeConfig, M, K> {
     pub(super) hooks: MachineHooks<C::NodeId, K>,
 }
 
-debug_as! { ProbedStateMachine, machine }
+debug_wrapper! { ProbedStateMachine, machine }
 
 impl<C, M, K> RaftStateMachine<C> for ProbedStateMachine<C, M, K>
 where
@@ -46,7 +46,7 @@ where
         let entries =
             entries.into_iter().inspect(|entry| translate::add_to_apply::<C, K>(&mut apply, entry));
         let responses = self.machine.apply(entries).await?;
-        apply.done();
+        apply.finish();
         Ok(responses)
     }
 }

@@ -5,7 +5,7 @@
 use super::contents::Contents;
 use super::snapshot::ProbedSnapshotBuilder;
 use super::translate::{self, AppliedState, StorageResult, index_of};
-use crate::openraft_common::{LogHooks, MachineHooks, debug_as};
+use crate::openraft_common::{LogHooks, MachineHooks, debug_wrapper};
 use openraft::storage::{LogState, RaftStorage};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Snapshot, SnapshotMeta, Vote};
 use std::fmt::Debug;
@@ -20,7 +20,7 @@ pub struct ProbedStorage<C: RaftTypeConfig, S, K> {
     pub(super) machine_hooks: MachineHooks<C::NodeId, K>,
 }
 
-debug_as! { ProbedStorage, storage }
+debug_wrapper! { ProbedStorage, storage }
 
 impl_log_reader!(ProbedStorage, RaftStorage, storage);
 
@@ -48,7 +48,7 @@ where
         let record = |entry: &C::Entry| translate::add_to_append::<C, K>(&mut append, entry);
         let entries: Vec<_> = entries.into_iter().inspect(record).collect();
         self.storage.append_to_log(entries).await?;
-        append.done();
+        append.finish();
         Ok(())
     }
 
@@ -81,7 +81,7 @@ where
             translate::add_to_apply::<C, K>(&mut apply, entry);
         }
         let responses = self.storage.apply_to_state_machine(entries).await?;
-        apply.done();
+        apply.finish();
         Ok(responses)
     }
 }

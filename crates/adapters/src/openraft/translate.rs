@@ -83,7 +83,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         snapshot_index: index_of(&metrics.snapshot).unwrap_or(0),
         purged_index: index_of(&metrics.purged).unwrap_or(0),
         roles: roles(membership),
-        configs: membership.get_joint_config().clone(),
+        voter_sets: membership.get_joint_config().clone(),
         replication: metrics.replication.as_ref().map(|all| all.iter().map(matched).collect()),
     })
 }

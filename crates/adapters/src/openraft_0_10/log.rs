@@ -2,7 +2,7 @@
 
 use super::contents::Contents;
 use super::translate::{self, index_of};
-use crate::openraft_common::{LogHooks, debug_as};
+use crate::openraft_common::{LogHooks, debug_wrapper};
 use openraft_0_10::entry::RaftEntry as _;
 use openraft_0_10::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft_0_10::type_config::alias::LogIdOf;
@@ -30,7 +30,7 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
     }
 }
 
-debug_as! { ProbedLog, log }
+debug_wrapper! { ProbedLog, log }
 
 impl<C, L, K> RaftLogStorage<C> for ProbedLog<C, L, K>
 where
@@ -72,11 +72,8 @@ where
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<C>>> {
-        Ok(self
-            .log
-            .read_committed()
-            .await?
-            .inspect(|id| self.hooks.on_commit_index_read(id.index())))
+        let committed = self.log.read_committed().await?;
+        Ok(committed.inspect(|id| self.hooks.on_commit_index_read(id.index())))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<C>) -> io::Result<()>
@@ -90,7 +87,7 @@ where
         let record =
             |entry: &C::Entry| append.add_entry(entry.index(), |contents| contents.bytes(entry));
         self.log.append(entries.into_iter().inspect(record), callback).await?;
-        append.done();
+        append.finish();
         Ok(())
     }
 

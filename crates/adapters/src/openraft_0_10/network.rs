@@ -4,7 +4,7 @@ use super::contents::Contents;
 use super::releases::{Response, StreamResponse};
 use super::stream::{AppendStream, RpcRecorder};
 use super::translate::{self, classify_error, index_of};
-use crate::openraft_common::{Connection, ProbeState, SAMPLE_EVERY, debug_as};
+use crate::openraft_common::{ALWAYS_TIMED, Connection, ProbeState, SAMPLE_EVERY, debug_wrapper};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft_0_10::base::{BoxFuture, BoxStream};
 use openraft_0_10::entry::RaftEntry as _;
@@ -30,7 +30,7 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
-debug_as! { ProbedNetwork, network }
+debug_wrapper! { ProbedNetwork, network }
 
 impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
     fn wrap<T>(&self, transport: T, target: &C::NodeId) -> ProbedLink<C, T, K> {
@@ -77,7 +77,7 @@ pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     recorder: Option<Arc<RpcRecorder<C::NodeId, K>>>,
 }
 
-debug_as! { ProbedLink, transport }
+debug_wrapper! { ProbedLink, transport }
 
 type Responses<'s, C> = BoxStream<'s, Result<StreamResponse<C>, RPCError<C>>>;
 
@@ -123,8 +123,8 @@ where
         // after openraft has dropped the responses. `stream` must be dropped with the responses.
         let weak_stream = Arc::downgrade(&stream);
         let input = input.map(move |request| {
-            if let Some(stream) =
-                weak_stream.upgrade().filter(|stream| !stream.connection().state.is_paused())
+            if let Some(stream) = weak_stream.upgrade()
+                && !stream.connection().state.is_paused()
             {
                 let contents = &stream.connection().state.contents;
                 let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
@@ -161,7 +161,9 @@ where
         let term = translate::vote::<C>(&request.vote).term;
         let response =
             record_vote(recorder, option.hard_ttl(), self.transport.vote(request, option)).await?;
-        if let Some(recorder) = recorder.filter(|_| response.vote_granted) {
+        if response.vote_granted
+            && let Some(recorder) = recorder
+        {
             recorder.connection.state.on_vote_granted(term);
         }
         Ok(response)
@@ -172,10 +174,10 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let recorder = self
-            .recorder
-            .as_deref()
-            .inspect(|recorder| recorder.connection.state.elections.on_pre_vote_sent());
+        let recorder = self.recorder.as_deref();
+        if let Some(recorder) = recorder {
+            recorder.connection.state.elections.on_pre_vote_sent();
+        }
         record_vote(recorder, option.hard_ttl(), self.transport.pre_vote(request, option)).await
     }
 
@@ -227,12 +229,10 @@ async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
     timeout: Duration,
     rpc: impl Future<Output = Result<VoteResponse<C>, RPCError<C>>>,
 ) -> Result<VoteResponse<C>, RPCError<C>> {
-    // The last argument is the number of calls that the duration represents. Every vote is timed.
-    let call = recorder.map(|recorder| recorder.connection.start_call(Rpc::Vote, timeout, 1));
+    let Some(RpcRecorder { connection, .. }) = recorder else { return rpc.await };
+    let call = connection.start_call(Rpc::Vote, timeout, ALWAYS_TIMED);
     let response = rpc.await;
-    if let Some(call) = call {
-        let contents = call.contents();
-        call.finish(response.as_ref().map(drop).map_err(|error| classify_error(contents, error)));
-    }
+    let contents = &connection.state.contents;
+    call.finish(response.as_ref().map(drop).map_err(|error| classify_error(contents, error)));
     response
 }

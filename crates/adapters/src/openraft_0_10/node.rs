@@ -66,8 +66,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
             }
         });
         Box::pin(self.raft.stream_append(requests).inspect(move |response| {
-            if let (Some(shared), Ok(response)) =
-                (state_if_recording(&shared_for_responses), response)
+            if let Some(shared) = state_if_recording(&shared_for_responses)
+                && let Ok(response) = response
             {
                 count_rejection::<C, K>(shared, response);
             }
@@ -90,10 +90,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
             return self.raft.client_write(data).await;
         };
         let write = ClientWrite::start(shared, shared.contents.proposed(&data));
-        self.raft
-            .client_write(data)
-            .await
-            .inspect(|response| write.succeeded(response.log_id.index()))
+        let result = self.raft.client_write(data).await;
+        result.inspect(|response| write.succeeded(response.log_id.index()))
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
@@ -105,7 +103,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     /// Returns an error if the node has stopped.
     pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> Result<(), Fatal<C>> {
         if let Some(shared) = &self.shared {
-            shared.set_next_snapshot_trigger(trigger);
+            *shared.next_snapshot_trigger.lock() = Some(trigger);
         }
         self.raft.trigger().snapshot().await
     }

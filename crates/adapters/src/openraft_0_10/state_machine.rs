@@ -2,7 +2,7 @@
 
 use super::contents::Contents;
 use super::translate::{index_of, roles};
-use crate::openraft_common::{MachineHooks, SnapshotBuild, debug_as};
+use crate::openraft_common::{MachineHooks, SnapshotBuild, debug_wrapper};
 use futures_util::{Stream, TryStreamExt as _};
 use openraft_0_10::entry::RaftEntry as _;
 use openraft_0_10::storage::{EntryResponder, RaftStateMachine};
@@ -25,7 +25,7 @@ impl<C: RaftTypeConfig, M, K> ProbedStateMachine<C, M, K> {
     }
 }
 
-debug_as! { ProbedStateMachine, machine }
+debug_wrapper! { ProbedStateMachine, machine }
 
 impl<C, M, K> RaftStateMachine<C> for ProbedStateMachine<C, M, K>
 where
@@ -63,7 +63,7 @@ where
             (entry, responder)
         };
         self.machine.apply(entries.map_ok(record)).await?;
-        apply.done();
+        apply.finish();
         Ok(())
     }
 
@@ -85,10 +85,10 @@ where
     ) -> io::Result<()> {
         let install = self.hooks.start_install();
         let result = self.machine.install_snapshot(meta, snapshot).await;
-        let last = index_of::<C>(&meta.last_log_id);
-        let stored = &meta.last_membership;
-        let membership = (index_of::<C>(stored.log_id()), roles::<C>(stored));
-        self.hooks.on_install_ended(last.unwrap_or(0), membership, install, result.is_ok());
+        let last = index_of::<C>(&meta.last_log_id).unwrap_or(0);
+        let roles = roles::<C>(&meta.last_membership);
+        let membership_index = index_of::<C>(meta.last_membership.log_id());
+        self.hooks.on_install_ended(install, last, membership_index, roles, result.is_ok());
         result
     }
 
@@ -104,7 +104,7 @@ pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
     build: SnapshotBuild<C::NodeId, K>,
 }
 
-debug_as! { ProbedSnapshotBuilder, builder }
+debug_wrapper! { ProbedSnapshotBuilder, builder }
 
 impl<C, B, K> RaftSnapshotBuilder<C> for ProbedSnapshotBuilder<C, B, K>
 where
@@ -116,7 +116,7 @@ where
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<C, B::SnapshotData>> {
         let snapshot = self.builder.build_snapshot().await?;
-        self.build.done(|contents| contents.snapshot_bytes(&snapshot.snapshot));
+        self.build.finish(|contents| contents.snapshot_bytes(&snapshot.snapshot));
         Ok(snapshot)
     }
 }

@@ -4,9 +4,8 @@
 //! completes the oldest pending request, and any later requests up to the entry that it
 //! acknowledges.
 
-use crate::openraft_common::{Connection, Request};
+use crate::openraft_common::{Connection, Request, UNTIMED};
 use std::collections::VecDeque;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
@@ -40,13 +39,9 @@ struct PendingRequests {
 
 impl<Id, K> AppendStream<Id, K> {
     pub fn new(recorder: Arc<RpcRecorder<Id, K>>, timeout: Duration) -> Self {
-        // A sampling weight of 0 means that the request is not timed.
-        let opening = Some(Request::start(Rpc::AppendEntries, timeout, 0));
-        AppendStream {
-            recorder,
-            timeout,
-            pending: Mutex::new(PendingRequests { opening, ..PendingRequests::default() }),
-        }
+        let opening = Some(Request::start(Rpc::AppendEntries, timeout, UNTIMED));
+        let pending = Mutex::new(PendingRequests { opening, requests: VecDeque::new() });
+        AppendStream { recorder, timeout, pending }
     }
 
     pub fn connection(&self) -> &Connection<Id, K> {
@@ -58,37 +53,36 @@ impl<Id, K> AppendStream<Id, K> {
         self.pending.lock().opening = None;
     }
 
-    /// Called when the transport reads a request. `last` is the index at which the request ends,
-    /// and `bytes` is the size of its entries.
-    pub fn on_sent(&self, last: Option<u64>, bytes: u64) {
-        let weight = self.recorder.sampler.lock().draw().map_or(0, NonZeroU32::get);
+    /// Called when the transport reads a request that ends at `last_index` and has `bytes` of
+    /// entries.
+    pub fn on_sent(&self, last_index: Option<u64>, bytes: u64) {
+        let weight = self.recorder.sampler.lock().draw();
         let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
         self.connection().count_append_sent(bytes);
-        self.connection().peer().silence.on_request_sent(request.started);
+        self.connection().peer().response_timer.on_request_sent(request.started);
         let mut pending = self.pending.lock();
         pending.opening = None;
-        pending.requests.push_back((last, Some(request)));
+        pending.requests.push_back((last_index, Some(request)));
     }
 
     /// Called for each successful response, with the index of the last entry that it acknowledges.
     pub fn on_acknowledged(&self, index: Option<u64>) {
         let mut pending = self.pending.lock();
-        while let Some((last, request)) = pending.requests.front_mut() {
-            let last = *last;
+        while let Some((last_index, request)) = pending.requests.front_mut() {
+            let last_index = *last_index;
             if let Some(request) = request.take() {
                 self.connection().finish(request, Ok(()));
             }
-            if last <= index {
+            if last_index <= index {
                 pending.requests.pop_front();
             }
-            if last >= index {
+            if last_index >= index {
                 break;
             }
         }
-        // `finish` has reset `silence`, the time spent waiting for the peer. Resume that timer if
-        // later requests have no response yet.
+        // `finish` has reset the response timer. Resume it if later requests have no response yet.
         if let Some(request) = pending.requests.iter().find_map(|(_, request)| request.as_ref()) {
-            self.connection().peer().silence.on_request_sent(request.started);
+            self.connection().peer().response_timer.on_request_sent(request.started);
         }
     }
 
@@ -97,10 +91,11 @@ impl<Id, K> AppendStream<Id, K> {
     pub fn on_ended(&self, result: Result<(), RpcError>) {
         let oldest =
             self.pending.lock().requests.iter_mut().find_map(|(_, request)| request.take());
-        // A transport error counts as one failed RPC even if no request is pending.
-        let placeholder =
-            || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout, 0));
-        if let Some(request) = oldest.or_else(placeholder) {
+        if let Some(request) = oldest {
+            self.connection().finish(request, result);
+        } else if result.is_err() {
+            // A transport error counts as one failed RPC even if no request is pending.
+            let request = Request::start(Rpc::AppendEntries, self.timeout, UNTIMED);
             self.connection().finish(request, result);
         }
         *self.pending.lock() = PendingRequests::default();
@@ -112,7 +107,7 @@ impl<Id, K> Drop for AppendStream<Id, K> {
         let PendingRequests { opening, requests } = std::mem::take(&mut *self.pending.lock());
         for request in requests.into_iter().filter_map(|(_, request)| request).chain(opening) {
             self.connection().abandon(request);
-            self.connection().peer().silence.close_request();
+            self.connection().peer().response_timer.close_request();
         }
     }
 }
@@ -121,6 +116,7 @@ impl<Id, K> Drop for AppendStream<Id, K> {
 mod tests {
     use super::*;
     use crate::openraft_common::ProbeState;
+    use std::num::NonZeroU32;
     use tachometer_engine::{ManualClock, Registry};
 
     fn recorder(registry: &Registry) -> Arc<RpcRecorder<u64, ()>> {
@@ -140,8 +136,8 @@ mod tests {
         let registry = Registry::new();
         let recorder = recorder(&registry);
         let stream = AppendStream::new(recorder.clone(), Duration::MAX);
-        for last in [10, 20, 20, 30, 40, 50] {
-            stream.on_sent(Some(last), 1);
+        for last_index in [10, 20, 20, 30, 40, 50] {
+            stream.on_sent(Some(last_index), 1);
         }
         // The first request is split, the third has no entries, and the next two are merged.
         for (index, succeeded) in [(5, 1), (10, 1), (20, 2), (20, 3), (40, 5)] {
@@ -170,30 +166,30 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_is_silent_while_a_request_hangs_without_a_timeout() {
+    fn the_waiting_time_grows_while_a_request_hangs_without_a_timeout() {
         test_support::own_process(|| {
             let clock = ManualClock::at(Duration::ZERO);
             clock.drive_timers(|| {
                 let registry = Registry::new();
                 let recorder = recorder(&registry);
                 let stream = AppendStream::new(recorder.clone(), Duration::from_millis(50));
-                let silence_after = |seconds| {
+                let seconds_waited_after = |seconds| {
                     clock.advance(Duration::from_secs(seconds));
-                    recorder.connection.peer().silence.duration().as_secs()
+                    recorder.connection.peer().response_timer.duration().as_secs()
                 };
                 // Without an open request, at most one second of waiting is counted.
-                assert_eq!(silence_after(100), 1, "an idle group does not wait");
+                assert_eq!(seconds_waited_after(100), 1, "an idle group does not wait");
                 stream.on_sent(Some(1), 0);
-                assert_eq!(silence_after(20), 20);
+                assert_eq!(seconds_waited_after(20), 20);
                 stream.on_ended(Err(RpcError::Network));
-                assert_eq!(silence_after(0), 20);
+                assert_eq!(seconds_waited_after(0), 20);
                 stream.on_sent(Some(1), 0);
                 stream.on_acknowledged(Some(1));
-                assert_eq!(silence_after(100), 1);
+                assert_eq!(seconds_waited_after(100), 1);
                 stream.on_sent(Some(2), 0);
                 stream.on_sent(Some(3), 0);
                 stream.on_acknowledged(Some(2));
-                assert_eq!(silence_after(20), 20, "a pipelined request is pending");
+                assert_eq!(seconds_waited_after(20), 20, "a pipelined request is pending");
             });
         });
     }

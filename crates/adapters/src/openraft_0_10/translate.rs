@@ -79,7 +79,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
         snapshot_index: index(&metrics.snapshot),
         purged_index: index(&metrics.purged),
         roles,
-        configs: match standard_membership::<C>(stored) {
+        voter_sets: match standard_membership::<C>(stored) {
             Some(membership) => membership.get_joint_config().clone(),
             None => vec![stored.voter_ids().collect()],
         },

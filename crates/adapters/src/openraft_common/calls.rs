@@ -1,13 +1,13 @@
-//! Records the result and the duration of requests to peers, and the result of client writes.
+//! Records the result and the duration of requests to peers.
 
 use super::NodeId;
 use super::state::ProbeState;
-use super::writes::{ClientWrites, WriteStart};
 use crate::consensus::member::{Member, Peer};
-use crate::consensus::silence::Silence;
+use crate::consensus::response_timer::ResponseTimer;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rpc, RpcError};
+use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};
 use tachometer_engine::{Counter, Stamp};
 
 /// The metrics of a connection to one peer. The peer's series stay registered while this exists.
@@ -18,38 +18,43 @@ pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
     // A successful append-entries request updates the handles below. They are copied from `member`,
-    // where they are spread over several cache lines. `silence` measures how long the leader has
-    // waited for the peer's response.
-    silence: Arc<Silence>,
+    // where they are spread over several cache lines.
+    response_timer: Arc<ResponseTimer>,
     appends_sent: Counter,
     append_bytes_sent: Counter,
     appends_succeeded: Counter,
 }
+
+/// The number of operations that a sampled duration represents. `None` if the operation is not
+/// timed.
+pub(crate) type SampleWeight = Option<NonZeroU32>;
+
+/// The weight of RPCs that are rare enough to time every call.
+pub(crate) const ALWAYS_TIMED: SampleWeight = NonZeroU32::new(1);
+pub(crate) const UNTIMED: SampleWeight = None;
 
 /// A request in flight.
 pub(crate) struct Request {
     rpc: Rpc,
     timeout: Duration,
     pub started: Stamp,
-    /// The number of requests that this request's duration represents, because only a sample of
-    /// requests is timed. 0 if this request is not timed.
-    weight: u32,
+    weight: SampleWeight,
 }
 
 impl Request {
     #[inline]
-    pub fn start(rpc: Rpc, timeout: Duration, weight: u32) -> Request {
+    pub fn start(rpc: Rpc, timeout: Duration, weight: SampleWeight) -> Request {
         Request { rpc, timeout, started: Stamp::now(), weight }
     }
 }
 
 impl<Id: NodeId, K> Connection<Id, K> {
     pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
-        let member = state.members.with(&state.metrics, target, Arc::clone);
-        let Peer { metrics, silence, .. } = member.peer(&state.metrics, target);
+        let member = state.members.get_or_register(&state.metrics, target);
+        let Peer { metrics, response_timer, .. } = member.peer(&state.metrics, target);
         Connection {
             state: state.clone(),
-            silence: silence.clone(),
+            response_timer: response_timer.clone(),
             appends_sent: metrics.append_entries_sent.clone(),
             append_bytes_sent: metrics.append_entries_sent_bytes.clone(),
             appends_succeeded: metrics.requests(Rpc::AppendEntries).ok.clone(),
@@ -75,25 +80,23 @@ impl<Id, K> Connection<Id, K> {
         group.add(&self.append_bytes_sent, bytes);
     }
 
-    /// Starts a request, and returns a guard for recording its result. See [`Request`] for the
-    /// meaning of `weight`.
+    /// Starts a request, and returns a guard for recording its result.
     #[inline]
-    pub fn start_call(&self, rpc: Rpc, timeout: Duration, weight: u32) -> Call<'_, Id, K> {
+    pub fn start_call(&self, rpc: Rpc, timeout: Duration, weight: SampleWeight) -> Call<'_, Id, K> {
         Call { connection: self, request: Some(Request::start(rpc, timeout, weight)) }
     }
 
-    /// Starts the transfer of a whole Raft snapshot. The request is always timed. It has no timeout
-    /// here, because the transport enforces its own.
+    /// Starts the transfer of a whole Raft snapshot. The transport enforces the timeout.
     pub fn start_snapshot_transfer(&self) -> Call<'_, Id, K> {
-        self.start_call(Rpc::InstallSnapshot, Duration::MAX, 1)
+        self.start_call(Rpc::InstallSnapshot, Duration::MAX, ALWAYS_TIMED)
     }
 
     /// Records the result of `request`. A duration is recorded only if the request succeeded.
     #[inline]
     pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
-        if request.rpc == Rpc::AppendEntries && request.weight == 0 && result.is_ok() {
+        if request.rpc == Rpc::AppendEntries && request.weight == UNTIMED && result.is_ok() {
             self.appends_succeeded.inc();
-            self.silence.on_response_to_call(request.started);
+            self.response_timer.on_response_to_call(request.started);
         } else {
             self.finish_slow(request, result);
         }
@@ -106,15 +109,15 @@ impl<Id, K> Connection<Id, K> {
         match result {
             Ok(()) => {
                 counters.ok.inc();
-                self.silence.on_response_to_call(request.started);
-                if request.weight > 0 {
+                self.response_timer.on_response_to_call(request.started);
+                if let Some(weight) = request.weight {
                     let durations = self.state.metrics.rpc_duration.at(request.rpc);
-                    durations.record_n(request.started.elapsed_ns(), request.weight.into());
+                    durations.record_n(request.started.elapsed_ns(), weight.get().into());
                 }
             }
             Err(error) => {
                 counters.failed(error);
-                self.silence.on_call_failed();
+                self.response_timer.on_call_failed();
             }
         }
     }
@@ -166,39 +169,5 @@ impl<Id, K> Drop for Call<'_, Id, K> {
         if let Some(request) = self.request.take() {
             self.connection.abandon(request);
         }
-    }
-}
-
-/// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
-/// as an error.
-pub(crate) struct ClientWrite<'a> {
-    metrics: &'a RaftMetrics,
-    writes: &'a ClientWrites,
-    /// The number of application commands in the write.
-    commands: u64,
-    start: WriteStart,
-    /// The log index of the write, set when it succeeds.
-    index: Option<u64>,
-}
-
-impl<'a> ClientWrite<'a> {
-    #[inline]
-    pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
-        let (metrics, writes) = (&state.metrics, &*state.client_writes);
-        ClientWrite { metrics, writes, commands, start: writes.begin(), index: None }
-    }
-
-    #[inline]
-    pub fn succeeded(mut self, index: u64) {
-        self.index = Some(index);
-    }
-}
-
-impl Drop for ClientWrite<'_> {
-    #[inline]
-    fn drop(&mut self) {
-        let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };
-        self.metrics.proposals.at(outcome).add(self.commands);
-        self.writes.end(self.start, self.index);
     }
 }

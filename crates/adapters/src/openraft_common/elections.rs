@@ -1,10 +1,9 @@
 //! Derives elections and the current leader from the votes that a node saves.
 //!
-//! A *campaign* is an election in which this node is a candidate. openraft's metrics channel
-//! coalesces changes, so it can miss a campaign. Saved votes give an exact count, because every
-//! vote is saved before it takes effect. A campaign starts when the node saves an uncommitted vote
-//! for itself. The node wins if the next saved vote is that same vote, now committed. Any other
-//! vote means that the node has lost.
+//! openraft's metrics channel coalesces changes, so it can miss an election. Saved votes give an
+//! exact count, because every vote is saved before it takes effect. A node starts a campaign by
+//! saving an uncommitted vote for itself. The node wins if the next saved vote is that same vote,
+//! now committed. Any other vote means that the node has lost.
 
 use super::NodeId;
 use super::state::{ProbeState, id_as_gauge_value};
@@ -29,6 +28,9 @@ pub(crate) struct Vote<Id> {
 
 /// The election state of one node. The atomics are read for every log entry, so they come first,
 /// next to the other frequently read fields of `ProbeState`.
+///
+/// All atomic accesses are relaxed: the values only decide what is recorded, and synchronize no
+/// other data.
 #[repr(C)]
 pub(crate) struct Elections<Id> {
     is_leader: AtomicBool,
@@ -66,7 +68,6 @@ impl<Id> Elections<Id> {
     /// Returns `true` if this node believes that it is the leader.
     #[inline]
     pub fn is_leader(&self) -> bool {
-        // Relaxed: the flag only decides what is recorded, and synchronizes no other data.
         self.is_leader.load(Ordering::Relaxed)
     }
 
@@ -74,30 +75,26 @@ impl<Id> Elections<Id> {
     /// node then considers its leader lost, although openraft saves no vote and still reports that
     /// leader.
     pub fn on_pre_vote_sent(&self) {
-        // Relaxed: see `is_leader`.
         self.pre_voted_at.store(Stamp::now().to_bits(), Ordering::Relaxed);
     }
 
     /// Called when the node hears from a leader, votes or stops.
     #[inline]
     pub fn end_pre_vote(&self) {
-        // Relaxed: see `is_leader`.
         if self.pre_voted_at.load(Ordering::Relaxed) != NO_PRE_VOTE {
             self.pre_voted_at.store(NO_PRE_VOTE, Ordering::Relaxed);
         }
     }
 
-    /// Returns `true` if a pre-vote is in progress that began less than `limit` ago.
-    pub fn is_pre_voting(&self, limit: Duration) -> bool {
-        // Relaxed: see `is_leader`.
+    /// Returns `true` if a pre-vote is in progress that began less than `timeout` ago.
+    pub fn is_pre_voting(&self, timeout: Duration) -> bool {
         let bits = self.pre_voted_at.load(Ordering::Relaxed);
-        bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < limit
+        bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < timeout
     }
 
     /// Called when the node stops. The node is no longer the leader, and an unfinished campaign is
     /// discarded without being counted.
     pub fn on_stopped(&self) {
-        // Relaxed: see `is_leader`.
         self.is_leader.store(false, Ordering::Relaxed);
         self.end_pre_vote();
         self.progress.lock().campaign = None;
@@ -119,7 +116,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_vote_saved(&self, vote: Vote<Id>) {
         self.elections.end_pre_vote();
         let mut progress = self.elections.progress.lock();
-        let (is_for_this_node, term) = (self.is_for_this_node(&vote), vote.term);
+        let is_for_this_node = self.is_for_this_node(&vote);
+        let term = vote.term;
         if let Some(campaign) = progress.campaign.take() {
             let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
             record_election(&self.metrics, campaign.started, is_won);
@@ -130,7 +128,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             }
             return self.set_leader(&mut progress, vote);
         }
-        // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(false, Ordering::Relaxed);
         if is_for_this_node {
             // A candidate starts with its own vote.
@@ -155,7 +152,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     fn set_leader(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
-        // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(self.is_for_this_node(&vote), Ordering::Relaxed);
         if self.is_for_this_node(&vote) {
             self.members.for_each_peer(Peer::reset_for_new_leader);

@@ -1,10 +1,9 @@
 //! Records the operations of openraft's log and state machine.
 //!
-//! The wrappers around the application's storage call the hooks in this file. The hooks record into
-//! a *probe*, which holds the metrics of one node. A probe that is *off* has no state and records
-//! nothing. Only a sample of the appends and applies is timed, and each recorded duration has a
-//! *weight*: the number of operations that it represents.
+//! The wrappers around the application's storage call these hooks, which record into the node's
+//! [`ProbeState`]. Only a sample of the appends and applies is timed.
 
+use super::calls::SampleWeight;
 use super::contents::Commit;
 use super::elections::Vote;
 use super::state::{ProbeState, state_if_recording};
@@ -26,29 +25,27 @@ pub(crate) struct LogHooks<Id, K> {
     is_state_read: bool,
 }
 
-impl<Id, K> LogHooks<Id, K> {
+impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
         let sampler = shared.is_some().then(|| Sampler::one_in(SAMPLE_EVERY));
         Self { shared, sampler, is_state_read: false }
     }
-}
 
-impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Called at startup with the indexes of the last purged entry and the last entry. Later calls
     /// are ignored.
     ///
     /// Each existing entry is assumed to be `entry_bytes` long, because reading the entries would
     /// delay startup.
     pub fn on_state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
-        let is_first = !std::mem::replace(&mut self.is_state_read, true);
-        let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
+        if self.is_state_read {
+            return;
+        }
+        self.is_state_read = true;
+        let Some(shared) = &self.shared else { return };
         shared.exclude_existing_entries(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        shared.append_history.lock().start_with_entries(
-            start..end,
-            entry_bytes as u64,
-            Stamp::now(),
-        );
+        let mut history = shared.append_history.lock();
+        history.start_with_entries(start..end, entry_bytes as u64, Stamp::now());
     }
 
     /// Returns `true` if the probe is on and `on_state_read` has not been called yet.
@@ -81,14 +78,11 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = &self.shared else { return };
         shared.set_commit_index(index);
         shared.client_writes.on_committed(index);
-        if !shared.has_proposal_times && !shared.is_paused() {
-            Self::time_commit_from_append(shared, index);
+        if shared.has_proposal_times || shared.is_paused() {
+            return;
         }
-    }
 
-    /// Records the time from append to commit, for entries that carry no proposal timestamp. Only
-    /// the leader records it.
-    fn time_commit_from_append(shared: &ProbeState<Id, K>, index: u64) {
+        // The entries carry no proposal time, so the leader records the time from append to commit.
         let mut history = shared.append_history.lock();
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
@@ -113,7 +107,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let shared = state_if_recording(&self.shared)?;
         Some(Append {
             shared,
-            weight_if_timed: self.sampler.as_mut().and_then(Sampler::draw),
+            weight: self.sampler.as_mut().and_then(Sampler::draw),
             write: shared.log_writes.start(),
             started: Stamp::now(),
             number: shared.client_writes.next_append(),
@@ -142,8 +136,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 /// An append in progress.
 pub(crate) struct Append<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    /// The sampling weight of the duration, or `None` if it is not recorded.
-    weight_if_timed: Option<NonZeroU32>,
+    weight: SampleWeight,
     /// Counts the append as in progress until it is dropped.
     write: Operation<'a>,
     started: Stamp,
@@ -167,21 +160,17 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     }
 
     #[inline]
-    pub fn done(self) {
+    pub fn finish(self) {
         let Append { shared, started, entry_count, .. } = self;
         drop(self.write);
-        if let Some(weight) = self.weight_if_timed {
+        if let Some(weight) = self.weight {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
         let Some(first) = self.first_index else { return };
         shared.append_history.lock().append(first, entry_count, self.bytes, started);
         if let Some(number) = self.number {
-            shared.client_writes.on_appended(
-                number,
-                first..first + entry_count,
-                started,
-                self.is_durable_on_return,
-            );
+            let indexes = first..first + entry_count;
+            shared.client_writes.on_appended(number, indexes, started, self.is_durable_on_return);
         }
     }
 }
@@ -264,13 +253,11 @@ pub(crate) struct MachineHooks<Id, K> {
     sampler: Sampler,
 }
 
-impl<Id, K> MachineHooks<Id, K> {
+impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
         Self { shared, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
-}
 
-impl<Id: NodeId, K> MachineHooks<Id, K> {
     /// Called at startup with the last applied index and the membership of the state machine.
     pub fn on_state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
@@ -283,12 +270,12 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     #[inline]
     pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = state_if_recording(&self.shared)?;
-        let weight_if_timed = self.sampler.draw();
+        let weight = self.sampler.draw();
         let is_leader = shared.elections.is_leader();
         let committed_at = (is_leader && shared.has_proposal_times).then(Stamp::now);
         Some(Apply {
             shared,
-            weight_if_timed,
+            weight,
             apply: shared.applies.start(),
             is_leader,
             committed_at,
@@ -305,17 +292,18 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     /// Starts timing the creation of a Raft snapshot whose builder was requested at `started`.
     pub fn start_snapshot_build(&self, started: Stamp) -> SnapshotBuild<Id, K> {
         let shared = self.shared.clone();
-        let trigger = shared.as_ref().map_or(SnapshotTrigger::Size, |shared| shared.take_trigger());
-        SnapshotBuild { shared, started, trigger }
+        let trigger = shared.as_ref().and_then(|shared| shared.next_snapshot_trigger.lock().take());
+        SnapshotBuild { shared, started, trigger: trigger.unwrap_or(SnapshotTrigger::Size) }
     }
 
-    /// Records the installation of a Raft snapshot that ends at the index `last`. `membership`
-    /// holds the log index of the snapshot's membership, and the role of each member.
+    /// Records the installation of a Raft snapshot that ends at `last_index`. The snapshot's
+    /// membership has the given `roles`, and comes from the log entry at `membership_index`.
     pub fn on_install_ended(
         &self,
-        last: u64,
-        membership: (Option<u64>, Roles<Id>),
         install: Option<Operation<'_>>,
+        last_index: u64,
+        membership_index: Option<u64>,
+        roles: Roles<Id>,
         is_ok: bool,
     ) {
         let (Some(shared), Some(install)) = (&self.shared, install) else { return };
@@ -325,8 +313,8 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         if is_ok {
             group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
-            shared.on_membership_applied(membership.0, membership.1);
-            shared.append_history.lock().skip_commits(last);
+            shared.on_membership_applied(membership_index, roles);
+            shared.append_history.lock().skip_commits(last_index);
         }
     }
 }
@@ -334,8 +322,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
 /// A batch of entries that is being applied.
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    /// The sampling weight of the duration, or `None` if it is not recorded.
-    weight_if_timed: Option<NonZeroU32>,
+    weight: SampleWeight,
     apply: Operation<'a>,
     /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
@@ -371,15 +358,15 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     }
 
     #[inline]
-    pub fn done(self) {
-        let Apply { shared, weight_if_timed, apply, commands, last_index, .. } = self;
+    pub fn finish(self) {
+        let Apply { shared, weight, apply, commands, last_index, .. } = self;
         if let Some(last_index) = last_index {
             shared.client_writes.on_applied(last_index);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);
         }
-        if let Some(weight) = weight_if_timed {
+        if let Some(weight) = weight {
             let duration = apply.stop().as_nanos() as u64;
             shared.metrics.apply_duration.record_n(duration, weight.get().into());
         }
@@ -395,7 +382,7 @@ pub(crate) struct SnapshotBuild<Id, K> {
 
 impl<Id, K> SnapshotBuild<Id, K> {
     /// Records the finished snapshot. `bytes` returns its size, if that is known.
-    pub fn done(&self, bytes: impl FnOnce(&K) -> Option<u64>) {
+    pub fn finish(&self, bytes: impl FnOnce(&K) -> Option<u64>) {
         let Some(shared) = &self.shared else { return };
         let bytes = bytes(&shared.contents);
         let group = tachometer_engine::group();

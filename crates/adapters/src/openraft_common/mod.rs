@@ -10,21 +10,22 @@
 mod calls;
 mod contents;
 mod elections;
-mod follow;
+mod gauges;
 mod hooks;
 mod state;
-mod watch;
+mod updater;
 mod writes;
 
 pub use contents::{Commit, Plain};
 pub use hooks::{AppendTimer, Appending};
 
-pub(crate) use calls::{Call, ClientWrite, Connection, Request};
+pub(crate) use calls::{ALWAYS_TIMED, Call, Connection, Request, UNTIMED};
 pub(crate) use elections::Vote;
-pub(crate) use follow::{Report, Status};
+pub(crate) use gauges::{Report, Status};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
 pub(crate) use state::{ProbeState, state_if_recording};
-pub(crate) use watch::{MaybeSend, ThreadBound};
+pub(crate) use updater::{MaybeSend, ThreadBound};
+pub(crate) use writes::ClientWrite;
 
 use std::fmt::Display;
 use std::num::NonZeroU32;
@@ -42,7 +43,7 @@ impl<Id: Clone + Ord + Display> NodeId for Id {}
 
 /// Implements `Debug` for `$wrapper` by printing only its field `$inner`. `RaftTypeConfig` must be
 /// in scope.
-macro_rules! debug_as {
+macro_rules! debug_wrapper {
     ($wrapper:ident, $inner:ident) => {
         impl<C: RaftTypeConfig, T: std::fmt::Debug, K> std::fmt::Debug for $wrapper<C, T, K> {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -53,4 +54,4 @@ macro_rules! debug_as {
     };
 }
 
-pub(crate) use debug_as;
+pub(crate) use debug_wrapper;

@@ -1,23 +1,20 @@
-//! The state of a *probe*, which records the metrics of one openraft node: metrics, members,
-//! elections, and positions in the log. The wrappers around the node's network and storage share
-//! this state, and update it through functions called *hooks*.
+//! The state that a `Probe` shares with its wrappers around an openraft node's network and storage:
+//! metrics, members, elections, and positions in the log.
 
 use super::NodeId;
 use super::elections::Elections;
-use super::watch::GaugeUpdates;
+use super::updater::GaugeUpdates;
 use super::writes::ClientWrites;
 use crate::consensus::NO_LEADER;
-use crate::consensus::marks::AppendHistory;
+use crate::consensus::append_history::AppendHistory;
 use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use tachometer_catalogue::raft::{RaftMetrics, SnapshotTrigger};
 use tachometer_engine::adapter::{add_weak_collector, attached};
-use tachometer_engine::{
-    Collector, Error, LabelEnum as _, Operations, Registry, Stamp, Unregister as _,
-};
+use tachometer_engine::{Collector, Error, Operations, Registry, Stamp, Unregister as _};
 use tachometer_support::sync::Mutex;
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
@@ -51,11 +48,11 @@ pub(crate) struct ProbeState<Id, K> {
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
     /// The index up to which this probe has counted committed entries. It starts at the last index
     /// that was in the log when the process started.
-    counted_upto: AtomicU64,
+    last_counted_commit: AtomicU64,
     /// Shared by all probes in the scope, so that each committed entry is counted once.
     counted_commits: Arc<CountedCommits>,
-    /// The `SnapshotTrigger` of the next Raft snapshot, as an index into `SnapshotTrigger::ALL`.
-    next_snapshot_trigger: AtomicU8,
+    /// The reason that the application has given for the next Raft snapshot.
+    pub next_snapshot_trigger: Mutex<Option<SnapshotTrigger>>,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
     /// Copies the metrics that the node reports into the gauges.
@@ -78,7 +75,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         // Register the series of this node itself.
-        members.with(&metrics, &node, |_| ());
+        members.get_or_register(&metrics, &node);
         let gauge_updates = Arc::<GaugeUpdates>::default();
         Ok(Self {
             metrics,
@@ -95,10 +92,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             client_writes,
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
-            counted_upto: AtomicU64::new(0),
+            last_counted_commit: AtomicU64::new(0),
             // `attached` returns the one value of this type that the registry's scope stores.
             counted_commits: attached(registry, "", CountedCommits::default),
-            next_snapshot_trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
+            next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
             leadership: Mutex::default(),
             collector: add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
@@ -126,7 +123,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
         // Responses and commits are not timed during a pause. Restart both measurements, so that
         // the pause counts neither as waiting for a peer nor as commit latency.
-        self.members.for_each_peer(|peer| peer.silence.on_response());
+        self.members.for_each_peer(|peer| peer.response_timer.on_response());
         self.append_history.lock().skip_commits(self.commit_index());
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
@@ -157,19 +154,25 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// most were committed earlier.
     pub fn exclude_existing_entries(&self, index: u64) {
         // Relaxed: see `count_committed`.
-        let _ = self.counted_upto.compare_exchange(0, index, Ordering::Relaxed, Ordering::Relaxed);
+        let _ = self.last_counted_commit.compare_exchange(
+            0,
+            index,
+            Ordering::Relaxed,
+            Ordering::Relaxed,
+        );
     }
 
     /// Returns the index of the last entry counted as committed, shared by all probes that observe
     /// the node `identity`.
     pub fn shared_counted_index(&self, identity: usize) -> Arc<AtomicU64> {
         let mut nodes = self.counted_commits.0.lock();
-        nodes.retain(|_, counted| counted.strong_count() > 0);
-        let counted = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
-        nodes.insert(identity, Arc::downgrade(&counted));
+        nodes.retain(|_, counted_index| counted_index.strong_count() > 0);
+        let counted_index = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
+        nodes.insert(identity, Arc::downgrade(&counted_index));
         // Relaxed: see `count_committed`.
-        counted.fetch_max(self.counted_upto.load(Ordering::Relaxed), Ordering::Relaxed);
-        counted
+        counted_index
+            .fetch_max(self.last_counted_commit.load(Ordering::Relaxed), Ordering::Relaxed);
+        counted_index
     }
 
     /// Counts entries up to `index` as committed, skipping those that any probe has already
@@ -177,7 +180,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// counted again. `shared_index` comes from `shared_counted_index`.
     pub fn count_committed(&self, index: u64, shared_index: &AtomicU64) {
         // Relaxed: the increment depends only on these two atomics, which guard no other data.
-        let counted_by_this_probe = self.counted_upto.fetch_max(index, Ordering::Relaxed);
+        let counted_by_this_probe = self.last_counted_commit.fetch_max(index, Ordering::Relaxed);
         let counted_by_any_probe = shared_index.fetch_max(index, Ordering::Relaxed);
         let already_counted = counted_by_this_probe.max(counted_by_any_probe);
         self.metrics.entries_committed.add(index.saturating_sub(already_counted));
@@ -187,29 +190,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// a term records the current time and `last`, the last index of the log.
     pub fn get_or_start_leadership(&self, term: u64, last: u64) -> Leadership {
         let mut leadership = self.leadership.lock();
-        match *leadership {
-            Some(current) if current.term == term => current,
-            _ => *leadership.insert(Leadership {
-                term,
-                initial_last_index: last,
-                began: Stamp::now(),
-            }),
-        }
-    }
-
-    /// Sets the reason that is recorded for the next Raft snapshot. The default is the log size.
-    pub fn set_next_snapshot_trigger(&self, trigger: SnapshotTrigger) {
-        // Relaxed: the value only selects a label. The request for the snapshot reaches the node
-        // through a channel.
-        self.next_snapshot_trigger.store(trigger as u8, Ordering::Relaxed);
-    }
-
-    /// Returns the trigger of the Raft snapshot that is starting, and resets it to the default.
-    pub fn take_trigger(&self) -> SnapshotTrigger {
-        // Relaxed: see `set_next_snapshot_trigger`.
-        let trigger =
-            self.next_snapshot_trigger.swap(SnapshotTrigger::Size as u8, Ordering::Relaxed);
-        SnapshotTrigger::ALL[usize::from(trigger)]
+        leadership.take_if(|leadership| leadership.term != term);
+        let start = || Leadership { term, last_index_at_election: last, elected_at: Stamp::now() };
+        *leadership.get_or_insert_with(start)
     }
 
     /// Sets the membership with which the state machine started.
@@ -247,8 +230,8 @@ pub(crate) fn state_if_recording<Id: NodeId, K>(
 pub(crate) struct Leadership {
     term: u64,
     /// The last index of the node's log when it was first observed as the leader.
-    pub initial_last_index: u64,
-    pub began: Stamp,
+    pub last_index_at_election: u64,
+    pub elected_at: Stamp,
 }
 
 /// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
@@ -264,9 +247,9 @@ mod tests {
     fn resuming_a_probe_that_is_not_paused_changes_nothing() {
         let registry = Registry::new();
         let state = ProbeState::<u64, ()>::register(&registry, 1, (), false).unwrap();
-        let member = state.members.with(&state.metrics, &2, Arc::clone);
+        let member = state.members.get_or_register(&state.metrics, &2);
         let peer = member.peer(&state.metrics, &2_u64);
         state.set_paused(false);
-        assert!(!peer.silence.has_answered());
+        assert!(!peer.response_timer.has_responded());
     }
 }

@@ -1,13 +1,14 @@
 //! Times the stages of each client write, such as the log write and replication.
 //!
-//! The wrappers of the log and the state machine call *hooks* in this file, which record when each
+//! The wrappers of the log and the state machine call the hooks below, which record when each
 //! entry is appended, durable, committed and applied. When a client write returns, those times are
 //! looked up by the write's log index.
 
+use super::state::ProbeState;
 use crate::consensus::writes::Batches;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tachometer_catalogue::raft::WriteStage;
+use tachometer_catalogue::raft::{Outcome, RaftMetrics, WriteStage};
 use tachometer_engine::{Stages, Stamp};
 use tachometer_support::sync::Mutex;
 
@@ -32,13 +33,6 @@ pub(crate) struct ClientWrites {
     stages: Stages<WriteStage>,
 }
 
-/// The time and the value of `Batches::log_ticks` at the start of a write.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct WriteStart {
-    at: Stamp,
-    log_ticks: u64,
-}
-
 impl ClientWrites {
     pub fn new(stages: Stages<WriteStage>) -> ClientWrites {
         let (batches, open_writes, last_append, log_ticks) = Default::default();
@@ -48,29 +42,6 @@ impl ClientWrites {
     #[inline]
     fn has_open_writes(&self) -> bool {
         self.open_writes.load(Ordering::Relaxed) > 0
-    }
-
-    /// Starts a write, for which [`ClientWrites::end`] must be called.
-    #[inline]
-    pub fn begin(&self) -> WriteStart {
-        self.open_writes.fetch_add(1, Ordering::Relaxed);
-        WriteStart { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
-    }
-
-    /// Ends a write, and records its stages if it succeeded. `index` is the write's log index, or
-    /// `None` if the write failed.
-    pub fn end(&self, start: WriteStart, index: Option<u64>) {
-        let mut batches = self.batches.lock();
-        let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
-        // The last open write clears the batches. Decrement under the lock, so that `clear` cannot
-        // remove the batch of a write that starts concurrently.
-        if self.open_writes.fetch_sub(1, Ordering::Relaxed) == 1 {
-            batches.clear();
-        }
-        drop(batches);
-        if let Some((index, batch)) = claimed {
-            self.stages.finish(batch.stage_times(start.at, start.log_ticks, Stamp::now()), index);
-        }
     }
 
     /// Assigns a sequence number to a new append. Returns `None` if no write is in progress.
@@ -116,6 +87,58 @@ impl ClientWrites {
     pub fn on_applied(&self, index: u64) {
         if self.has_open_writes() {
             self.batches.lock().on_applied(index, Stamp::now());
+        }
+    }
+}
+
+/// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
+/// as an error.
+pub(crate) struct ClientWrite<'a> {
+    metrics: &'a RaftMetrics,
+    writes: &'a ClientWrites,
+    /// The number of application commands in the write.
+    commands: u64,
+    started_at: Stamp,
+    /// The value of [`Batches::log_ticks`] at the start of the write.
+    log_ticks: u64,
+    /// The log index of the write, set when it succeeds.
+    index: Option<u64>,
+}
+
+impl<'a> ClientWrite<'a> {
+    #[inline]
+    pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
+        let writes = &*state.client_writes;
+        writes.open_writes.fetch_add(1, Ordering::Relaxed);
+        let started_at = Stamp::now();
+        let log_ticks = writes.log_ticks.load(Ordering::Relaxed);
+        Self { metrics: &state.metrics, writes, commands, started_at, log_ticks, index: None }
+    }
+
+    #[inline]
+    pub fn succeeded(mut self, index: u64) {
+        self.index = Some(index);
+    }
+}
+
+impl Drop for ClientWrite<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };
+        self.metrics.proposals.at(outcome).add(self.commands);
+
+        let mut batches = self.writes.batches.lock();
+        let batch = self.index.and_then(|index| batches.end_write(index));
+        // The last open write clears the batches. Decrement under the lock, so that `clear` cannot
+        // remove the batch of a write that starts concurrently.
+        if self.writes.open_writes.fetch_sub(1, Ordering::Relaxed) == 1 {
+            batches.clear();
+        }
+        drop(batches);
+
+        if let (Some(index), Some(batch)) = (self.index, batch) {
+            let times = batch.stage_times(self.started_at, self.log_ticks, Stamp::now());
+            self.writes.stages.finish(times, index);
         }
     }
 }

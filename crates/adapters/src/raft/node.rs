@@ -38,8 +38,8 @@ impl<T: Storage> ProbedNode<T> {
     /// Handles a message from a peer.
     pub fn step(&mut self, message: Message) -> Result<()> {
         if message.get_msg_type() == MessageType::MsgPropose {
-            let entries = message.get_entries().len() as u64;
-            return self.track_proposal(entries, |node| node.step(message));
+            let entry_count = message.get_entries().len() as u64;
+            return self.track_proposal(entry_count, |node| node.step(message));
         }
         self.observer.on_message_received(&self.node.raft, &message);
         let result = self.observer.run_tracked(|| self.node.step(message));
@@ -77,18 +77,17 @@ impl<T: Storage> ProbedNode<T> {
         self.track_proposal(1, |node| node.propose_conf_change(context, change))
     }
 
-    /// Runs `propose`, and records whether `raft` accepted the proposal. `entries` is the number of
-    /// entries in the proposal.
+    /// Runs `propose`, and records whether `raft` accepted the proposal.
     fn track_proposal(
         &mut self,
-        entries: u64,
+        entry_count: u64,
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
     ) -> Result<()> {
         let previous_last_index = self.node.raft.raft_log.last_index();
         let result = self.observer.run_tracked(|| propose(&mut self.node));
         match result {
             Ok(()) => self.observer.on_proposal_accepted(&self.node.raft, previous_last_index),
-            Err(_) => self.observer.on_proposal_refused(entries),
+            Err(_) => self.observer.on_proposal_refused(entry_count),
         }
         result
     }
@@ -111,19 +110,19 @@ impl<T: Storage> ProbedNode<T> {
     pub fn advance(&mut self, ready: Ready) -> LightReady {
         self.observer.on_advanced();
         self.observer.on_persisted(ready.number());
-        let light = self.observer.run_tracked(|| self.node.advance(ready));
+        let light_ready = self.observer.run_tracked(|| self.node.advance(ready));
         self.observer.on_applied(&self.node.raft);
-        self.observer.on_light_ready(&self.node.raft, &light);
-        light
+        self.observer.on_light_ready(&self.node.raft, &light_ready);
+        light_ready
     }
 
     /// Reports that `ready` is persisted.
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
         self.observer.on_advanced();
         self.observer.on_persisted(ready.number());
-        let light = self.observer.run_tracked(|| self.node.advance_append(ready));
-        self.observer.on_light_ready(&self.node.raft, &light);
-        light
+        let light_ready = self.observer.run_tracked(|| self.node.advance_append(ready));
+        self.observer.on_light_ready(&self.node.raft, &light_ready);
+        light_ready
     }
 
     /// Reports that the updates in `ready` can be read from the storage, and are being persisted in
@@ -171,13 +170,13 @@ impl<T: Storage> ProbedNode<T> {
         trigger: SnapshotTrigger,
         index: u64,
         bytes: u64,
-        took: Duration,
+        duration: Duration,
     ) {
         let metrics = self.observer.metrics();
         metrics.snapshot_index.set(index as f64);
         metrics.snapshots_created.at(trigger).inc();
         metrics.snapshot_size.record(bytes);
-        metrics.snapshot_create_duration.record_duration(took);
+        metrics.snapshot_create_duration.record_duration(duration);
     }
 
     /// Returns the wrapped node, which then counts as stopped.

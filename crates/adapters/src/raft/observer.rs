@@ -8,8 +8,8 @@ mod gauges;
 use super::Probe;
 use super::proposals::Proposals;
 use super::requests::Requests;
-use crate::consensus::marks::AppendHistory;
-use crate::consensus::member::{Member, Peer};
+use crate::consensus::append_history::AppendHistory;
+use crate::consensus::member::Member;
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::writes::Batches;
 use elections::{Campaign, ElectionState, Leadership};
@@ -42,22 +42,15 @@ pub(super) struct RetainedState {
 }
 
 /// The series and the pending requests of one member of the group, which can be this node.
-struct Contact {
-    member: Arc<Member>,
+struct TrackedMember {
+    series: Arc<Member>,
     requests: Requests,
     /// The tick of the member's last response.
     last_response_tick: Option<u64>,
 }
 
-impl Contact {
-    /// Returns the member's `Peer`, which is registered on first use, and its pending requests.
-    fn peer(&mut self, metrics: &RaftMetrics, id: u64) -> (&Peer, &mut Requests) {
-        (self.member.peer(metrics, &id), &mut self.requests)
-    }
-}
-
 /// A `Ready` that is not persisted yet.
-struct Unpersisted {
+struct UnpersistedReady {
     /// The value of `Ready::number`.
     number: u64,
     write: Operation<'static>,
@@ -73,10 +66,10 @@ pub(super) struct Observer {
     id: u64,
     /// The number of ticks since the observer was created.
     tick: u64,
-    contacts: BTreeMap<u64, Contact>,
+    members: BTreeMap<u64, TrackedMember>,
     roles: Roles<u64>,
     /// The election state when it was last checked for changes.
-    last_seen: ElectionState,
+    last_election_state: ElectionState,
     campaign: Option<Campaign>,
     leadership: Option<Leadership>,
     proposals: Proposals,
@@ -94,7 +87,7 @@ pub(super) struct Observer {
     purged_index: u64,
     /// Counts the current `Ready` as in progress until the application advances it.
     current_ready: Option<Operation<'static>>,
-    unpersisted: VecDeque<Unpersisted>,
+    unpersisted: VecDeque<UnpersistedReady>,
     /// The batches of committed entries that are not applied yet, each with its last index and the
     /// operation that times it.
     unapplied: VecDeque<(u64, Operation<'static>)>,
@@ -118,14 +111,14 @@ fn is_response(kind: MessageType) -> bool {
     )
 }
 
-/// Returns the contact `id`, whose series are registered if it is new.
-fn get_or_insert_contact<'a>(
-    contacts: &'a mut BTreeMap<u64, Contact>,
+/// Returns the member `id`, whose series are registered if it is new.
+fn get_or_insert_member<'a>(
+    members: &'a mut BTreeMap<u64, TrackedMember>,
     probe: &Probe,
     id: u64,
-) -> &'a mut Contact {
-    contacts.entry(id).or_insert_with(|| Contact {
-        member: probe.shared.members.with(&probe.metrics, &id, Arc::clone),
+) -> &'a mut TrackedMember {
+    members.entry(id).or_insert_with(|| TrackedMember {
+        series: probe.shared.members.get_or_register(&probe.metrics, &id),
         requests: Requests::default(),
         last_response_tick: None,
     })
@@ -141,11 +134,8 @@ impl Observer {
                 retained.last_counted_commit = last;
                 retained.last_leader_term = raft.term;
             }
-            retained.append_history.start_with_entries(
-                first..last + 1,
-                size_of::<Entry>() as u64,
-                Stamp::now(),
-            );
+            let entry_bytes = size_of::<Entry>() as u64;
+            retained.append_history.start_with_entries(first..last + 1, entry_bytes, Stamp::now());
             retained.nodes_started += 1;
             retained.nodes_started
         };
@@ -154,9 +144,9 @@ impl Observer {
             start_number,
             id: raft.id,
             tick: 0,
-            contacts: BTreeMap::new(),
+            members: BTreeMap::new(),
             roles: roles_of(raft),
-            last_seen: ElectionState {
+            last_election_state: ElectionState {
                 term: raft.term,
                 role: StateRole::Follower,
                 leader: INVALID_ID,
@@ -198,11 +188,11 @@ impl Observer {
         let proposal_timeout =
             self.probe.proposal_timeout.unwrap_or(ELECTION_TIMEOUTS_PER_PROPOSAL * election_ticks);
         self.proposals.expire(metrics, self.tick.saturating_sub(proposal_timeout));
-        for Contact { member, requests, .. } in self.contacts.values_mut() {
-            if let Some(peer) = member.peer.get() {
+        for TrackedMember { series, requests, .. } in self.members.values_mut() {
+            if let Some(peer) = series.peer.get() {
                 requests.expire(&peer.metrics, self.tick.saturating_sub(election_ticks));
                 if self.leadership.is_some() {
-                    peer.silence.on_tick();
+                    peer.response_timer.on_tick();
                 }
             }
         }
@@ -215,7 +205,7 @@ impl Observer {
     fn end_bypassed_operations<T: Storage>(&mut self, raft: &Raft<T>) {
         let log = &raft.raft_log;
         self.current_ready = None;
-        let is_done = |ready: &Unpersisted| match ready.last_entry {
+        let is_done = |ready: &UnpersistedReady| match ready.last_entry {
             Some(last) => last <= log.persisted,
             // The `Ready` has a snapshot, which ends at the index `self.purged_index`. The
             // snapshot must be persisted if an entry after that index is persisted.
@@ -248,22 +238,22 @@ impl Observer {
         // Also accept an append from an unknown sender if its term is current, because a node that
         // has just joined receives appends from its leader before it learns the membership.
         let is_tracked_sender =
-            self.contacts.contains_key(&from) || is_append && message.term >= raft.term;
+            self.members.contains_key(&from) || is_append && message.term >= raft.term;
         if !is_tracked_sender || from == self.id {
             return;
         }
-        let contact = get_or_insert_contact(&mut self.contacts, &self.probe, from);
+        let member = get_or_insert_member(&mut self.members, &self.probe, from);
+        let peer = member.series.peer(metrics, &from);
         // Only a response proves that the peer is reachable. A peer that cannot receive anything
         // still sends requests, such as vote requests.
         if is_response(kind) {
-            contact.last_response_tick = Some(self.tick);
-            contact.peer(metrics, from).0.silence.on_response();
+            member.last_response_tick = Some(self.tick);
+            peer.response_timer.on_response();
         }
-        let (peer, requests) = contact.peer(metrics, from);
         if is_append {
             return peer.metrics.append_entries_received.inc();
         }
-        requests.on_received(message, metrics, &peer.metrics);
+        member.requests.on_received(message, metrics, &peer.metrics);
         if let Some(campaign) = &mut self.campaign
             && kind == MessageType::MsgRequestVoteResponse
             && message.term == campaign.term
@@ -304,7 +294,9 @@ impl Observer {
     /// the work that the application has to do.
     pub(super) fn on_ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
         self.record_changes(raft);
-        let (now, entries) = (Stamp::now(), ready.entries());
+        let now = Stamp::now();
+        let entries = ready.entries();
+
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
@@ -314,6 +306,7 @@ impl Observer {
             self.metrics().snapshot_index.set(index as f64);
             self.on_reconfigured(raft);
         }
+
         let has_proposals = self.proposed_at.is_some();
         let proposed_at = self.proposed_at.take().unwrap_or(now);
         if let Some(first) = entries.first() {
@@ -328,13 +321,15 @@ impl Observer {
                 self.uncommitted.push_back((indexes, proposed_at));
             }
         }
+
         let shared = &self.probe.shared;
         if has_snapshot || !entries.is_empty() {
             let writes = if has_snapshot { &shared.snapshot_installs } else { &shared.log_writes };
-            let last_entry = entries.last().filter(|_| !has_snapshot).map(|entry| entry.index);
+            let last_entry =
+                if has_snapshot { None } else { entries.last().map(|entry| entry.index) };
             let number = ready.number();
             let write = writes.start().into_owned();
-            self.unpersisted.push_back(Unpersisted { number, write, last_entry });
+            self.unpersisted.push_back(UnpersistedReady { number, write, last_entry });
         }
         // Do not count a `Ready` with a snapshot as a `ready` operation. It may take much longer
         // than other `Ready`s, and would look stalled.
@@ -344,10 +339,9 @@ impl Observer {
         self.record_entries_to_apply(raft, ready.committed_entries());
     }
 
-    pub(super) fn on_light_ready<T: Storage>(&mut self, raft: &Raft<T>, light: &LightReady) {
-        let now = Stamp::now();
-        self.on_messages_sent(light.messages(), now);
-        self.record_entries_to_apply(raft, light.committed_entries());
+    pub(super) fn on_light_ready<T: Storage>(&mut self, raft: &Raft<T>, ready: &LightReady) {
+        self.on_messages_sent(ready.messages(), Stamp::now());
+        self.record_entries_to_apply(raft, ready.committed_entries());
     }
 
     /// Counts outgoing messages, and adds the requests among them to the pending requests.
@@ -360,13 +354,13 @@ impl Observer {
             if kind == MessageType::MsgAppendResponse && is_rejection {
                 metrics.append_entries_rejected.at(Rejection::LogInconsistency).inc();
             }
-            let Some(contact) = self.contacts.get_mut(&message.to) else { continue };
-            let (peer, requests) = contact.peer(metrics, message.to);
+            let Some(member) = self.members.get_mut(&message.to) else { continue };
+            let peer = member.series.peer(metrics, &message.to);
             if matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat) {
                 peer.metrics.append_entries_sent.inc();
                 peer.metrics.append_entries_sent_bytes.add(bytes_of(message.get_entries()));
             }
-            requests.on_sent(message, &peer.metrics, self.tick, now);
+            member.requests.on_sent(message, &peer.metrics, self.tick, now);
         }
     }
 
@@ -374,21 +368,22 @@ impl Observer {
     fn record_entries_to_apply<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry]) {
         self.count_commits(raft);
         self.publish_indexes(raft);
-        let (Some(last), metrics) = (entries.last(), &self.probe.metrics) else { return };
+        let Some(last) = entries.last() else { return };
         // The queue must stay bounded even if the application never reports what it has applied.
         if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
             self.unapplied.push_back((last.index, self.probe.shared.applies.start().into_owned()));
         }
         // Only the leader records batch sizes, so that each commit is counted once in the cluster.
         if raft.state == StateRole::Leader {
-            metrics.commit_batch.record(entries.len() as u64);
+            self.metrics().commit_batch.record(entries.len() as u64);
         }
     }
 
     /// Counts the newly committed entries, and records the outcome and latency of their proposals.
     fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
-        let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
-        if std::mem::replace(&mut self.commit_index, log.committed) < log.committed {
+        let metrics = &self.probe.metrics;
+        let log = &raft.raft_log;
+        if log.committed > self.commit_index {
             let last_counted_commit = &mut self.probe.shared.retained.lock().last_counted_commit;
             metrics.entries_committed.add(log.committed.saturating_sub(*last_counted_commit));
             *last_counted_commit = log.committed.max(*last_counted_commit);
@@ -396,6 +391,8 @@ impl Observer {
                 self.batches.on_committed(log.committed, Stamp::now());
             }
         }
+        self.commit_index = log.committed;
+
         self.proposals.count_outcomes(metrics, log.committed, |index| log.term(index).ok());
         while let Some((indexes, proposed_at)) = self.uncommitted.front_mut()
             && indexes.start <= log.committed
@@ -445,9 +442,11 @@ impl Observer {
     }
 
     pub(super) fn on_unreachable(&mut self, id: u64) {
-        if let Some(contact) = self.contacts.get_mut(&id).filter(|_| id != self.id) {
-            let (peer, requests) = contact.peer(&self.probe.metrics, id);
-            requests.on_unreachable(&peer.metrics);
+        if id != self.id
+            && let Some(member) = self.members.get_mut(&id)
+        {
+            let peer = member.series.peer(&self.probe.metrics, &id);
+            member.requests.on_unreachable(&peer.metrics);
         }
     }
 
@@ -456,8 +455,8 @@ impl Observer {
         let is_ok = status == SnapshotStatus::Finish;
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
         metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();
-        if let Some(contact) = self.contacts.get_mut(&id) {
-            let counters = contact.peer(metrics, id).0.metrics.requests(Rpc::InstallSnapshot);
+        if let Some(member) = self.members.get_mut(&id) {
+            let counters = member.series.peer(metrics, &id).metrics.requests(Rpc::InstallSnapshot);
             if is_ok { counters.ok.inc() } else { counters.failed(RpcError::Other) }
         }
     }

@@ -26,8 +26,8 @@ pub(super) struct Requests {
     by_key: BTreeSet<(Key, u64)>,
     /// The last sequence number that was used.
     last_number: u64,
-    /// The highest sequence number of an answered request. Guessed matches are left out.
-    last_answered: u64,
+    /// The highest sequence number of a request that was matched to a response without guessing.
+    last_matched: u64,
 }
 
 struct Request {
@@ -36,7 +36,7 @@ struct Request {
     prev_log_index: u64,
     /// The node's tick count when the request was sent.
     tick: u64,
-    sent: Stamp,
+    sent_at: Stamp,
 }
 
 /// The part of a request that its response echoes.
@@ -80,10 +80,8 @@ impl Requests {
             self.fail(self.pending.keys().next().copied(), peer, RpcError::Timeout);
         }
         self.last_number += 1;
-        self.pending.insert(
-            self.last_number,
-            Request { key, prev_log_index: message.index, tick, sent: now },
-        );
+        let request = Request { key, prev_log_index: message.index, tick, sent_at: now };
+        self.pending.insert(self.last_number, request);
         self.by_key.insert((key, self.last_number));
     }
 
@@ -111,14 +109,14 @@ impl Requests {
         let Some(request) = self.remove(number) else { return };
         peer.requests(request.key.rpc()).ok.inc();
         if is_exact_match {
-            self.last_answered = self.last_answered.max(number);
-            metrics.rpc_duration.at(request.key.rpc()).record(request.sent.elapsed_ns());
+            self.last_matched = self.last_matched.max(number);
+            metrics.rpc_duration.at(request.key.rpc()).record(request.sent_at.elapsed_ns());
         }
     }
 
     /// Returns the sequence number of the append whose index `response` echoes.
     ///
-    /// If several appends match, prefers the first one that was sent after the last answered
+    /// If several appends match, prefers the first one that was sent after the last matched
     /// request. An append sent before that request was probably lost, and has been sent again.
     fn find_append_by_index(&self, response: &Message) -> Option<u64> {
         let key = Key::Append(response.index);
@@ -133,9 +131,9 @@ impl Requests {
             let candidates = numbers.take(MAX_REJECTION_CANDIDATES);
             candidates
                 .filter(|number| self.pending[number].prev_log_index == response.index)
-                .min_by_key(|number| (*number < self.last_answered, *number))
+                .min_by_key(|number| (*number < self.last_matched, *number))
         } else {
-            let next = self.by_key.range((key, self.last_answered)..=(key, u64::MAX)).next();
+            let next = self.by_key.range((key, self.last_matched)..=(key, u64::MAX)).next();
             next.map(|(_, number)| *number).or_else(|| self.newest(key))
         }
     }
@@ -159,11 +157,11 @@ impl Requests {
         let key = (Key::Append(response.index), 0);
         // The response holds the follower's commit index. Prefer the last append that ends before
         // that index. Otherwise, choose the next append if it contains that index.
-        let covered = self.by_key.range(..key).next_back().filter(|_| !response.reject);
+        let preceding = if response.reject { None } else { self.by_key.range(..key).next_back() };
         let next = self.by_key.range(key..=(Key::Append(u64::MAX), u64::MAX)).next();
         let overlapping =
             next.filter(|(_, number)| self.pending[number].prev_log_index < response.index);
-        covered.or(overlapping).map(|(_, number)| *number)
+        preceding.or(overlapping).map(|(_, number)| *number)
     }
 
     /// Returns the sequence number of the newest pending request with `key`.

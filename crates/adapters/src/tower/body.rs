@@ -8,7 +8,6 @@ use http::{Request, Response};
 use http_body::{Body, Frame, SizeHint};
 use pin_project_lite::pin_project;
 use std::fmt;
-use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -81,24 +80,12 @@ where
 
 pin_project! {
     /// A response body that records its request when it ends, fails or is dropped.
+    #[derive(Default)]
     pub struct FollowedBody<B> {
         #[pin]
-        inner: B,
+        pub(super) inner: B,
         // `None` once the request has been recorded.
-        streaming: Option<Streaming>,
-    }
-}
-
-impl<B> FollowedBody<B> {
-    #[cfg(any(feature = "axum", feature = "tonic"))]
-    pub(super) fn new(inner: B, streaming: Streaming) -> Self {
-        FollowedBody { inner, streaming: Some(streaming) }
-    }
-}
-
-impl<B: Default> Default for FollowedBody<B> {
-    fn default() -> Self {
-        FollowedBody { inner: B::default(), streaming: None }
+        pub(super) streaming: Option<Streaming>,
     }
 }
 

@@ -30,7 +30,8 @@ pub(super) fn track_body<R>(
         && let Some(streaming) =
             in_flight.take().and_then(|in_flight| in_flight.start_streaming(response))
     {
-        let body = FollowedBody::new(std::mem::take(response.body_mut()), streaming);
+        let inner = std::mem::take(response.body_mut());
+        let body = FollowedBody { inner, streaming: Some(streaming) };
         *response.body_mut() = tonic::body::Body::new(body);
     }
     (response, in_flight)
@@ -86,15 +87,15 @@ mod axum_body {
                 streaming.end(None);
                 Body::from(data.clone())
             }
-            _ => Body::new(FollowedBody::new(body, streaming)),
+            _ => Body::new(FollowedBody { inner: body, streaming: Some(streaming) }),
         };
     }
 
-    type Polled<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
+    type FramePoll<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
 
     /// A body whose first frame may already have been polled.
     struct ReadAhead {
-        first_poll: Option<Polled<axum::Error>>,
+        first_poll: Option<FramePoll<axum::Error>>,
         /// The size of the whole body, including the frame in `first_poll`.
         size: SizeHint,
         rest: Body,
@@ -115,7 +116,7 @@ mod axum_body {
         // therefore get the same error as without the layer.
         type Error = BoxError;
 
-        fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled<BoxError> {
+        fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> FramePoll<BoxError> {
             let first_poll = self.first_poll.take();
             let polled = first_poll.unwrap_or_else(|| Pin::new(&mut self.rest).poll_frame(context));
             polled.map_err(axum::Error::into_inner)

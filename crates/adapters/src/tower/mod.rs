@@ -84,7 +84,7 @@ pub type TraceOf = fn(&HeaderMap, &Extensions) -> Option<TraceContext>;
 /// [`TraceContext::from_traceparent`].
 pub fn traceparent(headers: &HeaderMap, _: &Extensions) -> Option<TraceContext> {
     let mut values = headers.get_all("traceparent").iter();
-    let header = values.next().filter(|_| values.next().is_none())?;
+    let (Some(header), None) = (values.next(), values.next()) else { return None };
     TraceContext::from_traceparent(header)
 }
 

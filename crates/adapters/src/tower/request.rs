@@ -34,7 +34,7 @@ pub(super) struct InFlightRequest {
     /// Whether `route` is the path of a gRPC call.
     is_grpc_path: bool,
     trace: Option<TraceContext>,
-    began: TimerInstant,
+    started_at: TimerInstant,
     pub(super) phase: Phase,
 }
 
@@ -52,8 +52,8 @@ impl InFlightRequest {
         }
         InFlightRequest {
             metrics,
-            method: method_of(request.method()),
-            began: TimerInstant::now(),
+            method: method_label(request.method()),
+            started_at: TimerInstant::now(),
             route: route.into(),
             is_grpc_path,
             trace,
@@ -113,7 +113,8 @@ impl InFlightRequest {
     }
 
     fn record_duration_and_finish(&mut self, status: &str) {
-        let (method, route, duration) = (self.method, &*self.route, self.began.elapsed());
+        let (method, route) = (self.method, &*self.route);
+        let duration = self.started_at.elapsed();
         match &self.metrics.durations {
             Durations::ByStatus(family) => {
                 self.record(family.at([method, route, status]), duration)
@@ -178,7 +179,7 @@ impl Streaming {
 }
 
 /// Returns the value of the `method` label.
-fn method_of(method: &Method) -> &'static str {
+fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
         Method::HEAD => "HEAD",

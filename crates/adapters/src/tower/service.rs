@@ -6,7 +6,6 @@ use super::request::{InFlightRequest, Phase};
 use http::{Request, Response};
 use pin_project_lite::pin_project;
 use std::fmt;
-use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 

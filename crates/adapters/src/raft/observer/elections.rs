@@ -38,10 +38,10 @@ impl Observer {
     pub(super) fn count_elections<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (term, role) = (raft.term, raft.state);
         let state = ElectionState { term, role, leader: raft.leader_id };
-        if state == self.last_seen {
+        if state == self.last_election_state {
             return;
         }
-        self.last_seen = state;
+        self.last_election_state = state;
         let has_campaigned_in_term =
             self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
         self.end_campaign(term, role);

@@ -1,6 +1,6 @@
 //! Sets the gauges from the state of a node.
 
-use super::{Leadership, Observer, get_or_insert_contact};
+use super::{Leadership, Observer, get_or_insert_member};
 use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
@@ -10,7 +10,8 @@ impl Observer {
     /// Sets the log index gauges. This is also called between ticks, because the next tick may
     /// never come if the application's loop hangs or the group is idle.
     pub(super) fn publish_indexes<T: Storage>(&self, raft: &Raft<T>) {
-        let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
+        let metrics = &self.probe.metrics;
+        let log = &raft.raft_log;
         metrics.last_log_index.set(log.last_index() as f64);
         metrics.commit_index.set(log.committed as f64);
         metrics.last_applied.set(log.applied as f64);
@@ -18,7 +19,8 @@ impl Observer {
 
     /// Sets all gauges, and counts a compaction if the start of the log has advanced.
     pub(super) fn publish<T: Storage>(&mut self, raft: &mut Raft<T>) {
-        let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
+        let metrics = &self.probe.metrics;
+        let log = &raft.raft_log;
         let purged = log.first_index() - 1;
         let last = log.last_index();
         let mut retained = self.probe.shared.retained.lock();
@@ -27,6 +29,7 @@ impl Observer {
             metrics.log_compactions.inc();
         }
         self.purged_index = purged;
+
         let leader = if raft.leader_id == INVALID_ID { NO_LEADER } else { raft.leader_id as f64 };
         metrics.running.set(1.0);
         metrics.current_term.set(raft.term as f64);
@@ -53,19 +56,20 @@ impl Observer {
     /// Registers new members, removes members that have left, and sets the state of each member.
     fn publish_members<T: Storage>(&mut self, raft: &Raft<T>) {
         let progress = raft.prs();
-        let is_kept = |id: u64| id == raft.id || id == raft.leader_id || progress.get(id).is_some();
-        self.contacts.retain(|id, _| is_kept(*id));
-        self.probe.shared.members.retain(|id| is_kept(*id));
+        let is_member =
+            |id: u64| id == raft.id || id == raft.leader_id || progress.get(id).is_some();
+        self.members.retain(|id, _| is_member(*id));
+        self.probe.shared.members.retain(|id| is_member(*id));
         for id in progress.iter().map(|(id, _)| *id).chain([raft.id]) {
-            get_or_insert_contact(&mut self.contacts, &self.probe, id);
+            get_or_insert_member(&mut self.members, &self.probe, id);
         }
-        for (&id, contact) in &self.contacts {
+        for (&id, member) in &self.members {
             let is_this_node = id == raft.id;
-            let is_silent = self.leadership.is_some()
+            let is_down = self.leadership.is_some()
                 && !is_this_node
-                && !self.is_recent(raft, contact.last_response_tick);
-            contact.member.publish(match raft.state {
-                _ if progress.get(id).is_none() || is_silent => NodeState::None,
+                && !self.is_recent(raft, member.last_response_tick);
+            member.series.publish(match raft.state {
+                _ if progress.get(id).is_none() || is_down => NodeState::None,
                 _ if id == raft.leader_id => NodeState::Leader,
                 StateRole::Candidate | StateRole::PreCandidate if is_this_node => {
                     NodeState::Candidate
@@ -79,10 +83,9 @@ impl Observer {
     /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
     fn publish_followers<T: Storage>(&self, raft: &mut Raft<T>) {
         let metrics = &self.probe.metrics;
-        let peers = self.contacts.iter().filter(|(id, _)| **id != self.id);
-        let peers = peers.map(|(id, contact)| {
-            (*id, contact.last_response_tick, contact.member.peer(metrics, id))
-        });
+        let peers = self.members.iter().filter(|(id, _)| **id != self.id);
+        let peers = peers
+            .map(|(id, member)| (*id, member.last_response_tick, member.series.peer(metrics, id)));
         let Some(Leadership { elected_tick, last_index_at_election }) = self.leadership else {
             return publish_no_followers(metrics, peers.map(|(.., peer)| peer));
         };

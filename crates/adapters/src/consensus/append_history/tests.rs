@@ -33,10 +33,10 @@ fn the_size_follows_appends_truncation_and_purges() {
 }
 
 #[test]
-fn marks_are_bounded_and_cover_every_entry() {
-    let entries = 20 * MAX_OPENRAFT_MARKS as u64;
+fn runs_are_bounded_and_cover_every_entry() {
+    let entries = 20 * MAX_RUNS as u64;
     let mut history = history_with_entries(entries);
-    assert!(history.marks.capacity() <= MAX_OPENRAFT_MARKS, "{}", history.marks.capacity());
+    assert!(history.runs.capacity() <= MAX_RUNS, "{}", history.runs.capacity());
     assert_eq!(history.entries_and_bytes(), (entries, 10 * entries));
     history.purge(entries / 2);
     assert_eq!(history.entries_and_bytes(), (entries / 2, 5 * entries));
@@ -46,7 +46,7 @@ fn marks_are_bounded_and_cover_every_entry() {
 fn timed_entries_represent_all_commits() {
     let mut history = AppendHistory::default();
     let (mut count, mut timed) = (0, 0);
-    // Append 100 batches of 7 entries in quick succession, so that they share marks. Each commit
+    // Append 100 batches of 7 entries in quick succession, so that they share runs. Each commit
     // stops 2 entries short of the end of the log.
     for batch in 0..100 {
         history.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
@@ -99,7 +99,7 @@ fn appended_at_returns_the_time_of_the_append() {
 fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
     let mut random = test_support::random::Random::new(7);
     // `Some(bits)` appends an entry every `1 << bits` nanoseconds, for logs that span from seconds
-    // to months. `None` uses random gaps of every magnitude, which need the most marks.
+    // to months. `None` uses random gaps of every magnitude, which need the most runs.
     for gap_bits in [Some(20), Some(30), Some(38), None] {
         let (mut history, mut times, mut now) = (AppendHistory::default(), Vec::new(), 0);
         for index in 0..20_000 {
@@ -121,14 +121,14 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
 }
 
 #[test]
-fn a_restart_keeps_the_marks_only_if_they_cover_the_log() {
+fn a_restart_keeps_the_runs_only_if_they_cover_the_log() {
     let mut history = history_with_entries(10);
     history.start_with_entries(3..9, 1, at(20 * RESOLUTION_NS));
     assert_eq!(
         (history.entries_and_bytes(), history.appended_at(3)),
         ((6, 60), Some(at(3 * RESOLUTION_NS)))
     );
-    // If the log differs from the marks, its entries get the mean size of the earlier appends.
+    // If the log differs from the runs, its entries get the mean size of the earlier appends.
     history.start_with_entries(1..21, 1, at(30 * RESOLUTION_NS));
     assert_eq!(
         (history.entries_and_bytes(), history.appended_at(3)),

@@ -6,7 +6,7 @@
 //! also updates them every [`POLL_INTERVAL`], so that other threads' snapshots have recent values.
 //!
 //! `cfg` cannot test a dependency's features, so the build mode is detected through trait bounds.
-//! Each adapter passes its *updater*, the function that sets the gauges, as a trait object with the
+//! Each adapter passes its updater, the function that sets the gauges, as a trait object with the
 //! bounds `OptionalSend + OptionalSync`. openraft defines these traits as `Send + Sync`, except in
 //! a single-threaded build.
 
@@ -20,12 +20,12 @@ use tachometer_support::sync::Mutex;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Updates the gauges of a node from any thread, and returns `false` once the node has stopped.
-type Update = Box<dyn Fn() -> bool + Send + Sync>;
+type SendUpdater = Box<dyn Fn() -> bool + Send + Sync>;
 
 /// Holds the updater of the node whose gauges are kept up to date, if there is such a node. Locked
 /// while the gauges are set.
 #[derive(Default)]
-pub(crate) struct GaugeUpdates(Mutex<Option<Update>>);
+pub(crate) struct GaugeUpdates(Mutex<Option<SendUpdater>>);
 
 impl GaugeUpdates {
     /// Runs the updater, and removes it if the node has stopped. Called before each snapshot.
@@ -37,7 +37,7 @@ impl GaugeUpdates {
     }
 
     /// Installs the updater of a node, replacing any previous updater.
-    pub fn start(&self, update: Update) {
+    pub fn start(&self, update: SendUpdater) {
         *self.0.lock() = Some(update);
     }
 
@@ -50,11 +50,11 @@ impl GaugeUpdates {
 
     /// Like [`GaugeUpdates::start`] for an updater that must stay on this thread. Returns a task
     /// that the caller must spawn on this thread.
-    pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
+    pub fn start_on_this_thread<F: Fn() -> bool + ?Sized + 'static, S: Future>(
         self: &Arc<Self>,
-        updater: Arc<W>,
+        updater: Arc<F>,
         sleep: fn(Duration) -> S,
-    ) -> impl Future<Output = ()> + use<W, S> {
+    ) -> impl Future<Output = ()> + use<F, S> {
         // `start` needs a `Send` closure, so that closure holds only a token, and uses the token to
         // find the updater in a thread-local list. On any other thread, it finds nothing to run.
         // When the closure is removed or replaced, the token is dropped, which ends the task.
@@ -80,27 +80,27 @@ impl GaugeUpdates {
 }
 
 /// An updater that must stay on its thread.
-type LocalUpdate = Rc<dyn Fn() -> bool>;
+type LocalUpdater = Rc<dyn Fn() -> bool>;
 
 thread_local! {
     /// The updaters of this thread, each with the token that identifies it.
-    static LOCAL_UPDATERS: RefCell<Vec<(Weak<()>, LocalUpdate)>> = const { RefCell::new(Vec::new()) };
+    static LOCAL_UPDATERS: RefCell<Vec<(Weak<()>, LocalUpdater)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Returns the updater of `token`, if it belongs to the calling thread.
-fn find_local(token: &Arc<()>) -> Option<LocalUpdate> {
-    let is_wanted = |entry: &&(Weak<()>, _)| entry.0.as_ptr() == Arc::as_ptr(token);
-    LOCAL_UPDATERS.try_with(|local| Some(local.borrow().iter().find(is_wanted)?.1.clone())).ok()?
+fn find_local(token: &Arc<()>) -> Option<LocalUpdater> {
+    let has_token = |entry: &&(Weak<()>, _)| entry.0.as_ptr() == Arc::as_ptr(token);
+    LOCAL_UPDATERS.try_with(|local| Some(local.borrow().iter().find(has_token)?.1.clone())).ok()?
 }
 
 /// Detects at compile time whether an updater is `Send + Sync`. If it is, `for_any_thread` resolves
 /// to the inherent method, and otherwise to the method of [`ThreadBound`].
 #[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
-pub(crate) struct MaybeSend<'a, W: ?Sized>(pub &'a Arc<W>);
+pub(crate) struct MaybeSend<'a, F: ?Sized>(pub &'a Arc<F>);
 
-impl<W: Fn() -> bool + Send + Sync + ?Sized + 'static> MaybeSend<'_, W> {
+impl<F: Fn() -> bool + Send + Sync + ?Sized + 'static> MaybeSend<'_, F> {
     #[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
-    pub fn for_any_thread(&self) -> Option<Update> {
+    pub fn for_any_thread(&self) -> Option<SendUpdater> {
         let update = self.0.clone();
         Some(Box::new(move || update()))
     }
@@ -109,12 +109,12 @@ impl<W: Fn() -> bool + Send + Sync + ?Sized + 'static> MaybeSend<'_, W> {
 /// The fallback for a [`MaybeSend`] whose updater is not `Send + Sync`.
 #[allow(dead_code, reason = "only used in a single-threaded build of openraft")]
 pub(crate) trait ThreadBound {
-    fn for_any_thread(&self) -> Option<Update> {
+    fn for_any_thread(&self) -> Option<SendUpdater> {
         None
     }
 }
 
-impl<W: ?Sized> ThreadBound for MaybeSend<'_, W> {}
+impl<F: ?Sized> ThreadBound for MaybeSend<'_, F> {}
 
 #[cfg(test)]
 mod tests {

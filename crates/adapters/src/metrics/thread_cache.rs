@@ -11,7 +11,7 @@
 use super::handle::Handle;
 use super::key::Key;
 use crate::limits::METRICS_THREAD_HANDLES;
-use crate::names::NativeMetric;
+use crate::registrar::NativeMetric;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
@@ -32,7 +32,7 @@ pub(super) struct Table<M, K> {
 
 #[derive(Debug)]
 struct CachedHandle<M, K> {
-    recorder: u64,
+    recorder_id: u64,
     key: K,
     handle: Weak<Handle<M>>,
 }
@@ -61,13 +61,20 @@ thread_cached! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
 
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]
-pub(super) fn find<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
+pub(super) fn find<M: ThreadCached<K>, K: Key>(
+    recorder_id: u64,
+    key: &K,
+) -> Option<Arc<Handle<M>>> {
     // `try_with` and `try_borrow` only fail in destructors while the thread exits.
-    M::table().try_with(|table| table.try_borrow().ok()?.find(recorder, key)).ok().flatten()
+    M::table().try_with(|table| table.try_borrow().ok()?.find(recorder_id, key)).ok().flatten()
 }
 
 /// Adds the handle of `key` to the calling thread's table.
-pub(super) fn insert<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K, handle: &Arc<Handle<M>>) {
+pub(super) fn insert<M: ThreadCached<K>, K: Key>(
+    recorder_id: u64,
+    key: &K,
+    handle: &Arc<Handle<M>>,
+) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
         // Reuse the handle's own key if it is equal to `key`. It can be unequal, because several
@@ -75,16 +82,15 @@ pub(super) fn insert<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K, handle:
         let handle_key = K::from_any(&handle.key).filter(|handle_key| *handle_key == key);
         let key = handle_key.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
-        table.insert(CachedHandle { recorder, key, handle });
+        table.insert(CachedHandle { recorder_id, key, handle });
     });
 }
 
 impl<M, K: Key> Table<M, K> {
     #[inline(always)]
-    fn find(&self, recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
+    fn find(&self, recorder_id: u64, key: &K) -> Option<Arc<Handle<M>>> {
         let first = first_slot(key, self.entries.len());
-        let matches =
-            |entry: &&CachedHandle<M, K>| entry.recorder == recorder && keys_equal(&entry.key, key);
+        let matches = |entry: &&CachedHandle<M, K>| entry.matches(recorder_id, key);
         if let Some(entry) = self.entries.get(first)?.as_ref().filter(matches) {
             return entry.handle.upgrade();
         }
@@ -97,23 +103,23 @@ impl<M, K: Key> Table<M, K> {
         if self.entries.is_empty() {
             self.entries.resize_with(INITIAL_SIZE, || None);
         }
-        loop {
+        let slot = loop {
             let first = first_slot(&entry.key, self.entries.len());
             let is_usable = |slot: &usize| match &self.entries[*slot] {
                 Some(occupant) => {
-                    let is_same_key = occupant.recorder == entry.recorder
-                        && keys_equal(&occupant.key, &entry.key);
+                    let is_same_key = occupant.matches(entry.recorder_id, &entry.key);
                     is_same_key || occupant.handle.strong_count() == 0
                 }
                 None => true,
             };
             let is_max_size = self.entries.len() >= METRICS_THREAD_HANDLES;
             match [first, first ^ 1].into_iter().find(is_usable) {
-                Some(slot) => return self.entries[slot] = Some(entry),
-                None if is_max_size => return self.entries[first] = Some(entry),
+                Some(slot) => break slot,
+                None if is_max_size => break first,
                 None => self.grow(),
             }
-        }
+        };
+        self.entries[slot] = Some(entry);
     }
 
     /// Doubles the table. If entries collide in the new table, one entry is dropped. The next use
@@ -138,8 +144,12 @@ fn first_slot(key: &impl Key, len: usize) -> usize {
     (hash ^ hash >> 32) as usize & len.wrapping_sub(1)
 }
 
-/// Whether two keys are equal: by their addresses if possible, else by their text.
-#[inline(always)]
-fn keys_equal<K: Key>(cached: &K, requested: &K) -> bool {
-    cached.hash() == requested.hash() && (cached.is_identical(requested) || cached == requested)
+impl<M, K: Key> CachedHandle<M, K> {
+    /// Whether this is a recorder's entry for `key`. Compares the keys by address if possible.
+    #[inline(always)]
+    fn matches(&self, recorder_id: u64, key: &K) -> bool {
+        self.recorder_id == recorder_id
+            && self.key.hash() == key.hash()
+            && (self.key.is_identical(key) || self.key == *key)
+    }
 }

@@ -33,17 +33,13 @@ pub(super) fn strip_unit_suffix(name: &str, unit: Unit) -> &str {
 }
 
 pub(super) fn sanitize_metric_name(raw: &str) -> String {
-    sanitize_name(raw, true)
+    sanitize_name(raw, &['_', ':'])
 }
 
-fn sanitize_label_name(raw: &str) -> String {
-    sanitize_name(raw, false)
-}
-
-/// Replaces each character that Prometheus does not allow with `_`, and prepends `_` to a name that
-/// is empty or starts with a digit. Colons are valid in metric names, but not in label names.
-fn sanitize_name(raw: &str, allow_colons: bool) -> String {
-    let is_valid = |c: char| c.is_ascii_alphanumeric() || c == '_' || (allow_colons && c == ':');
+/// Replaces each character other than ASCII letters, digits and `valid_symbols` with `_`. Prepends
+/// `_` to a name that is empty or starts with a digit.
+fn sanitize_name(raw: &str, valid_symbols: &[char]) -> String {
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || valid_symbols.contains(&c);
     let mut sanitized: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();
     if sanitized.chars().next().is_none_or(|first| first.is_ascii_digit()) {
         sanitized.insert(0, '_');
@@ -59,7 +55,7 @@ pub(super) fn sanitize_labels<'a>(
 ) -> Labels {
     let mut sanitized = Labels::new();
     for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
-        let mut key = sanitize_label_name(key);
+        let mut key = sanitize_name(key, &['_']);
         // Prometheus reserves label names that start with two underscores.
         if key.starts_with("__") {
             key = format!("_{}", key.trim_start_matches('_'));
@@ -71,7 +67,7 @@ pub(super) fn sanitize_labels<'a>(
         let key = truncate(&key, MAX_NAME_BYTES);
         let value = truncate(value, MAX_LABEL_VALUE_BYTES).to_owned();
         match sanitized.iter().position(|(other, _)| other == key) {
-            Some(at) => sanitized[at].1 = value,
+            Some(index) => sanitized[index].1 = value,
             None if sanitized.len() < MAX_LABELS => sanitized.push((key.to_owned(), value)),
             None => {}
         }

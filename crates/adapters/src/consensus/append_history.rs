@@ -2,12 +2,12 @@
 //!
 //! A Raft library reports how many entries a follower lacks. It does not report the age of those
 //! entries, the size of the log, or the time from append to commit. This module computes these
-//! values from *marks*. A mark summarizes a run of consecutive entries, initially the entries that
-//! were appended within one millisecond.
+//! values from summaries of runs of consecutive entries. A new run holds the entries that were
+//! appended within one millisecond.
 //!
-//! When there are [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) marks, neighbouring
-//! marks are joined. A joined mark may span only a small fraction of its own age, so the computed
-//! age of an entry has a small relative error, however old the log is.
+//! When there are [`MAX_RUNS`] runs, adjacent runs are merged. A merged run may span only a small
+//! fraction of its own age, so the computed age of an entry has a small relative error, however old
+//! the log is.
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
 //! startup, and their size is taken to be the mean size of the entries appended since then.
@@ -16,33 +16,34 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use tachometer_engine::Stamp;
 
-use crate::limits::MAX_OPENRAFT_MARKS;
+const MAX_RUNS: usize = crate::limits::MAX_OPENRAFT_MARKS;
 
-/// An append extends the newest mark if that mark began less than this long ago.
+/// An append extends the newest run if that run began less than this long ago.
 const RESOLUTION_NS: u64 = 1_000_000;
 
-/// The time that a joined mark spans is at most its age divided by one of these numbers. They are
-/// tried in order until at most `MARKS_AFTER_JOINING` marks remain. The second divisor suffices for
+/// The time that a merged run spans is at most its age divided by one of these numbers. They are
+/// tried in order until at most `RUNS_AFTER_MERGING` runs remain. The second divisor suffices for
 /// a log that spans a year.
 const AGE_DIVISORS: [u64; 2] = [16, 8];
 
-/// The maximum number of marks that remain after joining.
-const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
+/// The maximum number of runs that remain after merging.
+const RUNS_AFTER_MERGING: usize = MAX_RUNS * 7 / 8;
 
-/// The append times and sizes of one log's entries, as a list of marks.
+/// The append times and sizes of one log's entries, as a list of runs.
 ///
 /// The fields that every append updates come first, so that they share a cache line.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct AppendHistory {
-    marks: VecDeque<Mark>,
+    runs: VecDeque<Run>,
     /// The number of entries appended since startup.
     appended_entries: u64,
-    /// The total size of the entries appended since startup. Until the first append, this holds the
-    /// assumed size of one entry instead.
+    /// The total size of the entries appended since startup.
     appended_bytes: u64,
-    /// The indexes of the entries that were in the log at startup. No mark covers them.
+    /// The indexes of the entries that were in the log at startup. No run covers them.
     preexisting: Range<u64>,
+    /// The size of each preexisting entry, until an append provides a mean size.
+    assumed_entry_bytes: u64,
     /// The time of startup, which is used as the append time of the `preexisting` entries.
     started_at: Option<Stamp>,
     /// The index of the last entry that was reported as committed.
@@ -53,7 +54,7 @@ pub(crate) struct AppendHistory {
 
 /// A summary of consecutive log entries.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Mark {
+struct Run {
     /// The log index of the first entry.
     first: u64,
     /// The number of entries.
@@ -64,8 +65,8 @@ struct Mark {
     last_at: Stamp,
 }
 
-impl Mark {
-    /// Returns the index after the mark's last entry.
+impl Run {
+    /// Returns the index after the run's last entry.
     #[inline]
     fn end(&self) -> u64 {
         self.first + self.entries
@@ -76,25 +77,25 @@ impl Mark {
         (u128::from(self.bytes) * u128::from(entries) / u128::from(self.entries.max(1))) as u64
     }
 
-    /// Merges `next` into this mark if `next` directly follows it and both together span at most
-    /// `span_ns`. Returns `true` if the marks were merged.
+    /// Merges `next` into this run if `next` directly follows it and both together span at most
+    /// `span_ns`. Returns `true` if the runs were merged.
     #[inline(always)]
-    fn join(&mut self, next: &Mark, span_ns: u64) -> bool {
-        let can_join = self.end() == next.first && next.last_at.ns_since(self.first_at) <= span_ns;
-        if can_join {
+    fn try_merge(&mut self, next: &Run, span_ns: u64) -> bool {
+        let can_merge = self.end() == next.first && next.last_at.ns_since(self.first_at) <= span_ns;
+        if can_merge {
             self.entries += next.entries;
             self.bytes += next.bytes;
             self.last_at = next.last_at;
         }
-        can_join
+        can_merge
     }
 }
 
 impl AppendHistory {
     /// Called when a node starts with the indexes `entries` in its log.
     ///
-    /// The marks from before a restart are kept if they cover all of `entries`. Otherwise, the
-    /// marks are discarded and `entries` become the preexisting entries. Until the first append,
+    /// The runs from before a restart are kept if they cover all of `entries`. Otherwise, the
+    /// runs are discarded and `entries` become the preexisting entries. Until the first append,
     /// each preexisting entry is assumed to be `assumed_entry_bytes` long.
     pub fn start_with_entries(
         &mut self,
@@ -110,11 +111,8 @@ impl AppendHistory {
         if tracked_entries != entries.end.saturating_sub(entries.start) {
             *self = Self {
                 appended_entries: self.appended_entries,
-                appended_bytes: if self.appended_entries == 0 {
-                    assumed_entry_bytes
-                } else {
-                    self.appended_bytes
-                },
+                appended_bytes: self.appended_bytes,
+                assumed_entry_bytes,
                 preexisting: entries,
                 started_at: Some(now),
                 ..Self::default()
@@ -126,62 +124,59 @@ impl AppendHistory {
     /// total size is `bytes`.
     #[inline]
     pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
-        // The first append replaces the assumed entry size in `appended_bytes`.
-        let bytes_before = if self.appended_entries == 0 { 0 } else { self.appended_bytes };
-        self.appended_bytes = bytes_before + bytes;
+        self.appended_bytes += bytes;
         self.appended_entries += entries;
-        let mark = Mark { first, entries, bytes, first_at: now, last_at: now };
-        if !self.marks.back_mut().is_some_and(|last| last.join(&mark, RESOLUTION_NS - 1)) {
-            self.push_mark(mark);
+        let run = Run { first, entries, bytes, first_at: now, last_at: now };
+        if !self.runs.back_mut().is_some_and(|last| last.try_merge(&run, RESOLUTION_NS - 1)) {
+            self.push_run(run);
         }
     }
 
-    /// Adds a mark. It is out of line to keep the common path of `append` small.
+    /// Adds a run. It is out of line to keep the common path of `append` small.
     #[cold]
     #[inline(never)]
-    fn push_mark(&mut self, mark: Mark) {
-        self.marks.push_back(mark);
-        if self.marks.len() == MAX_OPENRAFT_MARKS {
-            self.coarsen(mark.last_at);
+    fn push_run(&mut self, run: Run) {
+        self.runs.push_back(run);
+        if self.runs.len() == MAX_RUNS {
+            self.coarsen(run.last_at);
         }
     }
 
-    /// Joins neighbouring marks until at most `MARKS_AFTER_JOINING` remain.
+    /// Merges adjacent runs until at most `RUNS_AFTER_MERGING` remain.
     fn coarsen(&mut self, now: Stamp) {
         for divisor in AGE_DIVISORS {
             let mut last_kept = 0;
-            for position in 1..self.marks.len() {
-                let mark = self.marks[position];
-                if !self.marks[last_kept].join(&mark, now.ns_since(mark.last_at) / divisor) {
+            for position in 1..self.runs.len() {
+                let run = self.runs[position];
+                if !self.runs[last_kept].try_merge(&run, now.ns_since(run.last_at) / divisor) {
                     last_kept += 1;
-                    self.marks[last_kept] = mark;
+                    self.runs[last_kept] = run;
                 }
             }
-            self.marks.truncate(last_kept + 1);
-            if self.marks.len() <= MARKS_AFTER_JOINING {
+            self.runs.truncate(last_kept + 1);
+            if self.runs.len() <= RUNS_AFTER_MERGING {
                 return;
             }
         }
-        // Marks cannot be joined across a gap in the indexes, so too many remain if there are
-        // hundreds of gaps. Drop the oldest marks. This understates the log's size, but the size is
+        // Runs cannot be merged across a gap in the indexes, so too many remain if there are
+        // hundreds of gaps. Drop the oldest runs. This understates the log's size, but the size is
         // already too low: a gap consists of entries that were appended while recording was paused.
-        self.marks.drain(..self.marks.len() - MARKS_AFTER_JOINING);
+        self.runs.drain(..self.runs.len() - RUNS_AFTER_MERGING);
     }
 
     /// Removes the entries from index `from` on.
     pub fn truncate(&mut self, from: u64) {
         self.preexisting.end = self.preexisting.end.min(from);
-        while let Some(last) = self.marks.back_mut() {
-            if last.end() <= from {
-                break;
-            }
+        while let Some(last) = self.runs.back_mut()
+            && last.end() > from
+        {
             if last.first < from {
-                let kept = from - last.first;
-                last.bytes = last.prefix_bytes(kept);
-                last.entries = kept;
+                let kept_entries = from - last.first;
+                last.bytes = last.prefix_bytes(kept_entries);
+                last.entries = kept_entries;
                 break;
             }
-            self.marks.pop_back();
+            self.runs.pop_back();
         }
         self.last_committed = self.last_committed.min(from.saturating_sub(1));
     }
@@ -189,10 +184,9 @@ impl AppendHistory {
     /// Removes the entries up to and including index `upto`.
     pub fn purge(&mut self, upto: u64) {
         self.preexisting.start = self.preexisting.start.max(upto + 1);
-        while let Some(oldest) = self.marks.front_mut() {
-            if oldest.first > upto {
-                break;
-            }
+        while let Some(oldest) = self.runs.front_mut()
+            && oldest.first <= upto
+        {
             if oldest.end() > upto + 1 {
                 let purged_entries = upto + 1 - oldest.first;
                 oldest.bytes -= oldest.prefix_bytes(purged_entries);
@@ -201,31 +195,32 @@ impl AppendHistory {
                 oldest.first_at = oldest.last_at;
                 break;
             }
-            self.marks.pop_front();
+            self.runs.pop_front();
         }
     }
 
     /// Returns the number of entries in the log, and their bytes.
     pub fn entries_and_bytes(&self) -> (u64, u64) {
-        let sum = |field: fn(&Mark) -> u64| self.marks.iter().map(field).sum::<u64>();
+        let sum = |field: fn(&Run) -> u64| self.runs.iter().map(field).sum::<u64>();
         let preexisting = self.preexisting.end.saturating_sub(self.preexisting.start);
-        let preexisting_bytes = u128::from(preexisting) * u128::from(self.appended_bytes)
-            / u128::from(self.appended_entries.max(1));
-        (preexisting + sum(|mark| mark.entries), preexisting_bytes as u64 + sum(|mark| mark.bytes))
+        let preexisting_bytes = (u128::from(preexisting) * u128::from(self.appended_bytes))
+            .checked_div(self.appended_entries.into())
+            .unwrap_or(preexisting.saturating_mul(self.assumed_entry_bytes).into());
+        (preexisting + sum(|run| run.entries), preexisting_bytes as u64 + sum(|run| run.bytes))
     }
 
     /// Returns when the entry at `index` was appended. If that entry is not tracked, as after a
     /// purge, returns the time of the next tracked entry.
     ///
-    /// Only the first entry of a mark has an exact time. For a later entry, returns the time of the
-    /// mark's last append.
+    /// Only the first entry of a run has an exact time. For a later entry, returns the time of the
+    /// run's last append.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
         if !self.preexisting.is_empty() && index < self.preexisting.end {
             return self.started_at;
         }
-        let position = self.marks.partition_point(|mark| mark.end() <= index);
-        let mark = self.marks.get(position)?;
-        Some(if index <= mark.first { mark.first_at } else { mark.last_at })
+        let position = self.runs.partition_point(|run| run.end() <= index);
+        let run = self.runs.get(position)?;
+        Some(if index <= run.first { run.first_at } else { run.last_at })
     }
 
     /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
@@ -247,17 +242,17 @@ impl AppendHistory {
         }
         self.untimed_commits += upto - self.last_committed;
         self.last_committed = upto;
-        // The first entry of each mark is a sample, because its append time is exact. The untimed
+        // The first entry of each run is a sample, because its append time is exact. The untimed
         // commits are divided evenly among the samples.
-        let first = self.marks.partition_point(|mark| mark.first < from);
-        let committed_marks = self.marks.range(first..).take_while(|mark| mark.first <= upto);
-        let mut remaining_samples = committed_marks.clone().count() as u64;
-        for mark in committed_marks {
+        let first = self.runs.partition_point(|run| run.first < from);
+        let committed_runs = self.runs.range(first..).take_while(|run| run.first <= upto);
+        let mut remaining_samples = committed_runs.clone().count() as u64;
+        for run in committed_runs {
             let weight = self.untimed_commits / remaining_samples;
             self.untimed_commits -= weight;
             remaining_samples -= 1;
             if weight > 0 {
-                record(now.ns_since(mark.first_at), weight);
+                record(now.ns_since(run.first_at), weight);
             }
         }
     }

@@ -4,7 +4,7 @@
 //! Building an instrument again adds the new callbacks to the existing instrument. If several
 //! callbacks observe the same attributes, the newest callback wins.
 
-use crate::names::{Labels, Names};
+use crate::registrar::{Labels, Registrar};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Callback};
 use std::borrow::Cow;
@@ -18,7 +18,7 @@ use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
 use tachometer_support::sync::Mutex;
 
 /// While an instrument has more callbacks than this, it drops superseded callbacks. A callback is
-/// *superseded* if newer callbacks have overwritten all of its observations.
+/// superseded if newer callbacks have overwritten all of its observations.
 const RETAINED_CALLBACKS: usize = 64;
 
 /// The most callbacks that an instrument holds, including those added since the last snapshot.
@@ -30,7 +30,7 @@ type AnyCallback = Box<dyn Fn(&ObservableInstrument, usize) + Send + Sync>;
 
 /// One observable instrument, shared by all providers of a registry's scope.
 pub(super) struct ObservableInstrument {
-    names: Arc<Names>,
+    registrar: Arc<Registrar>,
     kind: Kind,
     name: Cow<'static, str>,
     /// Adds the collector that calls `collect` before each snapshot.
@@ -65,15 +65,16 @@ struct Observations {
 impl ObservableInstrument {
     /// Adds `callbacks` to the instrument `name`, which is created if it is new.
     pub(super) fn register<T: 'static>(
-        names: &Arc<Names>,
-        (kind, name): (Kind, Cow<'static, str>),
+        registrar: &Arc<Registrar>,
+        kind: Kind,
+        name: Cow<'static, str>,
         callbacks: Vec<Callback<T>>,
         to_f64: fn(T) -> f64,
     ) {
-        let Some(registry) = names.registry.upgrade() else { return };
-        let key = format!("{} {}", kind.name(), names.normalized_name(&name));
+        let Some(registry) = registrar.registry.upgrade() else { return };
+        let key = format!("{} {}", kind.name(), registrar.normalized_name(&name));
         let instrument = attached(&registry, &key, || ObservableInstrument {
-            names: names.clone(),
+            registrar: registrar.clone(),
             kind,
             name,
             register_collector: Once::new(),
@@ -94,13 +95,13 @@ impl ObservableInstrument {
 
     /// Adds a callback. Beyond `MAX_CALLBACKS`, drops the oldest callback that has not run yet.
     fn add(&self, callback: AnyCallback) {
-        let dropped = {
-            let Callbacks { active, added } = &mut *self.callbacks.lock();
-            added.push_back(callback);
-            (active.len() + added.len() > MAX_CALLBACKS).then(|| added.pop_front())
-        };
-        if dropped.is_some() {
-            self.names.refused.limit.inc();
+        let mut callbacks = self.callbacks.lock();
+        callbacks.added.push_back(callback);
+        if callbacks.active.len() + callbacks.added.len() > MAX_CALLBACKS {
+            let _oldest = callbacks.added.pop_front();
+            // Unlock before the callback is dropped, because its destructor may build instruments.
+            drop(callbacks);
+            self.registrar.refused.limit.inc();
         }
     }
 
@@ -153,16 +154,17 @@ impl ObservableInstrument {
         // Reserve the metric's name only if there is a series to export.
         let is_empty = observations.is_empty();
         let definition =
-            if is_empty { None } else { self.names.reserve_definition(self.kind, &self.name) };
+            if is_empty { None } else { self.registrar.reserve_definition(self.kind, &self.name) };
         let refusals = self.table.lock().update(|update| {
             let Some(definition) = &definition else { return };
             for (labels, (value, _)) in observations {
-                let (key, value) = (SeriesKey::new("", labels), ExternalValue::Number(*value));
+                let key = SeriesKey::new("", labels);
+                let value = ExternalValue::Number(*value);
                 update.set(key, self.kind, value, || (definition.clone(), labels.clone()));
             }
         });
         let refused = if definition.is_some() { refusals.len() } else { observations.len() };
-        self.names.refused.conflict.add(refused as u64);
+        self.registrar.refused.conflict.add(refused as u64);
     }
 }
 
@@ -175,18 +177,18 @@ struct Observer<'a, T> {
 
 impl<T> AsyncInstrument<T> for Observer<'_, T> {
     fn observe(&self, value: T, attributes: &[KeyValue]) {
-        let ObservableInstrument { names, kind, observations, .. } = self.instrument;
+        let ObservableInstrument { registrar, kind, observations, .. } = self.instrument;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
-        let labels = names.sanitized_labels(*kind, keys.zip(values.iter().map(|value| &**value)));
+        let labels =
+            registrar.sanitized_labels(*kind, keys.zip(values.iter().map(|value| &**value)));
         let Observations { values, live_counts } = &mut *observations.lock();
-        if values.len() >= names.limit() && !values.contains_key(&labels) {
-            return names.refused.limit.inc();
+        if values.len() >= registrar.limit() && !values.contains_key(&labels) {
+            return registrar.refused.limit.inc();
         }
         *live_counts[self.position].get_or_insert(0) += 1;
-        if let Some((_, previous_position)) =
-            values.insert(labels, ((self.to_f64)(value), self.position))
-        {
+        let value = (self.to_f64)(value);
+        if let Some((_, previous_position)) = values.insert(labels, (value, self.position)) {
             live_counts[previous_position] = live_counts[previous_position].map(|count| count - 1);
         }
     }

@@ -4,9 +4,9 @@
 //! no requests. A leader sends no requests while its group is idle, or while the leader hangs.
 //!
 //! To exclude those periods, the adapter reports each sign that the leader is still sending: a tick
-//! of its Raft timer, or a failed call. The waiting time stops growing [`GRACE`] after the last
-//! report. A request without a timeout can hang without ever failing, so the adapter reports such
-//! requests too. The waiting time keeps growing for as long as such a request is open.
+//! of its Raft timer, or a failed call. If there is no such sign for [`IDLE_TIMEOUT`], the waiting
+//! time stops growing. A request without a timeout can hang without ever failing, so the waiting
+//! time also grows for as long as such a request is open.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -14,10 +14,9 @@ use tachometer_engine::Stamp;
 
 /// How much of the time after a response, a tick or a failed call counts as waiting. The value
 /// equals TiKV's tick interval, which is longer than the tick interval of most applications.
-const GRACE: Duration = Duration::from_secs(1);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// [`Silence::on_response_to_call`] skips the reset if the call began at most this long after the
-/// previous reset.
+/// A response does not reset the timer if its call began at most this long after the last reset.
 const RESOLUTION_NS: u64 = 10_000_000;
 
 /// The value of `requested_at` while no request is open.
@@ -26,8 +25,8 @@ const NO_REQUEST: u64 = u64::MAX;
 /// The waiting time for one follower.
 ///
 /// All accesses are relaxed, because the fields are statistics that synchronize no other data. A
-/// reading that overlaps an update can be off by [`GRACE`].
-pub(crate) struct Silence {
+/// reading that overlaps an update can be off by [`IDLE_TIMEOUT`].
+pub(crate) struct ResponseTimer {
     /// The time at which `waited_ns` was last updated, as the bits of a [`Stamp`].
     counted_at: AtomicU64,
     /// The waiting time from the last response until `counted_at`.
@@ -35,16 +34,16 @@ pub(crate) struct Silence {
     /// The send time of the first request after the last response or failure, as the bits of a
     /// [`Stamp`]. [`NO_REQUEST`] if no request is open.
     requested_at: AtomicU64,
-    has_answered: AtomicBool,
+    has_responded: AtomicBool,
 }
 
-impl Silence {
-    pub fn new() -> Silence {
-        Silence {
+impl ResponseTimer {
+    pub fn new() -> ResponseTimer {
+        ResponseTimer {
             counted_at: AtomicU64::new(Stamp::now().to_bits()),
             waited_ns: AtomicU64::new(0),
             requested_at: AtomicU64::new(NO_REQUEST),
-            has_answered: AtomicBool::new(false),
+            has_responded: AtomicBool::new(false),
         }
     }
 
@@ -58,11 +57,11 @@ impl Silence {
         self.reset(true);
     }
 
-    /// Like [`Silence::on_response`], for a call that began at `started`. On a busy leader, this
+    /// Like [`Self::on_response`], for a call that began at `started`. On a busy leader, this
     /// usually avoids the clock read and the stores.
     #[inline]
     pub fn on_response_to_call(&self, started: Stamp) {
-        let is_already_reset = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
+        let is_already_reset = self.has_responded() && self.waited_ns.load(Relaxed) == 0;
         if !is_already_reset || started.ns_since(self.counted_at()) > RESOLUTION_NS {
             self.on_response();
         } else {
@@ -86,7 +85,7 @@ impl Silence {
 
     /// Called at each tick of the leader's Raft timer. Ticks make the leader send heartbeats.
     pub fn on_tick(&self) {
-        self.add_waiting_time(GRACE);
+        self.add_waiting_time(IDLE_TIMEOUT);
     }
 
     /// Called when a call fails. The time between two failures counts in full, however long the
@@ -94,15 +93,15 @@ impl Silence {
     pub fn on_call_failed(&self) {
         // The leader may have been idle before the first failure, so that time is capped.
         let is_first_failure = self.waited_ns.load(Relaxed) == 0;
-        let at_most = if is_first_failure { self.max_uncounted_wait() } else { Duration::MAX };
-        self.add_waiting_time(at_most);
+        let limit = if is_first_failure { self.max_uncounted_wait() } else { Duration::MAX };
+        self.add_waiting_time(limit);
         self.close_request();
     }
 
     /// Returns `true` if the follower has responded since the node became the leader.
     #[inline]
-    pub fn has_answered(&self) -> bool {
-        self.has_answered.load(Relaxed)
+    pub fn has_responded(&self) -> bool {
+        self.has_responded.load(Relaxed)
     }
 
     /// Returns how long the leader has waited for a response.
@@ -115,8 +114,8 @@ impl Silence {
     /// Returns the maximum time since `counted_at` that may count as waiting.
     fn max_uncounted_wait(&self) -> Duration {
         match self.requested_at.load(Relaxed) {
-            NO_REQUEST => GRACE,
-            bits => GRACE.max(Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns())),
+            NO_REQUEST => IDLE_TIMEOUT,
+            bits => IDLE_TIMEOUT.max(Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns())),
         }
     }
 
@@ -125,18 +124,18 @@ impl Silence {
         Stamp::from_bits(self.counted_at.load(Relaxed))
     }
 
-    /// Adds the time since `counted_at`, capped at `at_most`, to the waiting time.
-    fn add_waiting_time(&self, at_most: Duration) {
+    /// Adds the time since `counted_at`, capped at `limit`, to the waiting time.
+    fn add_waiting_time(&self, limit: Duration) {
         let now = Stamp::now();
         let last_counted_at = Stamp::from_bits(self.counted_at.swap(now.to_bits(), Relaxed));
-        let waited = Duration::from_nanos(now.ns_since(last_counted_at)).min(at_most);
+        let waited = Duration::from_nanos(now.ns_since(last_counted_at)).min(limit);
         self.waited_ns.fetch_add(waited.as_nanos() as u64, Relaxed);
     }
 
-    fn reset(&self, has_answered: bool) {
+    fn reset(&self, has_responded: bool) {
         self.close_request();
         self.waited_ns.store(0, Relaxed);
         self.counted_at.store(Stamp::now().to_bits(), Relaxed);
-        self.has_answered.store(has_answered, Relaxed);
+        self.has_responded.store(has_responded, Relaxed);
     }
 }

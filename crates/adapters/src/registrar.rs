@@ -40,7 +40,7 @@ pub(crate) trait NativeMetric: Sized + 'static {
     const KIND: Kind;
 
     /// Converts a series' slot, which is its storage in the engine, to a typed handle.
-    fn from_slot(held: HeldSlot) -> Option<Self>;
+    fn from_slot(slot: HeldSlot) -> Option<Self>;
 }
 
 /// Implements `NativeMetric` for each `$metric`. `$convert` is the method of `HeldSlot` that
@@ -50,8 +50,8 @@ macro_rules! impl_native_metric {
         impl NativeMetric for $metric {
             const KIND: Kind = Kind::$metric;
 
-            fn from_slot(held: HeldSlot) -> Option<Self> {
-                held.$convert()
+            fn from_slot(slot: HeldSlot) -> Option<Self> {
+                slot.$convert()
             }
         }
     )* };
@@ -63,7 +63,7 @@ impl_native_metric! {
 
 /// Counts the updates that could not be recorded, by reason.
 #[derive(Debug)]
-pub(crate) struct Refused {
+pub(crate) struct RefusalCounters {
     /// Updates of metrics that are registered with another type, or cannot be registered at all.
     pub(crate) conflict: Counter,
     /// New series beyond a metric's limit.
@@ -72,11 +72,11 @@ pub(crate) struct Refused {
     pub(crate) value: Counter,
 }
 
-/// The metrics of one adapter, indexed by their names in the other library.
+/// Registers the series of one adapter, given their names and labels in the other library.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub(crate) struct Registrar {
     /// Weak to avoid a cycle: the registry owns the collectors of observable instruments, which own
-    /// the `Names`.
+    /// the `Registrar`.
     pub(crate) registry: WeakRegistry,
     /// The labels of the registry's scope.
     scope: Labels,
@@ -87,33 +87,39 @@ pub(crate) struct Names {
     uses_exporter_names: AtomicBool,
     /// Whether names are case-insensitive, as in OpenTelemetry.
     ignores_case: bool,
-    pub(crate) refused: Refused,
+    pub(crate) refused: RefusalCounters,
     /// Shared by all instances of the adapter in one scope of the registry, so that they agree on
     /// names and count the same series.
     table: Arc<Mutex<Table>>,
 }
 
-/// The value of `Names::limit` until a limit is set.
+/// The value of `Registrar::limit` until a limit is set.
 const UNSET_LIMIT: usize = usize::MAX;
 
 /// The descriptions, metrics and series of an adapter. Metric names in the keys of the maps have
-/// been normalized by [`Names::normalized_name`].
+/// been normalized by [`Registrar::normalized_name`].
 #[derive(Debug, Default)]
 struct Table {
     /// The bucket bounds that were requested for each histogram, in the unit of the recorded
     /// integers, such as nanoseconds.
     bounds: HashMap<String, Vec<f64>>,
-    /// The help text of each described metric, and how its values are converted to integers.
-    described: HashMap<(Kind, String), (String, Option<Conversion>)>,
+    descriptions: HashMap<(Kind, String), Description>,
     /// The metrics in use.
-    names: HashMap<String, MetricInfo>,
+    metrics: HashMap<String, MetricInfo>,
     /// The exported names that are in use.
     exported_names: HashSet<String>,
     /// The label sets of each metric that count towards the metric's series limit.
     series: HashMap<String, HashSet<Labels>>,
 }
 
-/// Sanitized label names and values, sorted by name. See [`Names::sanitized_labels`].
+/// What the application has declared about a metric before using it.
+#[derive(Clone, Debug, Default)]
+struct Description {
+    help: String,
+    conversion: Option<Conversion>,
+}
+
+/// Sanitized label names and values, sorted by name. See [`Registrar::sanitized_labels`].
 pub(crate) type Labels = Vec<(String, String)>;
 
 /// How many cache entries a series may take on average. One series can have several entries, which
@@ -124,7 +130,7 @@ pub(crate) const CACHE_ENTRIES_PER_SERIES: usize = 8;
 #[derive(Clone, Debug)]
 struct MetricInfo {
     /// The name under which the metric is exported.
-    exported: String,
+    exported_name: String,
     help: String,
     kind: Kind,
     conversion: Conversion,
@@ -143,27 +149,27 @@ pub(crate) struct ResolvedSeries<M> {
     is_new: bool,
 }
 
-impl Names {
-    /// Creates the state of one adapter. `facade` is the adapter's name, such as `metrics` or
+impl Registrar {
+    /// Creates the state of one adapter. `adapter` is the adapter's name, such as `metrics` or
     /// `opentelemetry`.
-    pub(crate) fn new(registry: &Registry, facade: &str) -> Result<Names, Error> {
+    pub(crate) fn new(registry: &Registry, adapter: &str) -> Result<Registrar, Error> {
         let refused = |reason: &str| {
             let help = "Metrics or updates that an adapter could not record unchanged, by reason.";
             let metric = registry.metric(ADAPTER_REFUSALS, help);
-            metric.label("facade", facade).label("reason", reason).counter()
+            metric.label("facade", adapter).label("reason", reason).counter()
         };
-        Ok(Names {
+        Ok(Registrar {
             registry: registry.downgrade(),
             scope: registry.constant_labels().to_vec(),
             limit: AtomicUsize::new(UNSET_LIMIT),
             uses_exporter_names: AtomicBool::new(false),
-            ignores_case: facade == "opentelemetry",
-            refused: Refused {
+            ignores_case: adapter == "opentelemetry",
+            refused: RefusalCounters {
                 conflict: refused("conflict")?,
                 limit: refused("limit")?,
                 value: refused("value")?,
             },
-            table: attached(registry, facade, Mutex::default),
+            table: attached(registry, adapter, Mutex::default),
         })
     }
 
@@ -199,10 +205,12 @@ impl Names {
     /// Normalizes `name`, so that all names that refer to one metric give the same result. The
     /// result is the metric's key in the maps of `Table`.
     pub(crate) fn normalized_name(&self, name: &str) -> String {
-        match name {
-            _ if self.ignores_case => name.to_ascii_lowercase(),
-            _ if self.uses_exporter_names() => exporter_name(name),
-            _ => name.to_owned(),
+        if self.ignores_case {
+            name.to_ascii_lowercase()
+        } else if self.uses_exporter_names() {
+            exporter_name(name)
+        } else {
+            name.to_owned()
         }
     }
 
@@ -223,10 +231,10 @@ impl Names {
     /// Whether `name` is a standard `process_*` metric that is already registered, but not by this
     /// adapter.
     pub(crate) fn is_duplicate_process_metric(&self, name: &str) -> bool {
-        let exported = sanitize_metric_name(name);
-        is_process_metric(&exported)
-            && !self.table.lock().exported_names.contains(&exported)
-            && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &exported))
+        let name = sanitize_metric_name(name);
+        is_process_metric(&name)
+            && !self.table.lock().exported_names.contains(&name)
+            && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &name))
     }
 
     /// Stores the description of a metric, to be applied when the metric is first used.
@@ -237,8 +245,9 @@ impl Names {
         help: &str,
         conversion: Option<Conversion>,
     ) {
-        let help = truncate(help, MAX_HELP_BYTES).to_owned();
-        self.table.lock().described.insert((kind, self.normalized_name(name)), (help, conversion));
+        let description =
+            Description { help: truncate(help, MAX_HELP_BYTES).to_owned(), conversion };
+        self.table.lock().descriptions.insert((kind, self.normalized_name(name)), description);
     }
 
     /// Stores the bucket bounds of a histogram, to be applied when the histogram is first used.
@@ -250,15 +259,12 @@ impl Names {
 
     /// Returns the help text of a metric, or the metric's name if it has no help text.
     pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
-        let described =
-            self.table.lock().described.get(&(kind, self.normalized_name(name))).cloned();
-        let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
-        help.unwrap_or_else(|| truncate(name, MAX_HELP_BYTES).to_owned())
+        self.table.lock().description(kind, name, &self.normalized_name(name)).help
     }
 
-    /// Whether [`Names::describe`] was called for a metric.
+    /// Whether [`Registrar::describe`] was called for a metric.
     pub(crate) fn is_described(&self, kind: Kind, name: &str) -> bool {
-        self.table.lock().described.contains_key(&(kind, self.normalized_name(name)))
+        self.table.lock().descriptions.contains_key(&(kind, self.normalized_name(name)))
     }
 
     /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if
@@ -268,9 +274,9 @@ impl Names {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: slot_handle, conversion, is_overflow, is_new } =
+        let ResolvedSeries { metric: slot, conversion, is_overflow, is_new } =
             self.find_or_register_slot(M::KIND, name, labels, None)?;
-        Some(ResolvedSeries { metric: M::from_slot(slot_handle)?, conversion, is_overflow, is_new })
+        Some(ResolvedSeries { metric: M::from_slot(slot)?, conversion, is_overflow, is_new })
     }
 
     /// Like `find_or_register`, but returns the series' slot (its storage in the engine) instead of
@@ -289,20 +295,22 @@ impl Names {
         let info = table.find_or_derive(kind, name, &key)?;
         let labels = self.sanitized_labels(kind, labels);
         let series = table.series.get(&key);
-        let is_known = series.is_some_and(|series| series.contains(&labels));
-        let is_overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
+        let is_existing = series.is_some_and(|series| series.contains(&labels));
+        let is_overflow = !is_existing && series.map_or(0, HashSet::len) >= self.limit();
+
         let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
         let labels = if is_overflow { overflow_labels() } else { labels };
         let scope = scope_without_overridden(&registry, &labels);
         let buckets = bounds.map_or(info.buckets, Buckets::computed);
-        let builder = scope.metric(&info.exported, &info.help).unit(unit).buckets(buckets);
+        let builder = scope.metric(&info.exported_name, &info.help).unit(unit).buckets(buckets);
         let builder =
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let metric = register_slot(builder, kind).ok()?;
+
         let conversion = info.conversion;
         // Reserve the metric's name even if the overflow series is its only series.
-        table.exported_names.insert(info.exported.clone());
-        table.names.entry(key.clone()).or_insert(info);
+        table.exported_names.insert(info.exported_name.clone());
+        table.metrics.entry(key.clone()).or_insert(info);
         self.refused.limit.add(is_overflow.into());
         let is_new = !is_overflow && table.series.entry(key).or_default().insert(labels);
         Some(ResolvedSeries { metric, conversion, is_overflow, is_new })
@@ -314,35 +322,36 @@ impl Names {
         let key = self.normalized_name(name);
         let mut table = self.table.lock();
         let info = table.find_or_derive(kind, name, &key)?;
-        table.exported_names.insert(info.exported.clone());
-        table.names.entry(key).or_insert(info.clone());
-        let MetricInfo { exported: name, help, .. } = info;
-        let (unit, precision, buckets) = (Unit::None, Precision::Two, Buckets::Auto);
-        Some(Definition { name, help, kind, unit, precision, buckets })
+        table.exported_names.insert(info.exported_name.clone());
+        table.metrics.entry(key).or_insert(info.clone());
+        let MetricInfo { exported_name: name, help, .. } = info;
+        // Only histograms use these two settings.
+        let (precision, buckets) = (Precision::Two, Buckets::Auto);
+        Some(Definition { name, help, kind, unit: Unit::None, precision, buckets })
     }
 
-    /// Unregisters the series of `held`, if no other handle uses that series. Returns `false`
+    /// Unregisters the series of `slot`, if no other handle uses that series. Returns `false`
     /// without waiting if another handle uses it or the table is locked.
     pub(crate) fn try_unregister<'a>(
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-        held: &HeldSlot,
+        slot: &HeldSlot,
     ) -> bool {
         let Some(registry) = self.registry.upgrade() else { return false };
         let Some(mut table) = self.table.try_lock() else { return false };
         let key = self.normalized_name(name);
-        let Table { names, exported_names, series, .. } = &mut *table;
-        let Some((info, label_sets)) = names.get(&key).zip(series.get_mut(&key)) else {
+        let Table { metrics, exported_names, series, .. } = &mut *table;
+        let Some((info, label_sets)) = metrics.get(&key).zip(series.get_mut(&key)) else {
             return false;
         };
         let labels = self.sanitized_labels(info.kind, labels);
         let scope = scope_without_overridden(&registry, &labels);
-        let is_removed = unbind(&scope, &info.exported, info.kind, labels.clone(), held);
+        let is_removed = unbind(&scope, &info.exported_name, info.kind, labels.clone(), slot);
         if is_removed && label_sets.remove(&labels) && label_sets.is_empty() {
             // Frees the name, so that short-lived names do not accumulate.
-            exported_names.remove(&info.exported);
-            names.remove(&key);
+            exported_names.remove(&info.exported_name);
+            metrics.remove(&key);
             series.remove(&key);
         }
         is_removed
@@ -351,51 +360,68 @@ impl Names {
 
 impl Table {
     /// Returns the stored information for a metric name, or derives it if the name is new. Returns
-    /// `None` if the name is registered with another type. `raw` is the name in the other library,
-    /// and `key` is the result of `Names::normalized_name` for it.
-    fn find_or_derive(&self, kind: Kind, raw: &str, key: &str) -> Option<MetricInfo> {
-        match self.names.get(key) {
+    /// `None` if the name is registered with another type. `raw_name` is the name in the other
+    /// library, and `key` is the result of `Registrar::normalized_name` for it.
+    fn find_or_derive(&self, kind: Kind, raw_name: &str, key: &str) -> Option<MetricInfo> {
+        match self.metrics.get(key) {
             Some(info) => (info.kind == kind).then(|| info.clone()),
-            None => Some(self.derive_info(kind, raw, key)),
+            None => Some(self.derive_info(kind, raw_name, key)),
         }
     }
 
     /// Chooses the exported name, help text, unit and buckets of a new metric. The arguments are
     /// those of `find_or_derive`.
-    fn derive_info(&self, kind: Kind, raw: &str, key: &str) -> MetricInfo {
+    fn derive_info(&self, kind: Kind, raw_name: &str, key: &str) -> MetricInfo {
         // All kinds of histogram are described as `Kind::Histogram`.
         let described_kind = if is_histogram(kind) { Kind::Histogram } else { kind };
-        let description = self.described.get(&(described_kind, key.to_owned())).cloned();
-        let (help, conversion) = description.unwrap_or_default();
-        let sanitized = sanitize_metric_name(raw);
+        let Description { help, conversion } = self.description(described_kind, raw_name, key);
         let conversion =
-            conversion.unwrap_or_else(|| Conversion::from_name(raw, Conversion::BILLIONTHS));
+            conversion.unwrap_or_else(|| Conversion::from_name(raw_name, Conversion::BILLIONTHS));
+        let buckets = match self.bounds.get(key) {
+            Some(bounds) if kind == Kind::Histogram => {
+                exported_buckets(raw_name, bounds, conversion.unit)
+            }
+            _ => Buckets::Auto,
+        };
+        let exported_name = self.choose_exported_name(kind, raw_name, conversion.unit);
+        MetricInfo { exported_name, help, kind, conversion, buckets }
+    }
+
+    /// Returns a metric's description. The help text defaults to `raw_name`.
+    fn description(&self, kind: Kind, raw_name: &str, key: &str) -> Description {
+        let mut description =
+            self.descriptions.get(&(kind, key.to_owned())).cloned().unwrap_or_default();
+        if description.help.is_empty() {
+            description.help = truncate(raw_name, MAX_HELP_BYTES).to_owned();
+        }
+        description
+    }
+
+    /// Returns a valid name that no other metric of the adapter is exported under.
+    fn choose_exported_name(&self, kind: Kind, raw_name: &str, unit: Unit) -> String {
+        let sanitized = sanitize_metric_name(raw_name);
         let mut stem = sanitized.as_str();
         let mut suffix = String::new();
         if kind == Kind::Histogram {
-            if let Some(unit) = conversion.unit.suffix() {
-                suffix = format!("_{unit}");
-                stem = strip_unit_suffix(stem, conversion.unit);
+            if let Some(unit_name) = unit.suffix() {
+                suffix = format!("_{unit_name}");
+                stem = strip_unit_suffix(stem, unit);
             } else if ["_count", "_sum", "_bucket"].iter().any(|end| stem.ends_with(end)) {
                 suffix = "_values".to_owned();
             }
         }
         // Leave space for an underscore and the eight digits of the hash.
         let short_stem = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
-        let mut exported = format!("{short_stem}{suffix}");
-        if short_stem.len() < stem.len() || self.exported_names.contains(&exported) {
-            // The name was truncated or is taken, so add a hash of the original name. The hashed
-            // name may be taken too, so increment the hash until the name is free.
-            let hashes = (0..).map(|attempt| fingerprint(raw).wrapping_add(attempt));
-            let mut names = hashes.map(|hash| format!("{short_stem}_{hash:08x}{suffix}"));
-            exported = names.find(|name| !self.exported_names.contains(name)).expect("a free name");
+        let name = format!("{short_stem}{suffix}");
+        if short_stem.len() == stem.len() && !self.exported_names.contains(&name) {
+            return name;
         }
-        let help = if help.is_empty() { raw.to_owned() } else { help };
-        let help = truncate(&help, MAX_HELP_BYTES).to_owned();
-        let buckets = self.bounds.get(key).filter(|_| kind == Kind::Histogram);
-        let buckets =
-            buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, conversion.unit));
-        MetricInfo { exported, help, kind, conversion, buckets }
+
+        // The name was truncated or is taken, so add a hash of the original name. The hashed name
+        // may be taken too, so increment the hash until the name is free.
+        let hashes = (0..).map(|attempt| fingerprint(raw_name).wrapping_add(attempt));
+        let mut candidates = hashes.map(|hash| format!("{short_stem}_{hash:08x}{suffix}"));
+        candidates.find(|name| !self.exported_names.contains(name)).expect("a free name")
     }
 }
 
@@ -408,7 +434,7 @@ pub(crate) fn overflow_labels() -> Labels {
 /// Converts `bounds` from the recorded unit, such as nanoseconds, to buckets in the exported unit,
 /// such as seconds. Negative bounds are left out, because no value can be below them. `+Inf` is
 /// left out, because every histogram gets that bucket anyway.
-fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
+fn exported_buckets(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     let is_kept = |bound: &&f64| !(**bound < 0.0 || **bound == f64::INFINITY);
     let to_exported_unit = |bound: &f64| {
         // Round to 15 significant digits. This removes the rounding error of scaling, which would
@@ -431,8 +457,8 @@ mod tests {
     #[test]
     fn a_name_that_equals_the_hashed_name_of_another_stays_distinct() {
         let mut table = Table::default();
-        let mut register = |raw: &str| {
-            let name = table.derive_info(Kind::Counter, raw, raw).exported;
+        let mut register = |raw_name: &str| {
+            let name = table.derive_info(Kind::Counter, raw_name, raw_name).exported_name;
             assert!(table.exported_names.insert(name.clone()), "{name} is already exported");
             name
         };

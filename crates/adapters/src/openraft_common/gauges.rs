@@ -15,11 +15,10 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 
-/// The lower bound of the *silence limit*, which is the time without a response after which a
-/// leader considers a peer down.
-const MIN_SILENCE_LIMIT: Duration = Duration::from_secs(1);
-/// The silence limit in heartbeat intervals, if that is longer than [`MIN_SILENCE_LIMIT`].
-const SILENT_HEARTBEATS: u32 = 5;
+/// The minimum time without a response after which a leader considers a peer down.
+const MIN_PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The number of heartbeat intervals without a response after which a leader considers a peer down.
+const PEER_TIMEOUT_HEARTBEATS: u32 = 5;
 
 /// A pre-vote is considered finished after this many election timeouts, because a node that still
 /// had no leader would have sent another pre-vote by then.
@@ -47,7 +46,7 @@ pub(crate) struct Status<Id> {
     pub roles: Roles<Id>,
     /// The sets of voters. There are two during a joint membership change, and a quorum then needs
     /// a majority of each set.
-    pub configs: Vec<BTreeSet<Id>>,
+    pub voter_sets: Vec<BTreeSet<Id>>,
     /// On a leader, the index of the last entry that each member has confirmed.
     pub replication: Option<BTreeMap<Id, Option<u64>>>,
 }
@@ -65,10 +64,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         identity: usize,
         read: R,
     ) -> impl Fn() -> bool + use<Id, K, R> {
-        let silence_limit = MIN_SILENCE_LIMIT.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
+        let peer_timeout = MIN_PEER_TIMEOUT.max(heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS));
         let counted_index = self.shared_counted_index(identity);
         let state = Arc::downgrade(self);
-        let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
+        let pre_vote_timeout = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
@@ -79,13 +78,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             };
             // During a pre-vote, openraft still reports the node as a follower with a leader.
             // Export the node as a candidate without a leader.
-            if status.state == NodeState::Follower && state.elections.is_pre_voting(pre_vote_limit)
+            if status.state == NodeState::Follower
+                && state.elections.is_pre_voting(pre_vote_timeout)
             {
                 status.state = NodeState::Candidate;
                 status.leader = None;
             }
             if !state.is_paused() {
-                state.publish(&status, silence_limit, &counted_index);
+                state.publish(&status, peer_timeout, &counted_index);
             }
             true
         }
@@ -103,7 +103,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Sets all gauges from `status`, and counts the newly committed entries. `counted_index` is
     /// the index up to which any probe has counted this node's commits.
-    fn publish(&self, status: &Status<Id>, silence_limit: Duration, counted_index: &AtomicU64) {
+    fn publish(&self, status: &Status<Id>, peer_timeout: Duration, counted_index: &AtomicU64) {
         let (log_entries, log_bytes) = self.append_history.lock().entries_and_bytes();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
@@ -121,29 +121,30 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.log_bytes.set(log_bytes as f64);
         let voters = status.roles.values().filter(|is_voter| **is_voter).count();
         metrics.cluster_size.set(voters as f64);
-        self.publish_members(status, silence_limit);
-        self.publish_followers(status, silence_limit);
+        self.publish_members(status, peer_timeout);
+        self.publish_followers(status, peer_timeout);
         self.members.publish_last_responses();
     }
 
     /// Sets the state of each member. `status` gives the state of this node and names the leader.
     /// The other states come from the membership. On a leader, a peer that does not respond gets
     /// `NodeState::None`.
-    fn publish_members(&self, status: &Status<Id>, silence_limit: Duration) {
+    fn publish_members(&self, status: &Status<Id>, peer_timeout: Duration) {
         let roles = &status.roles;
         // Register the series of new members.
         for id in roles.keys() {
-            self.members.with(&self.metrics, id, |_| ());
+            self.members.get_or_register(&self.metrics, id);
         }
         // Remove the nodes that have left. Keep all nodes while the membership is empty, because a
         // new node receives requests from its leader before it learns the membership.
         self.members.retain(|id| roles.is_empty() || *id == self.node || roles.contains_key(id));
         let is_leader = status.state == NodeState::Leader;
         for (id, member) in self.members.all() {
-            let is_silent = is_leader
+            let is_down = is_leader
                 && id != self.node
-                && !member.peer.get().is_some_and(|peer| is_responsive(peer, silence_limit));
-            member.publish(match roles.get(&id).filter(|_| !is_silent) {
+                && !member.peer.get().is_some_and(|peer| is_responsive(peer, peer_timeout));
+            member.publish(match roles.get(&id) {
+                _ if is_down => NodeState::None,
                 None => NodeState::None,
                 _ if id == self.node => status.state,
                 _ if Some(&id) == status.leader.as_ref() => NodeState::Leader,
@@ -154,7 +155,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
-    fn publish_followers(&self, status: &Status<Id>, silence_limit: Duration) {
+    fn publish_followers(&self, status: &Status<Id>, peer_timeout: Duration) {
         let roles = &status.roles;
         let members = self.members.all();
         let peers = members.iter().filter_map(|(id, member)| Some((id, member.peer.get()?)));
@@ -175,34 +176,35 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let leader = Leader {
             append_history: &self.append_history.lock(),
             last_index,
-            last_index_at_election: leadership.initial_last_index,
-            is_newly_elected: Duration::from_nanos(leadership.began.elapsed_ns()) < silence_limit,
+            last_index_at_election: leadership.last_index_at_election,
+            is_newly_elected: Duration::from_nanos(leadership.elected_at.elapsed_ns())
+                < peer_timeout,
             is_voter: is_voter(&self.node),
-            quorum_acked_index: quorum_index(&status.configs, replicated),
+            quorum_acked_index: quorum_index(&status.voter_sets, replicated),
         };
         let followers = current_followers.into_iter().map(|(id, peer)| Follower {
             peer,
             matched: matched(id),
             is_voter: is_voter(id),
-            is_responsive: is_responsive(peer, silence_limit),
+            is_responsive: is_responsive(peer, peer_timeout),
         });
         leader.publish(&self.metrics, followers);
     }
 }
 
-fn is_responsive(peer: &Peer, silence_limit: Duration) -> bool {
-    peer.silence.has_answered() && peer.silence.duration() <= silence_limit
+fn is_responsive(peer: &Peer, peer_timeout: Duration) -> bool {
+    peer.response_timer.has_responded() && peer.response_timer.duration() <= peer_timeout
 }
 
-/// Returns the highest index that is replicated to a majority of every set in `configs`.
-fn quorum_index<N>(configs: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
+/// Returns the highest index that is replicated to a majority of every set in `voter_sets`.
+fn quorum_index<N>(voter_sets: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
     let majority_index = |voters: &BTreeSet<N>| {
         let mut indexes: Vec<u64> = voters.iter().map(&matched).collect();
         indexes.sort_unstable_by(|a, b| b.cmp(a));
         // In descending order, a majority of the voters has reached the middle index.
         indexes.get(indexes.len() / 2).copied().unwrap_or(0)
     };
-    configs.iter().map(majority_index).min().unwrap_or(0)
+    voter_sets.iter().map(majority_index).min().unwrap_or(0)
 }
 
 #[cfg(test)]
