@@ -1,5 +1,5 @@
 //! Metrics for an event store and its control plane. The metric names match those of the AllSource
-//! event store, in which a *core node* stores events, and a *projection* builds a view from them.
+//! event store, in which a core node stores events, and a projection builds a view from them.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -24,7 +24,7 @@
 //!
 //! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
 
-use super::{events_in_5m, quantile_query};
+use super::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{
@@ -46,10 +46,6 @@ labels! {
 /// The display names of the values of `control_plane_core_health_status`.
 const HEALTH_STATES: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
 
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
@@ -70,7 +66,7 @@ bundle! {
                        quantile_query("0.95", "allsource_ingestion_duration_seconds", "5m"),
                        Bound::Above(0.1),
                    )
-                   .hold(seconds(300))
+                   .hold(Duration::from_secs(300))
                    .component("storage")
                    .summary("Ingestion is slow")
                    .description("The 95th percentile of ingestion latency has been high for 5 \
@@ -109,7 +105,7 @@ bundle! {
         pub storage_size: Gauge = "storage_size_bytes", unit(Unit::Bytes)
             => asks("How much is stored, and is storage near its capacity?"), titled("Storage"), headline(),
                alert(Alert::when_beyond("StorageNearCapacity", "allsource_storage_size_bytes", Bound::Above(10e9))
-                   .hold(seconds(60))
+                   .hold(Duration::from_secs(60))
                    .component("storage")
                    .summary("Storage is near its capacity")
                    .description("{{ $value | humanize1024 }}B are stored.")
@@ -138,7 +134,7 @@ bundle! {
             => asks("Which projection is failing?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "ProjectionErrors",
-                       format!("round({})", events_in_5m("allsource_projection_errors_total")),
+                       format!("round({})", increase_5m_query("allsource_projection_errors_total")),
                        Bound::Above(0.0),
                    )
                    .component("projections")
@@ -255,7 +251,7 @@ bundle! {
         pub websocket_errors: Counter = "websocket_errors_total"
             => asks("Do WebSocket connections fail?"), titled("WebSocket errors"),
                alert(Alert::when_beyond("WebsocketErrors", "rate(allsource_websocket_errors_total[5m])", Bound::Above(0.1))
-                   .hold(seconds(60))
+                   .hold(Duration::from_secs(60))
                    .component("network")
                    .summary("WebSocket connections are failing")
                    .description("{{ $value | humanize }} errors per second over the last 5 minutes.")
@@ -272,7 +268,7 @@ bundle! {
                         / sum without (method, endpoint, status) (rate(allsource_http_requests_total[5m]))",
                        Bound::Above(0.05),
                    )
-                   .hold(seconds(60))
+                   .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)
                    .component("network")
                    .summary("HTTP requests are failing")
@@ -313,7 +309,7 @@ bundle! {
         pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"])
             => asks("Which core node is down?"), titled("Core nodes"), headline(), states(HEALTH_STATES),
                alert(Alert::when_beyond("CoreNodeUnhealthy", "allsource_control_plane_core_health_status", Bound::Below(1.0))
-                   .hold(seconds(30))
+                   .hold(Duration::from_secs(30))
                    .severity(Severity::Critical)
                    .component("host")
                    .summary("Core node {{ $labels.node_id }} is not healthy")

@@ -1,5 +1,5 @@
-//! Metrics that `tacho fleet` records about the processes that it scrapes (its *targets*), and
-//! about the other members of each target's consensus group (the target's *peers*).
+//! Metrics that `tacho fleet` records about its scrape targets, and about each target's peers in a
+//! consensus group.
 //!
 //! ```
 //! use tachometer::Registry;

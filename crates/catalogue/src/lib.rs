@@ -58,6 +58,6 @@ fn quantile_query(quantile: &str, histogram: &str, window: &str) -> String {
 /// Returns PromQL for a counter's increase over 5 minutes, counting from zero if the series is
 /// younger than that. A series of rare events starts with its first event, which `increase` alone
 /// would miss.
-fn events_in_5m(counter: &str) -> String {
+fn increase_5m_query(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }

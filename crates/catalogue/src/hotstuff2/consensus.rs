@@ -1,7 +1,7 @@
 //! Consensus metrics: blocks, views, votes and safety violations.
 
 use super::labels::{SafetyViolation, ViewChange, VotePhase};
-use crate::{events_in_5m, quantile_query};
+use crate::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
@@ -94,7 +94,7 @@ bundle! {
                        "HotStuffLivenessTimeouts",
                        // Drop `replica`, because the replica that timed out is not necessarily at
                        // fault.
-                       format!("max without (replica) (round({}))", events_in_5m("hotstuff_liveness_timeouts_total")),
+                       format!("max without (replica) (round({}))", increase_5m_query("hotstuff_liveness_timeouts_total")),
                        Bound::Above(10.0),
                    )
                    .severity(Severity::Critical)
@@ -123,7 +123,7 @@ bundle! {
                headline(), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffSafetyViolation",
-                       format!("round({})", events_in_5m("hotstuff_safety_violations_total")),
+                       format!("round({})", increase_5m_query("hotstuff_safety_violations_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(900))
@@ -139,7 +139,7 @@ bundle! {
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",
                        // Dividing by the 300 seconds in 5 minutes gives events per second.
-                       format!("sum without (kind) ({}) / 300", events_in_5m("hotstuff_byzantine_behaviors_total")),
+                       format!("sum without (kind) ({}) / 300", increase_5m_query("hotstuff_byzantine_behaviors_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(300))

@@ -1,7 +1,7 @@
 //! The labels of the HotStuff-2 bundles that have a fixed set of values.
 //!
-//! In HotStuff-2, a *view* is one leader's turn, and a *certificate* is a quorum of votes. A
-//! replica *locks* a certificate, after which it must not vote for a conflicting block.
+//! In HotStuff-2, a view is one leader's turn, and a certificate is a quorum of votes. A
+//! replica locks a certificate, after which it must not vote for a conflicting block.
 
 use tachometer_engine::labels;
 

@@ -44,7 +44,7 @@ pub use storage::StorageMetrics;
 
 use tachometer_engine::Unregister as _;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::{Counter, Error, Histogram, LabelEnum, MetricBuilder, Registry};
+use tachometer_engine::{Counter, Error, Family, Histogram, LabelEnum, MetricBuilder, Registry};
 
 /// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]
@@ -127,16 +127,13 @@ impl HotStuffMetrics {
     ///
     /// The peer's series exist for as long as the handles do, so store the handles with the peer's
     /// state. After the last handle is dropped, the series are removed within two metrics
-    /// snapshots, and push targets are told of the removal. New handles then start from zero.
+    /// snapshots, and the removal reaches push targets. New handles then start from zero.
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         let network = &self.network;
-        let counters_by_kind = |family: &tachometer_engine::Family<Counter, 2>| {
-            Message::VALUES.iter().map(|kind| family.member([kind, peer])).collect()
-        };
         PeerMetrics {
-            messages_sent: counters_by_kind(&network.messages_sent),
-            messages_received: counters_by_kind(&network.messages_received),
+            messages_sent: counters_by::<Message>(&network.messages_sent, peer),
+            messages_received: counters_by::<Message>(&network.messages_received, peer),
             bytes_sent: network.bytes_sent.member([peer]),
             bytes_received: network.bytes_received.member([peer]),
             latency: network.peer_latency.member([peer]),
@@ -160,16 +157,17 @@ impl HotStuffMetrics {
     /// [`peer`](HotStuffMetrics::peer).
     #[inline]
     pub fn validator(&self, validator: &str) -> ValidatorMetrics {
-        let votes = &self.consensus.votes_received;
-        let behaviors = &self.consensus.byzantine_behaviors;
+        let consensus = &self.consensus;
         ValidatorMetrics {
-            votes: VotePhase::VALUES.iter().map(|phase| votes.member([phase, validator])).collect(),
-            behaviors: ByzantineBehavior::VALUES
-                .iter()
-                .map(|kind| behaviors.member([kind, validator]))
-                .collect(),
+            votes: counters_by::<VotePhase>(&consensus.votes_received, validator),
+            behaviors: counters_by::<ByzantineBehavior>(&consensus.byzantine_behaviors, validator),
         }
     }
+}
+
+/// Returns a counter for each value of `L`, which is the first label. `node` is the second label.
+fn counters_by<L: LabelEnum>(family: &Family<Counter, 2>, node: &str) -> Box<[Counter]> {
+    L::VALUES.iter().map(|value| family.member([value, node])).collect()
 }
 
 /// The handles for one peer. Created by [`HotStuffMetrics::peer`].

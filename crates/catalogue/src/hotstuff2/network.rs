@@ -14,15 +14,15 @@ use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bun
 ///   samples are at most a second or two apart.
 /// - It sent nothing for 30 s, while this replica was sending. If this replica sent nothing either,
 ///   then the replica itself has stopped.
-fn silent_peers() -> String {
+fn silent_peers_query() -> String {
     let received = |window: &str| {
         format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")
     };
-    let (recent, long) = (received("4s"), received("30s"));
+    let (received_4s, received_30s) = (received("4s"), received("30s"));
     format!(
-        "({recent} == 0 and sum without (kind) (hotstuff_messages_received_total) > 0 \
-         and ignoring (peer) quantile without (peer) (0.5, {recent}) > 10) \
-         or ({long} == 0 and sum without (kind) (hotstuff_messages_received_total offset 30s) \
+        "({received_4s} == 0 and sum without (kind) (hotstuff_messages_received_total) > 0 \
+         and ignoring (peer) quantile without (peer) (0.5, {received_4s}) > 10) \
+         or ({received_30s} == 0 and sum without (kind) (hotstuff_messages_received_total offset 30s) \
          unless ignoring (peer) sum without (kind, peer) (increase(hotstuff_messages_sent_total[30s])) == 0)"
     )
 }
@@ -40,7 +40,7 @@ bundle! {
         pub messages_received: Family<Counter, 2> = "messages_received_total", keys(["kind", "peer"])
             => asks("Which messages are received, and which peers are silent?"), titled("Messages received"), headline(),
                plots("sum without (kind) (rate(hotstuff_messages_received_total[$window]))", "{{peer}}"),
-               alert(Alert::when("HotStuffPeerSilent", silent_peers())
+               alert(Alert::when("HotStuffPeerSilent", silent_peers_query())
                    .hold(Duration::from_secs(2))
                    .severity(Severity::Critical)
                    .component("network")

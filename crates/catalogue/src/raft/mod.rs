@@ -28,7 +28,7 @@
 //! progress, and an alert for a stuck node.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
-//! groups, and combines all other groups into one *remainder*. `Worst` first selects the groups
+//! groups, and combines all other groups into one remainder. `Worst` first selects the groups
 //! that have an alert, and then the groups with the slowest commits.
 //!
 //! Latencies are recorded in nanoseconds and exported in seconds.

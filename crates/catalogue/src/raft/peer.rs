@@ -65,7 +65,7 @@ impl RaftMetrics {
     ///
     /// The peer's series exist for as long as the handles do, so store the handles with the peer's
     /// state. After the last handle is dropped, the series are removed within two metrics
-    /// snapshots, and push targets are told of the removal. New handles then start from zero.
+    /// snapshots, and the removal reaches push targets. New handles then start from zero.
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         use std::array::from_fn;
