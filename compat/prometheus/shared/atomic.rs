@@ -13,7 +13,7 @@ pub trait Number:
     fn into_f64(self) -> f64;
 }
 
-macro_rules! number {
+macro_rules! impl_number {
     ($($type:ty),*) => {$(
         impl Number for $type {
             #[inline]
@@ -28,7 +28,7 @@ macro_rules! number {
         }
     )*};
 }
-number!(i64, u64, f64);
+impl_number!(i64, u64, f64);
 
 /// A number that threads share.
 pub trait Atomic: Send + Sync + 'static {
@@ -46,7 +46,7 @@ pub trait Atomic: Send + Sync + 'static {
     fn dec_by(&self, delta: Self::T);
 }
 
-macro_rules! integer {
+macro_rules! atomic_integer {
     ($name:ident, $type:ty) => {
         #[doc = concat!("A shared `", stringify!($type), "`.")]
         #[derive(Debug)]
@@ -81,8 +81,8 @@ macro_rules! integer {
         }
     };
 }
-integer!(AtomicI64, i64);
-integer!(AtomicU64, u64);
+atomic_integer!(AtomicI64, i64);
+atomic_integer!(AtomicU64, u64);
 
 impl AtomicU64 {
     /// Adds `delta` with the given memory ordering.

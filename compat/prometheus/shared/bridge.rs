@@ -1,11 +1,10 @@
 //! Includes a [`Registry`] of this crate in the snapshots of tachometer's engine.
 //!
-//! The `tachometer::Registry` whose snapshots include it is called the *target*. Nothing is
-//! exported or allocated until an engine runs on the target. The metrics of this crate then become
-//! ordinary series of the target. Each custom collector (any other implementation of `Collector`)
-//! is called separately before each snapshot.
+//! Nothing is exported or allocated until an engine runs on the target `tachometer::Registry`. The
+//! metrics of this crate then become ordinary series of the target. Each custom collector (any
+//! other implementation of `Collector`) is called separately before each snapshot.
 
-use super::registry::{Registered, Target};
+use super::registry::{RegisteredCollector, Target};
 use crate::Registry;
 use crate::proto::{Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -47,7 +46,8 @@ impl Registry {
         // The target owns the bridge, and keeps one bridge per included registry.
         let bridge = attached(target, &self.address().to_string(), new_bridge);
         bridge.add_target_once.call_once(|| {
-            let (bridge, registry) = (Arc::downgrade(&bridge), target.downgrade());
+            let bridge = Arc::downgrade(&bridge);
+            let registry = target.downgrade();
             when_running(target, move || {
                 if let Some(bridge) = bridge.upgrade() {
                     bridge.source.add_target(Target { id: bridge.id(), registry });
@@ -75,15 +75,15 @@ impl Decoration {
 /// Keeps a collector's series in the snapshots of one target until this value is dropped.
 pub(super) enum Export {
     /// One of this crate's metrics, which the engine reads directly.
-    Included(#[allow(dead_code, reason = "it is held for its destructor")] Inclusion),
+    Native(#[allow(dead_code, reason = "it is held for its destructor")] Inclusion),
     /// A custom collector, which a callback reads before each snapshot. The callback passes the
     /// values to the target through the publisher.
-    Collected(tachometer_engine::Collector, Arc<Publisher>),
+    Custom(tachometer_engine::Collector, Arc<Publisher>),
 }
 
 impl Drop for Export {
     fn drop(&mut self) {
-        if let Export::Collected(callback, publisher) = self {
+        if let Export::Custom(callback, publisher) = self {
             callback.unregister();
             // End the series explicitly. Dropping this reference is not enough, because a callback
             // that is blocked still holds the publisher.
@@ -94,7 +94,7 @@ impl Drop for Export {
 
 impl Export {
     pub(super) fn new(
-        registered: &Registered,
+        registered: &RegisteredCollector,
         decoration: &Decoration,
         target: &tachometer_engine::Registry,
     ) -> Export {
@@ -109,12 +109,13 @@ impl Export {
                 constant: constant.chain(decoration.labels.iter().cloned()).collect(),
                 keys: desc.variable_labels.clone(),
             };
-            return Export::Included(Inclusion::new(target, native.metric.clone(), description));
+            return Export::Native(Inclusion::new(target, native.metric.clone(), description));
         }
         let name =
             registered.names.first().map_or("a collector without descriptors", String::as_str);
         let name = decoration.prefixed_name(name);
-        let (collector, decoration) = (registered.collector.clone(), decoration.clone());
+        let collector = registered.collector.clone();
+        let decoration = decoration.clone();
         let shared_publisher = Arc::new(Publisher::new(target));
         let publisher = shared_publisher.clone();
         let callback = add_named_collector(target, &name, move || {
@@ -125,30 +126,25 @@ impl Export {
                 // Propagate the panic so that the engine counts it.
                 resume_unwind(panic)
             });
-            let families = families.into_iter();
-            publisher.publish(&Vec::from_iter(families.map(|family| convert(family, &decoration))));
+            let families = families.into_iter().map(|family| collected_family(family, &decoration));
+            publisher.publish(&families.collect::<Vec<_>>());
         });
-        Export::Collected(callback, shared_publisher)
+        Export::Custom(callback, shared_publisher)
     }
 }
 
 /// Converts a custom collector's family to the engine's type, and applies `decoration`.
-fn convert(mut family: MetricFamily, decoration: &Decoration) -> CollectedFamily {
+fn collected_family(mut family: MetricFamily, decoration: &Decoration) -> CollectedFamily {
     let metric_type = family.get_field_type();
     let series = family.mut_metric().iter_mut().map(|metric| {
         let labels = metric.mut_label().iter_mut();
         let labels = labels.map(|label| (label.take_name(), label.take_value()));
-        (
-            labels.chain(decoration.labels.iter().cloned()).collect(),
-            collected_value(metric, metric_type),
-        )
+        let labels = labels.chain(decoration.labels.iter().cloned()).collect();
+        (labels, collected_value(metric, metric_type))
     });
     let series = series.collect();
-    CollectedFamily {
-        name: decoration.prefixed_name(family.name()),
-        help: family.take_help(),
-        series,
-    }
+    let name = decoration.prefixed_name(family.name());
+    CollectedFamily { name, help: family.take_help(), series }
 }
 
 fn collected_value(metric: &Metric, metric_type: MetricType) -> CollectedValue {

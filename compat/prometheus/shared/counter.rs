@@ -30,7 +30,7 @@ pub type CounterVec = GenericCounterVec<AtomicF64>;
 /// [`IntCounter`]s by label values.
 pub type IntCounterVec = GenericCounterVec<AtomicU64>;
 
-super::vec::scalar_metric!(GenericCounter, CounterVecBuilder, COUNTER);
+super::scalar::scalar_metric!(GenericCounter, CounterVecBuilder, COUNTER);
 
 impl<P: Atomic> GenericCounter<P> {
     /// Returns the engine's series type for `P`, or `None` if the engine does not support `P`.
@@ -47,8 +47,7 @@ impl<P: Atomic> GenericCounter<P> {
     #[inline]
     pub fn inc_by(&self, v: P::T) {
         debug_assert!(v >= P::T::from_i64(0), "a counter cannot decrease");
-        // The first cast succeeds for a `u64`, and the second for an `f64`.
-        match (self.custom(), cast(v), cast(v)) {
+        match (self.custom(), cast::<u64>(v), cast::<f64>(v)) {
             (Some(custom), ..) => custom.inc_by(v),
             (None, Some(n), _) => self.series.add(n),
             (None, _, Some(value)) => self.series.add_float(value),

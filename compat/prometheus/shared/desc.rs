@@ -46,29 +46,28 @@ impl Desc {
         if !is_valid_name(&fq_name, b"_:") {
             return Err(Error::Msg(format!("'{fq_name}' is not a valid metric name")));
         }
-        let constant: BTreeMap<_, _> = const_labels.into_iter().collect();
-        if let Some(name) =
-            constant.keys().chain(&variable_labels).find(|name| !is_valid_name(name, b"_"))
-        {
+        let const_labels: BTreeMap<_, _> = const_labels.into_iter().collect();
+        let mut label_names = const_labels.keys().chain(&variable_labels);
+        if let Some(name) = label_names.find(|name| !is_valid_name(name, b"_")) {
             return Err(Error::Msg(format!("'{name}' is not a valid label name")));
         }
         let mut variable_names = BTreeSet::new();
         if let Some(name) = variable_labels.iter().find(|name| !variable_names.insert(*name)) {
             return Err(Error::Msg(format!("{fq_name:?} has the label {name:?} twice")));
         }
-        let id = hash((&fq_name, Vec::from_iter(constant.values())));
-        let dim_hash = hash((&help, Vec::from_iter(constant.keys()), variable_names));
-        let const_label_pairs =
-            constant.into_iter().map(|(name, value)| LabelPair::from_parts(name, value)).collect();
+        let id = hash((&fq_name, Vec::from_iter(const_labels.values())));
+        let dim_hash = hash((&help, Vec::from_iter(const_labels.keys()), variable_names));
+        let const_label_pairs = const_labels
+            .into_iter()
+            .map(|(name, value)| LabelPair::from_parts(name, value))
+            .collect();
         Ok(Desc { fq_name, help, const_label_pairs, variable_labels, id, dim_hash })
     }
 
     /// Returns an error unless `got` is the number of variable labels.
     pub(crate) fn check_label_count(&self, got: usize) -> Result<()> {
-        match self.variable_labels.len() {
-            expect if expect == got => Ok(()),
-            expect => Err(Error::InconsistentCardinality { expect, got }),
-        }
+        let expect = self.variable_labels.len();
+        if got == expect { Ok(()) } else { Err(Error::InconsistentCardinality { expect, got }) }
     }
 }
 

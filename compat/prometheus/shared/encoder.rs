@@ -74,9 +74,11 @@ impl TextEncoder {
 
     /// Like [`Encoder::encode`], but appends to a string.
     pub fn encode_utf8(&self, metric_families: &[MetricFamily], buf: &mut String) -> Result<()> {
-        metric_families
-            .iter()
-            .try_for_each(|family| check_family(family).map(|()| render(family, buf)))
+        for family in metric_families {
+            check_family(family)?;
+            write_family(family, buf);
+        }
+        Ok(())
     }
 
     /// Like [`Encoder::encode`], but returns a string.
@@ -103,7 +105,7 @@ impl Encoder for TextEncoder {
 }
 
 /// Appends `family` to `out` in the text format.
-fn render(family: &MetricFamily, out: &mut String) {
+fn write_family(family: &MetricFamily, out: &mut String) {
     let (name, metric_type) = (family.name(), family.get_field_type());
     if !family.help().is_empty() {
         out.extend(["# HELP ", name, " "]);
@@ -112,7 +114,7 @@ fn render(family: &MetricFamily, out: &mut String) {
     }
     out.extend(["# TYPE ", name, " ", &format!("{metric_type:?}").to_lowercase(), "\n"]);
     for metric in family.get_metric() {
-        let mut line = |suffix, extra_label: Option<(&str, &str)>, value| {
+        let mut write_line = |suffix, extra_label: Option<(&str, &str)>, value| {
             out.extend([name, suffix]);
             write_sample(metric, extra_label, value, out);
         };
@@ -121,28 +123,32 @@ fn render(family: &MetricFamily, out: &mut String) {
                 let histogram = metric.get_histogram();
                 for bucket in histogram.get_bucket() {
                     let bound = bucket.upper_bound().to_string();
-                    line("_bucket", Some(("le", &bound)), bucket.cumulative_count() as f64);
+                    write_line("_bucket", Some(("le", &bound)), bucket.cumulative_count() as f64);
                 }
                 if histogram.get_bucket().iter().all(|bucket| bucket.upper_bound() != f64::INFINITY)
                 {
-                    line("_bucket", Some(("le", "+Inf")), histogram.sample_count() as f64);
+                    write_line("_bucket", Some(("le", "+Inf")), histogram.sample_count() as f64);
                 }
                 (histogram.sample_sum(), histogram.sample_count())
             }
             MetricType::SUMMARY => {
                 let summary = metric.get_summary();
                 for entry in summary.get_quantile() {
-                    line("", Some(("quantile", &entry.quantile().to_string())), entry.value());
+                    write_line(
+                        "",
+                        Some(("quantile", &entry.quantile().to_string())),
+                        entry.value(),
+                    );
                 }
                 (summary.sample_sum(), summary.sample_count())
             }
             _ => {
-                line("", None, metric.scalar_value(metric_type));
+                write_line("", None, metric.scalar_value(metric_type));
                 continue;
             }
         };
-        line("_sum", None, sum);
-        line("_count", None, count as f64);
+        write_line("_sum", None, sum);
+        write_line("_count", None, count as f64);
     }
 }
 

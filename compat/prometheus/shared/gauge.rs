@@ -32,17 +32,14 @@ pub type GaugeVec = GenericGaugeVec<AtomicF64>;
 /// [`IntGauge`]s by label values.
 pub type IntGaugeVec = GenericGaugeVec<AtomicI64>;
 
-super::vec::scalar_metric!(GenericGauge, GaugeVecBuilder, GAUGE);
+super::scalar::scalar_metric!(GenericGauge, GaugeVecBuilder, GAUGE);
 
 /// The bits of an `f64`, an `i64` or a `u64`.
 #[inline(always)]
 fn raw_bits(value: impl Number) -> u64 {
-    let signed = || cast(value).map(i64::cast_unsigned);
-    cast(value)
-        .map(f64::to_bits)
-        .or_else(signed)
-        .or(cast(value))
-        .expect("the value is an f64, i64 or u64")
+    let float = cast::<f64>(value).map(f64::to_bits);
+    let signed = cast::<i64>(value).map(i64::cast_unsigned);
+    float.or(signed).or(cast::<u64>(value)).expect("the value is an f64, i64 or u64")
 }
 
 impl<P: Atomic> GenericGauge<P> {
@@ -82,8 +79,7 @@ impl<P: Atomic> GenericGauge<P> {
     /// Adds `v`, which may be negative.
     #[inline]
     pub fn add(&self, v: P::T) {
-        // The cast succeeds only for an `f64`.
-        match (self.custom(), cast(v)) {
+        match (self.custom(), cast::<f64>(v)) {
             (Some(custom), _) => custom.inc_by(v),
             (None, Some(value)) => self.series.add_to_gauge(value),
             (None, None) => self.series.add_to_integer_gauge(raw_bits(v)),

@@ -22,6 +22,7 @@ pub mod proto;
 #[cfg(feature = "push")]
 mod push;
 mod registry;
+mod scalar;
 #[doc(hidden)]
 pub mod timer;
 mod vec;

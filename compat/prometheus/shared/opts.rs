@@ -86,8 +86,11 @@ impl Opts {
     /// Joins the namespace, subsystem and name with `_`, leaving out empty parts. Without a name,
     /// the result is empty.
     pub fn fq_name(&self) -> String {
+        if self.name.is_empty() {
+            return String::new();
+        }
         let parts = [&self.namespace, &self.subsystem, &self.name].map(String::as_str);
-        let parts = parts.into_iter().filter(|part| !part.is_empty() && !self.name.is_empty());
+        let parts = parts.into_iter().filter(|part| !part.is_empty());
         Vec::from_iter(parts).join("_")
     }
 

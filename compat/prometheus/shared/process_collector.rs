@@ -57,23 +57,23 @@ impl ProcessCollector {
         let setting = |name| unsafe { libc::sysconf(name) }.max(1) as u64;
         let ticks_per_second = setting(libc::_SC_CLK_TCK);
         let page_size = setting(libc::_SC_PAGESIZE);
-        // The fields are 14 `utime`, 15 `stime`, 20 `num_threads`, 22 `starttime`, 23 `vsize` and
-        // 24 `rss`.
-        let cpu = field(14)
-            .zip(field(15))
-            .map(|(user, system)| (user + system) as f64 / ticks_per_second as f64);
-        let started = number_after("/proc/stat", "btime").zip(field(22));
+
+        let cpu_ticks = field(14).zip(field(15)).map(|(user, system)| user + system);
+        let threads = field(20);
+        let start_time = number_after("/proc/stat", "btime")
+            .zip(field(22))
+            .map(|(boot_time, ticks_since_boot)| boot_time + ticks_since_boot / ticks_per_second);
+        let virtual_bytes = field(23);
+        let resident_bytes = field(24).map(|pages| pages * page_size);
         let to_float = |value: Option<u64>| value.map(|value| value as f64);
         [
-            cpu,
+            cpu_ticks.map(|ticks| ticks as f64 / ticks_per_second as f64),
             fs::read_dir(path("fd")).ok().map(|entries| entries.count() as f64),
             to_float(number_after(&path("limits"), "Max open files")),
-            to_float(field(23)),
-            to_float(field(24).map(|pages| pages * page_size)),
-            to_float(
-                started.map(|(boot, ticks_since_boot)| boot + ticks_since_boot / ticks_per_second),
-            ),
-            to_float(field(20)),
+            to_float(virtual_bytes),
+            to_float(resident_bytes),
+            to_float(start_time),
+            to_float(threads),
         ]
     }
 }

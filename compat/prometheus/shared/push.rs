@@ -59,7 +59,9 @@ macro_rules! push_functions {
             basic_auth: Option<BasicAuthentication>,
         ) -> Result<()> {
             let registry = Registry::new();
-            collectors.into_iter().try_for_each(|collector| registry.register(collector))?;
+            for collector in collectors {
+                registry.register(collector)?;
+            }
             $metrics(job, grouping, url, registry.gather(), basic_auth)
         }
     };
@@ -94,23 +96,23 @@ fn send(
         }
     }
     let mut body = Vec::new();
-    let families = families.iter().filter(|family| !family.get_metric().is_empty());
-    for family in families {
+    for family in families.iter().filter(|family| !family.get_metric().is_empty()) {
         ProtobufEncoder.encode(std::slice::from_ref(family), &mut body)?;
     }
 
-    let failed = |reason: &dyn std::fmt::Display| Error::Msg(format!("the push failed: {reason}"));
+    let push_error =
+        |reason: &dyn std::fmt::Display| Error::Msg(format!("the push failed: {reason}"));
     let mut settings = Settings::default();
     if let Some(BasicAuthentication { username, password }) = credentials {
         settings.authorize(Scheme::Basic(username), Credential::text(password));
     }
-    let url = Url::parse(&url).map_err(|error| failed(&error))?;
+    let url = Url::parse(&url).map_err(|error| push_error(&error))?;
     let client =
-        Client::new(&url, &settings, Options::default()).map_err(|error| failed(&error))?;
+        Client::new(&url, &settings, Options::default()).map_err(|error| push_error(&error))?;
     let response = client.send(method, "", &[("content-type", PROTOBUF_FORMAT)], &body, TIMEOUT);
-    match response.map_err(|error| failed(&error))?.status() {
+    match response.map_err(|error| push_error(&error))?.status() {
         200..=299 => Ok(()),
-        status => Err(failed(&format_args!("the server responded with {status}"))),
+        status => Err(push_error(&format_args!("the server responded with {status}"))),
     }
 }
 
@@ -141,8 +143,10 @@ fn hostname() -> Option<String> {
     let mut name = [0u8; 256];
     // SAFETY: the buffer has the given length.
     let status = unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
-    let name = std::ffi::CStr::from_bytes_until_nul(&name).ok().filter(|_| status == 0)?;
-    Some(name.to_string_lossy().into_owned())
+    if status != 0 {
+        return None;
+    }
+    Some(std::ffi::CStr::from_bytes_until_nul(&name).ok()?.to_string_lossy().into_owned())
 }
 
 #[cfg(not(unix))]

@@ -1,7 +1,7 @@
 //! Registries, which hold collectors and gather their metrics.
 //!
-//! A registry can also be included in the snapshots of a `tachometer::Registry`, which is called a
-//! *target*; see [`Registry::include_in`].
+//! A registry can also be included in the snapshots of a target `tachometer::Registry`; see
+//! [`Registry::include_in`].
 
 use super::bridge::{Decoration, Export};
 use super::metric::Native;
@@ -30,7 +30,7 @@ struct Inner {
 #[derive(Default)]
 struct Tables {
     /// The collectors, keyed by the sorted IDs of their descriptors.
-    collectors: BTreeMap<Vec<u64>, Registered>,
+    collectors: BTreeMap<Vec<u64>, RegisteredCollector>,
     /// The IDs of all registered descriptors.
     ids: HashSet<u64>,
     /// The [`Desc::dim_hash`] of each name that was ever registered.
@@ -38,7 +38,7 @@ struct Tables {
     /// The tachometer registries that include this one and on which an engine has started.
     targets: Vec<Target>,
     /// The metric names whose collectors are excluded from snapshots.
-    excluded: HashSet<String>,
+    excluded_names: HashSet<String>,
 }
 
 /// The locked tables of a registry.
@@ -71,7 +71,7 @@ pub(super) struct Target {
 }
 
 /// A collector in a registry.
-pub(super) struct Registered {
+pub(super) struct RegisteredCollector {
     pub(super) collector: Arc<dyn Collector>,
     /// The metric in the engine's storage, if the collector is one of this crate's metrics or
     /// vectors. `None` for any other (custom) collector.
@@ -82,11 +82,16 @@ pub(super) struct Registered {
     exports: Vec<(usize, Export)>,
 }
 
-impl Registered {
+impl RegisteredCollector {
     /// Adds the collector's series to the snapshots of `target`, unless one of its metric names is
     /// excluded or the target has been dropped.
-    fn export_to(&mut self, target: &Target, decoration: &Decoration, excluded: &HashSet<String>) {
-        if !self.names.iter().any(|name| excluded.contains(name))
+    fn export_to(
+        &mut self,
+        target: &Target,
+        decoration: &Decoration,
+        excluded_names: &HashSet<String>,
+    ) {
+        if !self.names.iter().any(|name| excluded_names.contains(name))
             && let Some(registry) = target.registry.upgrade()
         {
             self.exports.push((target.id, Export::new(self, decoration, &registry)));
@@ -119,10 +124,8 @@ impl Registry {
         }
         let mut labels: Vec<_> = labels.into_iter().flatten().collect();
         labels.sort();
-        Ok(Registry(Arc::new(Inner {
-            decoration: Decoration { prefix, labels },
-            tables: Mutex::default(),
-        })))
+        let decoration = Decoration { prefix, labels };
+        Ok(Registry(Arc::new(Inner { decoration, tables: Mutex::default() })))
     }
 
     fn lock_tables(&self) -> TablesGuard<'_> {
@@ -141,7 +144,9 @@ impl Registry {
         let descs = collector.desc();
         let native = collector.tachometer_series();
         let tables = &mut *self.lock_tables();
-        let (mut new_ids, mut dim_hashes) = (HashSet::new(), HashMap::new());
+
+        let mut new_ids = HashSet::new();
+        let mut dim_hashes = HashMap::new();
         for Desc { fq_name, id, dim_hash, .. } in descs.iter().copied() {
             if tables.ids.contains(id) {
                 return Err(Error::AlreadyReg);
@@ -157,15 +162,20 @@ impl Registry {
                 return Err(Error::Msg(format!("the collector describes {fq_name:?} twice")));
             }
         }
+
         let Entry::Vacant(vacant) = tables.collectors.entry(sorted_ids(&descs)) else {
             return Err(Error::AlreadyReg);
         };
         let names = descs.iter().map(|desc| desc.fq_name.clone()).collect();
-        let registered =
-            Registered { collector: collector.clone(), native, names, exports: Vec::new() };
+        let registered = RegisteredCollector {
+            collector: collector.clone(),
+            native,
+            names,
+            exports: Vec::new(),
+        };
         let registered = vacant.insert(registered);
         for target in &tables.targets {
-            registered.export_to(target, &self.0.decoration, &tables.excluded);
+            registered.export_to(target, &self.0.decoration, &tables.excluded_names);
         }
         tables.ids.extend(new_ids);
         tables.dim_hashes.extend(dim_hashes);
@@ -202,7 +212,7 @@ impl Registry {
     /// `name` does not include the registry's prefix. The original crate does not have this method.
     pub fn exclude_from_snapshots(&self, name: &str) {
         let mut tables = self.lock_tables();
-        tables.excluded.insert(name.to_owned());
+        tables.excluded_names.insert(name.to_owned());
         for registered in tables.collectors.values_mut() {
             if registered.names.iter().any(|described| described == name) {
                 registered.exports.clear();
@@ -213,7 +223,7 @@ impl Registry {
     pub(super) fn add_target(&self, target: Target) {
         let tables = &mut *self.lock_tables();
         for registered in tables.collectors.values_mut() {
-            registered.export_to(&target, &self.0.decoration, &tables.excluded);
+            registered.export_to(&target, &self.0.decoration, &tables.excluded_names);
         }
         tables.targets.push(target);
     }
@@ -242,12 +252,10 @@ impl Registry {
             custom.iter().flat_map(|collector| collector.collect()).collect();
 
         let totals = Totals::of_all();
-        let native = self
-            .lock_tables()
-            .collectors
-            .values()
-            .filter_map(|entry| entry.native.clone())
-            .collect::<Vec<_>>();
+        let tables = self.lock_tables();
+        let native: Vec<_> =
+            tables.collectors.values().filter_map(|entry| entry.native.clone()).collect();
+        drop(tables);
         collected.extend(native.iter().map(|native| native.read(native.metric.series(), &totals)));
 
         let mut families = BTreeMap::new();
@@ -275,10 +283,9 @@ impl Registry {
         });
         family.set_name(self.0.decoration.prefixed_name(family.name()));
         for metric in family.mut_metric().iter_mut() {
-            let labels = self.0.decoration.labels.iter();
-            metric
-                .mut_label()
-                .extend(labels.map(|(k, v)| LabelPair::from_parts(k.clone(), v.clone())));
+            let labels = self.0.decoration.labels.iter().cloned();
+            let labels = labels.map(|(name, value)| LabelPair::from_parts(name, value));
+            metric.mut_label().extend(labels);
         }
         family
     }

@@ -27,14 +27,14 @@ impl<L> LocalMap<L> {
     }
 
     #[inline]
-    pub(super) fn get_or_insert(&mut self, values: &[&str], make: impl FnOnce() -> L) -> &mut L {
+    pub(super) fn get_or_insert(&mut self, values: &[&str], create: impl FnOnce() -> L) -> &mut L {
         let LocalMap { table, hasher } = self;
         let entry = table.entry(
             hash(hasher, values),
             |(key, _)| **key == *values,
             |(key, _)| hash(hasher, key),
         );
-        let new = || (values.iter().map(|&value| value.to_owned()).collect(), make());
+        let new = || (values.iter().map(|&value| value.to_owned()).collect(), create());
         &mut entry.or_insert_with(new).into_mut().1
     }
 

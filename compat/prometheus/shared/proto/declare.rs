@@ -51,8 +51,8 @@ macro_rules! message {
     };
 }
 
-/// Defines the accessors that `number!` and `text!` share.
-macro_rules! optional {
+/// Defines the accessors that `number_accessors!` and `text_accessors!` share.
+macro_rules! optional_accessors {
     ($field:ident: $type:ty, $set:ident $has:ident $clear:ident) => {
         /// Sets the field.
         pub fn $set(&mut self, v: $type) {
@@ -72,9 +72,9 @@ macro_rules! optional {
 }
 
 /// Defines the accessors of an optional number.
-macro_rules! number {
+macro_rules! number_accessors {
     ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident) => {
-        optional!($field: $type, $set $has $clear);
+        optional_accessors!($field: $type, $set $has $clear);
 
         /// Returns the field, or zero if it is unset.
         pub fn $field(&self) -> $type {
@@ -89,9 +89,9 @@ macro_rules! number {
 }
 
 /// Defines the accessors of an optional string.
-macro_rules! text {
+macro_rules! text_accessors {
     ($field:ident, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
-        optional!($field: String, $set $has $clear);
+        optional_accessors!($field: String, $set $has $clear);
 
         /// Returns the field, or an empty string if it is unset.
         pub fn $field(&self) -> &str {
@@ -116,7 +116,7 @@ macro_rules! text {
 }
 
 /// Defines the accessors of an optional nested message.
-macro_rules! child {
+macro_rules! child_accessors {
     ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
         /// Returns the field, or an empty message if it is unset.
         pub fn $get(&self) -> &ChildView<$type> {
@@ -151,7 +151,7 @@ macro_rules! child {
 }
 
 /// Defines the accessors of a repeated field.
-macro_rules! list {
+macro_rules! list_accessors {
     ($field:ident: $type:ty, $get:ident $set:ident $clear:ident $edit:ident $take:ident) => {
         /// Returns the list.
         pub fn $get(&self) -> &[$type] {

@@ -54,8 +54,8 @@ message! {
 }
 
 impl LabelPair {
-    text!(name, get_name set_name has_name clear_name mut_name take_name);
-    text!(value, get_value set_value has_value clear_value mut_value take_value);
+    text_accessors!(name, get_name set_name has_name clear_name mut_name take_name);
+    text_accessors!(value, get_value set_value has_value clear_value mut_value take_value);
 
     pub(crate) fn from_parts(name: String, value: String) -> LabelPair {
         LabelPair { name: Some(name), value: Some(value), ..LabelPair::default() }
@@ -82,7 +82,7 @@ message! {
 }
 
 impl Gauge {
-    number!(value: f64, get_value set_value has_value clear_value);
+    number_accessors!(value: f64, get_value set_value has_value clear_value);
 }
 
 message! {
@@ -91,7 +91,7 @@ message! {
 }
 
 impl Counter {
-    number!(value: f64, get_value set_value has_value clear_value);
+    number_accessors!(value: f64, get_value set_value has_value clear_value);
 }
 
 message! {
@@ -100,7 +100,7 @@ message! {
 }
 
 impl Untyped {
-    number!(value: f64, get_value set_value has_value clear_value);
+    number_accessors!(value: f64, get_value set_value has_value clear_value);
 }
 
 message! {
@@ -109,8 +109,8 @@ message! {
 }
 
 impl Quantile {
-    number!(quantile: f64, get_quantile set_quantile has_quantile clear_quantile);
-    number!(value: f64, get_value set_value has_value clear_value);
+    number_accessors!(quantile: f64, get_quantile set_quantile has_quantile clear_quantile);
+    number_accessors!(value: f64, get_value set_value has_value clear_value);
 }
 
 message! {
@@ -119,9 +119,9 @@ message! {
 }
 
 impl Summary {
-    number!(sample_count: u64, get_sample_count set_sample_count has_sample_count clear_sample_count);
-    number!(sample_sum: f64, get_sample_sum set_sample_sum has_sample_sum clear_sample_sum);
-    list!(quantile: Quantile, get_quantile set_quantile clear_quantile mut_quantile take_quantile);
+    number_accessors!(sample_count: u64, get_sample_count set_sample_count has_sample_count clear_sample_count);
+    number_accessors!(sample_sum: f64, get_sample_sum set_sample_sum has_sample_sum clear_sample_sum);
+    list_accessors!(quantile: Quantile, get_quantile set_quantile clear_quantile mut_quantile take_quantile);
 }
 
 message! {
@@ -130,8 +130,8 @@ message! {
 }
 
 impl Bucket {
-    number!(cumulative_count: u64, get_cumulative_count set_cumulative_count has_cumulative_count clear_cumulative_count);
-    number!(upper_bound: f64, get_upper_bound set_upper_bound has_upper_bound clear_upper_bound);
+    number_accessors!(cumulative_count: u64, get_cumulative_count set_cumulative_count has_cumulative_count clear_cumulative_count);
+    number_accessors!(upper_bound: f64, get_upper_bound set_upper_bound has_upper_bound clear_upper_bound);
 }
 
 message! {
@@ -140,9 +140,9 @@ message! {
 }
 
 impl Histogram {
-    number!(sample_count: u64, get_sample_count set_sample_count has_sample_count clear_sample_count);
-    number!(sample_sum: f64, get_sample_sum set_sample_sum has_sample_sum clear_sample_sum);
-    list!(bucket: Bucket, get_bucket set_bucket clear_bucket mut_bucket take_bucket);
+    number_accessors!(sample_count: u64, get_sample_count set_sample_count has_sample_count clear_sample_count);
+    number_accessors!(sample_sum: f64, get_sample_sum set_sample_sum has_sample_sum clear_sample_sum);
+    list_accessors!(bucket: Bucket, get_bucket set_bucket clear_bucket mut_bucket take_bucket);
 }
 
 message! {
@@ -159,13 +159,13 @@ message! {
 }
 
 impl Metric {
-    list!(label: LabelPair, get_label set_label clear_label mut_label take_label);
-    child!(gauge: Gauge, get_gauge set_gauge has_gauge clear_gauge mut_gauge take_gauge);
-    child!(counter: Counter, get_counter set_counter has_counter clear_counter mut_counter take_counter);
-    child!(summary: Summary, get_summary set_summary has_summary clear_summary mut_summary take_summary);
-    child!(untyped: Untyped, get_untyped set_untyped has_untyped clear_untyped mut_untyped take_untyped);
-    child!(histogram: Histogram, get_histogram set_histogram has_histogram clear_histogram mut_histogram take_histogram);
-    number!(timestamp_ms: i64, get_timestamp_ms set_timestamp_ms has_timestamp_ms clear_timestamp_ms);
+    list_accessors!(label: LabelPair, get_label set_label clear_label mut_label take_label);
+    child_accessors!(gauge: Gauge, get_gauge set_gauge has_gauge clear_gauge mut_gauge take_gauge);
+    child_accessors!(counter: Counter, get_counter set_counter has_counter clear_counter mut_counter take_counter);
+    child_accessors!(summary: Summary, get_summary set_summary has_summary clear_summary mut_summary take_summary);
+    child_accessors!(untyped: Untyped, get_untyped set_untyped has_untyped clear_untyped mut_untyped take_untyped);
+    child_accessors!(histogram: Histogram, get_histogram set_histogram has_histogram clear_histogram mut_histogram take_histogram);
+    number_accessors!(timestamp_ms: i64, get_timestamp_ms set_timestamp_ms has_timestamp_ms clear_timestamp_ms);
 
     /// Creates a series with labels and no value.
     pub fn from_label(label: Vec<LabelPair>) -> Self {
@@ -200,9 +200,9 @@ message! {
 }
 
 impl MetricFamily {
-    text!(name, get_name set_name has_name clear_name mut_name take_name);
-    text!(help, get_help set_help has_help clear_help mut_help take_help);
-    list!(metric: Metric, get_metric set_metric clear_metric mut_metric take_metric);
+    text_accessors!(name, get_name set_name has_name clear_name mut_name take_name);
+    text_accessors!(help, get_help set_help has_help clear_help mut_help take_help);
+    list_accessors!(metric: Metric, get_metric set_metric clear_metric mut_metric take_metric);
 }
 
 /// Defines the accessors of a family's type, whose names differ between versions 0.13 and 0.14.
