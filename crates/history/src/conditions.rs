@@ -27,31 +27,30 @@ pub(crate) struct Conditions {
 /// The state at the previous [report](Conditions::report), against which new losses are detected.
 #[derive(Debug, Default)]
 struct LastReport {
-    memory: Displacement,
-    disk: Displacement,
+    memory: Truncations,
+    disk: Truncations,
     /// The number of rows dropped so far because the disk was too slow.
     unwritten_rows: u64,
     /// Whether the one-time warning about reaching the default memory limit has been logged.
     has_logged_limit: bool,
 }
 
-/// Tracks how often data was displaced, that is, dropped before it expired in order to stay within
-/// a size limit.
+/// Tracks how often data was dropped before it expired, to stay within a size limit.
 #[derive(Debug, Default)]
-struct Displacement {
+struct Truncations {
     count: u64,
     /// The time at which the count last increased, in milliseconds.
     last_increase: Option<i64>,
 }
 
-impl Displacement {
+impl Truncations {
     /// Records the current `count`, and returns whether the count has risen within the last
-    /// `quiet_period` milliseconds.
-    fn record(&mut self, count: u64, now: i64, quiet_period: i64) -> bool {
+    /// `report_period_ms` milliseconds.
+    fn record(&mut self, count: u64, now_ms: i64, report_period_ms: i64) -> bool {
         if std::mem::replace(&mut self.count, count) < count {
-            self.last_increase = Some(now);
+            self.last_increase = Some(now_ms);
         }
-        self.last_increase.is_some_and(|last_increase| now - last_increase < quiet_period)
+        self.last_increase.is_some_and(|last_increase| now_ms - last_increase < report_period_ms)
     }
 }
 
@@ -70,32 +69,30 @@ pub(crate) struct Status {
     /// fits".
     is_default: bool,
     /// The age of the oldest row, in milliseconds.
-    retention: i64,
+    retention_ms: i64,
     /// The time of the last snapshot, in milliseconds.
-    now: i64,
+    now_ms: i64,
     /// How long a data loss continues to be reported, in milliseconds. A full history drops data
     /// about once per block of rows of its coarsest tier. The period is therefore the duration of
     /// two such blocks, but at most that tier's retention.
-    quiet_period: i64,
+    report_period_ms: i64,
 }
 
 impl Status {
     pub(crate) fn of(store: &Store) -> Status {
         let coarsest = &store.tiers[store.tiers.len() - 1];
+        let two_blocks_ms = coarsest.step.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64);
         let tiers = store.tiers.iter().map(|tier| (tier.step, tier.span));
         let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
             is_default: store.max_bytes == DEFAULT_HISTORY_BYTES && tiers.eq(default_tiers),
-            retention: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
+            retention_ms: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
             refused: store.refused_count(),
             refuses_rule_inputs: store.admission.refuses_rule_inputs,
             displaced: store.counts.displaced,
             max_bytes: store.max_bytes,
-            now: store.axis.last().unwrap_or_default(),
-            quiet_period: coarsest
-                .step
-                .saturating_mul(2 * HISTORY_BLOCK_ROWS as i64)
-                .min(coarsest.span),
+            now_ms: store.axis.last().unwrap_or_default(),
+            report_period_ms: two_blocks_ms.min(coarsest.span),
         }
     }
 }
@@ -118,7 +115,7 @@ impl Conditions {
 
     /// Raises or clears each condition. `log` is `None` if the history is not stored on disk.
     pub(crate) fn report(&self, status: Status, log: Option<&log::Counts>) {
-        let Status { refused, max_bytes, now, quiet_period, .. } = status;
+        let Status { refused, max_bytes, now_ms, report_period_ms, .. } = status;
         let mut last = self.last_report.lock();
         let advice = "raise the history's max_bytes or the memory budget";
         set_condition(&self.refused, refused > 0, || {
@@ -131,12 +128,12 @@ impl Conditions {
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"
             )
         });
-        let is_memory_full = last.memory.record(status.displaced, now, quiet_period);
+        let is_memory_full = last.memory.record(status.displaced, now_ms, report_period_ms);
         // With the default settings, reaching the limit is normal as long as the retention is not
         // too short. It is then logged once, and raises no condition.
-        let is_expected = status.is_default && status.retention >= MIN_RETENTION_MS;
+        let is_expected = status.is_default && status.retention_ms >= MIN_RETENTION_MS;
         if is_memory_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
-            let seconds = status.retention / 1_000;
+            let seconds = status.retention_ms / 1_000;
             let message = format!(
                 "the history has reached its default limit of {max_bytes} bytes, and retains about {seconds} s; \
                  to retain more, raise its max_bytes"
@@ -150,14 +147,14 @@ impl Conditions {
             )
         });
         let Some(log) = log else { return };
-        let is_disk_full = last.disk.record(log.displaced_segments, now, quiet_period);
+        let is_disk_full = last.disk.record(log.displaced_segments, now_ms, report_period_ms);
         set_condition(&self.disk, is_disk_full, || {
             "the history's directory has reached its size limit, so its retention on disk is shorter than configured; \
              raise disk_bytes, or shorten its tiers"
                 .to_owned()
         });
-        let is_behind = std::mem::replace(&mut last.unwritten_rows, log.dropped_queue_full)
-            < log.dropped_queue_full;
+        let is_behind = log.dropped_queue_full > last.unwritten_rows;
+        last.unwritten_rows = log.dropped_queue_full;
         set_condition(&self.unwritten, log.failing.is_some() || is_behind, || {
             let reason = log.failing.as_deref().unwrap_or("the disk is too slow");
             format!("{reason}: new rows of the history are only in memory")
@@ -187,7 +184,7 @@ mod tests {
     #[test]
     fn a_full_history_is_healthy_only_with_default_settings_and_a_minute_of_rows() {
         let defaults = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
-        for (tiers, max_bytes, retention, is_healthy) in [
+        for (tiers, max_bytes, retention_ms, is_healthy) in [
             (&defaults[..], DEFAULT_HISTORY_BYTES, 60_000, true),
             (&defaults[..], DEFAULT_HISTORY_BYTES, 59_000, false),
             (&defaults[..], DEFAULT_HISTORY_BYTES / 2, 60_000, false),
@@ -198,7 +195,7 @@ mod tests {
             let conditions = Conditions::new(&engine.handle());
             let mut store = Store::new(tiers, max_bytes);
             store.tiers[0].push(0);
-            store.tiers[0].push(retention);
+            store.tiers[0].push(retention_ms);
             store.counts.displaced = 1;
             conditions.report(Status::of(&store), None);
             assert_eq!(engine.handle().degradations().is_empty(), is_healthy);

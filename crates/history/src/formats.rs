@@ -6,10 +6,12 @@
 //! A `precision_index` selects the precision of a histogram: 0, 1 and 2 stand for one, two and
 //! three significant figures. Larger values wrap around, so that any byte is valid.
 
+pub use crate::packing::numbers::{compress as pack_numbers, decompress as unpack_numbers};
+
 use crate::explicit::ordinal_limit;
 use crate::log::{Header, SegmentReader, load_segments};
 use crate::packing::dense::{Dense, Packer};
-use crate::packing::{numbers, plain};
+use crate::packing::plain;
 use crate::{History, Store};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -80,22 +82,12 @@ pub fn gained(precision_index: u8, bytes: &[u8], rows: Range<u32>) -> Part {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
     Dense::open(bytes, precision(precision_index)).rows(rows, true, |_, gain| {
         for &(ordinal, count) in &gain.buckets {
-            let cell = buckets.entry(ordinal).or_insert(0u64);
-            *cell = cell.wrapping_add(count);
+            let total = buckets.entry(ordinal).or_insert(0u64);
+            *total = total.wrapping_add(count);
         }
         sum = sum.wrapping_add(gain.sum);
     });
     (buckets.into_iter().collect(), sum)
-}
-
-/// Encodes integers, or the bits of floats.
-pub fn pack_numbers(values: &[u64], floats: bool) -> Vec<u8> {
-    numbers::pack(values, floats)
-}
-
-/// Decodes `count` values that [`pack_numbers`] wrote.
-pub fn unpack_numbers(bytes: &[u8], count: usize) -> Vec<u64> {
-    numbers::unpack(bytes, count)
 }
 
 /// Loads `segments` into a read-only history. `tiers` holds the step and span of each tier, in

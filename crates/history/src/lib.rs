@@ -119,16 +119,18 @@ impl Subscriber for SharedStore {
                 return store.offer_slowest(snapshot.slowest());
             }
         }
-        if let Some(log) = self.log.get().filter(|_| self.is_manual) {
+
+        if self.is_manual
+            && let Some(log) = self.log.get()
+        {
             log.queue.wait_for_capacity(HISTORY_PATIENCE);
         }
         let (start, _working) = (Instant::now(), self.pace.begin());
         let (mut store, dropped_snapshots) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
         let counts_before = store.counts;
-        let steps_back_before = store.axis.steps_back;
-        let origin = store.new_series_origin;
-        store.append(snapshot, origin);
+        store.append(snapshot);
+
         let log_counts = self.log.get().map(|log| {
             // The row reaches the disk either through the open log or, during loading, through the
             // backlog. If the store has neither, count the row as dropped.
@@ -137,7 +139,7 @@ impl Subscriber for SharedStore {
             log.queue.counts()
         });
         self.claim.set_used(store.bytes());
-        self.metrics.record_append(&store, counts_before, steps_back_before, start.elapsed());
+        self.metrics.record_append(&store, counts_before, start.elapsed());
         if let Some(counts) = &log_counts {
             self.metrics.record_log_counts(counts, self.owner.load_report.get());
         }

@@ -1,6 +1,4 @@
 //! Internal limits of the history. The public limits are in [`tachometer_support::limits`].
-//!
-//! See the [crate documentation](crate) for the terms tier, row, block, column and generation.
 
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
@@ -9,19 +7,21 @@ use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 pub(crate) const HISTORY_SEGMENTS: u64 = 32;
 /// The lower and upper bounds on the size at which a segment is closed. A segment may always grow
 /// to four times the size of its first row.
-pub(crate) const HISTORY_SEGMENT_BYTES: (usize, usize) = (16 << 10, 16 << 20);
+pub(crate) const MIN_SEGMENT_BYTES: usize = 16 << 10;
+pub(crate) const MAX_SEGMENT_BYTES: usize = 16 << 20;
 /// The minimum and maximum number of snapshots over which a closed block is compressed. Within
 /// these bounds, compression takes five sixths of the duration of a block, so it finishes before
 /// the next block closes.
-pub(crate) const HISTORY_PACKING_GENERATIONS: (u64, u64) = (200, 3_000);
+pub(crate) const MIN_COMPRESSION_SNAPSHOTS: u64 = 200;
+pub(crate) const MAX_COMPRESSION_SNAPSHOTS: u64 = 3_000;
 /// The maximum number of rows of scalars that are buffered before they are appended to their
 /// columns.
 pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
 /// When a coarser tier adds a row, each histogram must be compared with its previous value. This is
 /// the minimum and maximum number of snapshots over which that work is spread. Within these bounds,
-/// the work ends one snapshot before the next row. The store *holds* each histogram, uncompressed,
-/// until it has been compared.
-pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
+/// the work ends one snapshot before the next row.
+pub(crate) const MIN_DEFERRAL_SNAPSHOTS: usize = 8;
+pub(crate) const MAX_DEFERRAL_SNAPSHOTS: usize = 16;
 /// A block stores the value that each histogram had at its start. Compressing those values is
 /// spread over this many rows of the finest tier. Until a value is compressed, it keeps a whole
 /// `HistogramSnapshot` alive.
@@ -42,8 +42,8 @@ pub(crate) const SLOWEST_DIVISOR: usize = 8;
 pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(
-    HISTORY_SEGMENT_BYTES.0 as u64 * HISTORY_SEGMENTS / 2 <= MIN_HISTORY_DISK_BYTES,
+    MIN_SEGMENT_BYTES as u64 * HISTORY_SEGMENTS / 2 <= MIN_HISTORY_DISK_BYTES,
     "the lowest disk limit must fit sixteen of the smallest segments"
 );
 const _: () =
-    assert!(HISTORY_PACKING_GENERATIONS.0 < HISTORY_BLOCK_ROWS as u64, "compression must keep up");
+    assert!(MIN_COMPRESSION_SNAPSHOTS < HISTORY_BLOCK_ROWS as u64, "compression must keep up");

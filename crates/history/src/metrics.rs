@@ -36,7 +36,7 @@ tachometer_engine::bundle! {
         /// Rows of coarser tiers written before the end of their step because a series was reset.
         early: Counter = "early_rows_total";
         /// Times that the engine's clock was earlier than the previous snapshot.
-        steps_back: Counter = "clock_steps_total";
+        clock_steps: Counter = "clock_steps_total";
         /// Time to append one snapshot to the history.
         append: Histogram = "append_seconds", unit(Unit::Nanoseconds);
     }
@@ -92,20 +92,13 @@ impl OwnMetrics {
         Ok(metrics?.unwrap_or_default())
     }
 
-    /// Updates the metrics after a snapshot. `before` holds the store's counts from before that
-    /// snapshot, and `steps_back_before` is how often the clock had gone backwards until then.
-    pub(super) fn record_append(
-        &self,
-        store: &Store,
-        before: Counts,
-        steps_back_before: u64,
-        elapsed: Duration,
-    ) {
+    /// Updates the metrics after a snapshot, which took `elapsed` to append.
+    pub(super) fn record_append(&self, store: &Store, before: Counts, elapsed: Duration) {
         let Some(metrics) = &self.in_memory else { return };
         metrics.bytes.set(store.bytes() as f64);
         metrics.series.set(store.by_key.len() as f64);
         metrics.chunks.set(store.chunks() as f64);
-        metrics.steps_back.add(store.axis.steps_back - steps_back_before);
+        metrics.clock_steps.add(store.counts.clock_steps - before.clock_steps);
         metrics.append.record_duration(elapsed);
         self.record_counts(store.counts, before);
     }
@@ -130,10 +123,8 @@ impl OwnMetrics {
         metrics.bytes.set(now.bytes as f64);
         metrics.segments.set(now.segments as f64);
         metrics.written.add(now.written_bytes - last.written_bytes);
-        metrics
-            .dropped
-            .at(Unwritten::Waiting)
-            .add(now.dropped_queue_full - last.dropped_queue_full);
+        let queue_full = now.dropped_queue_full - last.dropped_queue_full;
+        metrics.dropped.at(Unwritten::Waiting).add(queue_full);
         metrics.dropped.at(Unwritten::Failed).add(now.dropped_failed - last.dropped_failed);
         metrics.deleted.at(Deleted::Age).add(now.expired_segments - last.expired_segments);
         metrics.deleted.at(Deleted::Bytes).add(now.displaced_segments - last.displaced_segments);

@@ -94,10 +94,10 @@ impl StoreOwner {
         self.series_cache.lock()
     }
 
-    /// Locks the store once loading has finished, or after `limit` if that is sooner.
-    pub(crate) fn lock_loaded(&self, limit: Duration) -> MutexGuard<'_, Store> {
+    /// Locks the store once loading has finished, or after `timeout` if that is sooner.
+    pub(crate) fn lock_loaded(&self, timeout: Duration) -> MutexGuard<'_, Store> {
         let is_loading = |store: &mut Store| store.backlog.is_some();
-        self.loading_done.wait_timeout_while(self.lock(), limit, is_loading)
+        self.loading_done.wait_timeout_while(self.lock(), timeout, is_loading)
     }
 
     /// Locks the store to append a newly published snapshot, and adds that snapshot to the backlog
@@ -125,8 +125,8 @@ impl StoreOwner {
         let Some(backlog) = &mut store.backlog else { return (store, 0) };
         backlog.items.push(BacklogItem::Snapshot(backlog.engine.latest()));
         let count_before = backlog.snapshot_count();
-        let mut keep = false;
         if is_full(backlog) {
+            let mut keep = false;
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
             // The output of recording rules is kept or dropped with the snapshot before it.
             backlog.items.retain(|item| {
@@ -163,9 +163,7 @@ impl StoreOwner {
             let final_guard = (items.len() <= 2).then_some(store);
             for item in items {
                 match item {
-                    BacklogItem::Snapshot(snapshot) => {
-                        loaded.append(&snapshot, loaded.new_series_origin)
-                    }
+                    BacklogItem::Snapshot(snapshot) => loaded.append(&snapshot),
                     #[cfg(feature = "promql")]
                     BacklogItem::Recorded(samples) => loaded.record_all(&samples),
                 }
@@ -179,7 +177,8 @@ impl StoreOwner {
             let temporary_store = std::mem::replace(&mut *store, loaded);
             drop(store);
             self.loading_done.notify_all();
-            return drop(temporary_store);
+            drop(temporary_store);
+            return;
         }
     }
 
@@ -198,9 +197,7 @@ impl Store {
         if let Some(last) = self.last_replayed_ms {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
-                // A coarser tier (`pair[1]`) has no row for its last step yet. A long pause between
-                // its newest row and the next row of the finer tier may therefore have been missed
-                // while each tier was loaded on its own, so record that gap here.
+                // A coarser tier (`pair[1]`) has no row for its last step yet. Each tier was loaded on its own, so a gap between that tier's newest row and the next row of the finer tier is not recorded yet.
                 if let Some(from) = pair[1].newest_time()
                     && let Some(to) = pair[0].first_time_from(from + 1)
                 {
@@ -211,14 +208,17 @@ impl Store {
         let follows_other_process = self.last_replayed_ms.is_some() && !is_same_registry;
         // The series of an earlier process end before those of this process start.
         self.resumed_origin = if *is_same_registry { Origin::Unknown } else { Origin::New };
-        let origin = if follows_other_process { Origin::New } else { Origin::Unknown };
-        self.start_time = Some(*start_time)
-            .filter(|_| *is_first_engine && latest.is_none() && self.last_replayed_ms.is_none());
-        match latest {
-            Some(latest) => self.append(latest, origin),
-            // Unless `is_first_engine` is set, the first snapshot includes updates made under an
-            // earlier engine, at unknown times, so its series cannot simply be treated as new.
-            None => self.new_series_origin = if *is_first_engine { Origin::New } else { origin },
+
+        // Unless this is the registry's very first snapshot, it includes updates that were made at
+        // unknown times. They count as new only if they must be later than all loaded rows.
+        let is_first_snapshot = *is_first_engine && latest.is_none();
+        self.new_series_origin =
+            if is_first_snapshot || follows_other_process { Origin::New } else { Origin::Unknown };
+        if is_first_snapshot && self.last_replayed_ms.is_none() {
+            self.start_time = Some(*start_time);
+        }
+        if let Some(latest) = latest {
+            self.append(latest);
         }
     }
 }

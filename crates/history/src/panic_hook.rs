@@ -21,9 +21,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_millis(250);
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An engine, and the history that stores its snapshots.
-type Watched = (EngineHandle, Weak<SharedStore>);
+type Registration = (EngineHandle, Weak<SharedStore>);
 
-static WATCHED: Mutex<Vec<Watched>> = Mutex::new(Vec::new());
+static REGISTRATIONS: Mutex<Vec<Registration>> = Mutex::new(Vec::new());
 
 /// Registers `history` to receive a final snapshot of `engine` on panic.
 pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
@@ -35,16 +35,19 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
             previous_hook(info);
         }));
     });
-    let mut watched = WATCHED.lock();
-    watched.retain(|(_, history)| history.strong_count() > 0);
-    watched.push((engine, Arc::downgrade(history)));
+    let mut registrations = REGISTRATIONS.lock();
+    registrations.retain(|(_, history)| history.strong_count() > 0);
+    registrations.push((engine, Arc::downgrade(history)));
 }
 
-/// Takes a snapshot of each watched engine on another thread, and waits briefly until the snapshots
+/// Takes a snapshot of each registered engine on another thread, and waits briefly until the snapshots
 /// are written.
 fn write_final_snapshots() {
     static LAST_WRITE: Mutex<Option<Instant>> = Mutex::new(None);
-    let Some(watched) = WATCHED.try_lock().map(|watched| watched.clone()) else { return };
+    let Some(registrations) = REGISTRATIONS.try_lock().map(|registrations| registrations.clone())
+    else {
+        return;
+    };
     // If another thread holds the lock, that thread writes the snapshot.
     let Some(mut last) = LAST_WRITE.try_lock() else { return };
     if last.is_some_and(|last| last.elapsed() < MIN_INTERVAL) {
@@ -55,7 +58,7 @@ fn write_final_snapshots() {
     // Nothing is sent. The wait below ends when the writer drops the sender.
     let (done_sender, done_receiver) = mpsc::channel::<()>();
     let writer = move || {
-        for (engine, history) in watched {
+        for (engine, history) in registrations {
             let Some(history) = history.upgrade() else { continue };
             engine.refresh();
             if let Some(log) = history.log.get() {

@@ -28,6 +28,7 @@ use crate::store::Store;
 use crate::store::axis::duration_from_millis;
 use crate::store::series::Series as StoredSeries;
 use crate::total::Total;
+use classic::ClassicSelector;
 use distribution::distribution;
 use entries::Entry;
 use merged::MergedSeries;
@@ -35,7 +36,7 @@ use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, OnceLock};
 use tachometer_engine::columns::Gain;
-use tachometer_engine::{Definition, Kind, SlowOperation};
+use tachometer_engine::{Kind, SlowOperation};
 use tachometer_query::bound::Bind;
 use tachometer_query::current::{charge, counts_from_zero};
 use tachometer_query::{
@@ -59,8 +60,8 @@ struct QuerySeries {
     scrapes: Option<Scrapes>,
     /// A histogram's cumulative count at each time, computed on first use.
     counts: OnceLock<Vec<(i64, u64)>>,
-    /// The cache of histogram increases in recently queried windows, and its size limit in bytes.
-    windows: (Arc<WindowCache>, usize),
+    /// The cache of histogram increases in recently queried windows.
+    windows: WindowCache,
 }
 
 impl QuerySeries {
@@ -69,7 +70,7 @@ impl QuerySeries {
         labels: Labels,
         data: SeriesData,
         scrapes: Option<Scrapes>,
-        windows: &(Arc<WindowCache>, usize),
+        windows: &WindowCache,
     ) -> QuerySeries {
         let has_zero_samples = scrapes.is_none() && series.has_zero_samples() && counts_from_zero();
         let zeros = if has_zero_samples { data.zeros() } else { vec![] };
@@ -90,45 +91,41 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let store = self.store();
-        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = store.single_tier_rows(from_ms, to_ms);
         let windows = self.shared.owner.series_cache().windows(&store);
         let mut scrape_reader: Option<scrapes::Reader<'_>> = None;
         let mut read = |series: &StoredSeries, labels| -> Result<Option<QuerySeries>, QueryError> {
-            let may_be_scraped = store.may_be_scraped(series);
-            if may_be_scraped && scrape_reader.is_none() {
-                let cache = &mut self.shared.owner.series_cache();
-                scrape_reader = Some(scrapes::Reader::new(&store, cache, (from_ms, to_ms))?);
-            }
-            if may_be_scraped
-                && let Some(reader) = &mut scrape_reader
-                && let Some((data, scrapes)) = reader.read(series)?
-            {
-                if scrapes.within(i64::MIN, to_ms).is_empty() {
-                    return Ok(None);
+            if store.may_be_scraped(series) {
+                let reader = match &mut scrape_reader {
+                    Some(reader) => reader,
+                    None => {
+                        scrape_reader.insert(scrapes::Reader::new(self, &store, from_ms, to_ms)?)
+                    }
+                };
+                if let Some((data, scrapes)) = reader.read(series)? {
+                    if scrapes.within(i64::MIN, to_ms).is_empty() {
+                        return Ok(None);
+                    }
+                    let series = QuerySeries::new(series, labels, data, Some(scrapes), &windows);
+                    return Ok(Some(series));
                 }
-                return Ok(Some(QuerySeries::new(series, labels, data, Some(scrapes), &windows)));
             }
             let Some(data) = store.read(series, &rows) else { return Ok(None) };
             charge(data.heap_bytes())?;
             Ok(Some(QuerySeries::new(series, labels, data, None, &windows)))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        let selected = self.shared.owner.series_cache().select(&store, matchers)?;
-        for (series, labels) in selected {
+        for (series, labels) in self.select_stored(&store, matchers)? {
             found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
         }
         // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
-        if let Some((part_selector, successor)) =
-            self.classic_selector(&store, matchers, found.is_empty())?
-        {
-            let selected =
-                self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
-            for (series, labels) in selected {
+        if let Some(selector) = self.classic_selector(&store, matchers, found.is_empty())? {
+            for (series, labels) in self.select_stored(&store, &selector.matchers)? {
                 if series.key.is_histogram()
                     && let Some(histogram) = read(series, labels)?
                 {
-                    let definition = classic::with_bounds(series, successor.as_ref());
-                    found.extend(part_selector.series(histogram, &definition, matchers)?);
+                    let definition = selector.definition_with_bounds(series);
+                    found.extend(selector.series(histogram, &definition, matchers)?);
                 }
             }
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
@@ -145,11 +142,10 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         let store = self.store();
-        let selected = self.shared.owner.series_cache().select(&store, matchers)?;
-        let (entries, labels) = Entry::all(selected);
+        let (entries, labels) = Entry::all(self.select_stored(&store, matchers)?);
         let mut found = Vec::with_capacity(entries.len());
         let push = |index: u32, ends: &Ends| found.push((labels[index as usize].clone(), *ends));
-        if store.for_each_ends(&entries, (from_ms, to_ms), push).is_none() {
+        if store.for_each_ends(&entries, from_ms, to_ms, push).is_none() {
             return Ok(None);
         }
         Ok(self.classic_selector(&store, matchers, found.is_empty())?.is_none().then_some(found))
@@ -163,21 +159,18 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        let store = self.store_for_latest((from_ms, to_ms));
-        let selected = self.shared.owner.series_cache().select(&store, matchers)?;
-        let (entries, labels) = Entry::all(selected);
+        let store = self.store_for_latest(from_ms, to_ms);
+        let (entries, labels) = Entry::all(self.select_stored(&store, matchers)?);
         let mut samples = Vec::with_capacity(entries.len());
         let push = |index: u32, time_ms, value| {
             let (labels, value) = (labels[index as usize].clone(), Sample::Float(value));
             samples.push(InstantSample { labels, time_ms, value });
         };
-        if store.for_each_latest(&entries, (from_ms, to_ms), push).is_none() {
+        if store.for_each_latest(&entries, from_ms, to_ms, push).is_none() {
             return Ok(None);
         }
-        Ok(self
-            .classic_selector(&store, matchers, samples.is_empty())?
-            .is_none()
-            .then_some(samples))
+        let classic = self.classic_selector(&store, matchers, samples.is_empty())?;
+        Ok(classic.is_none().then_some(samples))
     }
 
     /// To list all metric names, this reads each metric's series only until one of them has data.
@@ -195,9 +188,9 @@ impl Source for History {
             return Ok(values.into_iter().map(str::to_owned).collect());
         }
         let store = self.store();
-        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = store.single_tier_rows(from_ms, to_ms);
         let mut names = BTreeSet::new();
-        for series in store.series.iter().flatten() {
+        for series in store.iter() {
             let name = series.key.definition.name.as_str();
             if !names.contains(name) && store.read(series, &rows).is_some() {
                 names.insert(name);
@@ -219,7 +212,7 @@ impl Source for History {
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let store = self.store();
         let mut by_name: BTreeMap<&str, &StoredSeries> = BTreeMap::new();
-        for series in store.series.iter().flatten() {
+        for series in store.iter() {
             let name = series.key.definition.name.as_str();
             if metric.is_none_or(|metric| metric == name) {
                 // If an upgrade changed a metric, use its latest definition.
@@ -254,39 +247,44 @@ impl Source for History {
     }
 }
 
-/// A selector for the series derived from a histogram (such as `x_bucket`), and the definition of
-/// the latest float histogram named `x`.
-type ClassicSelector = (classic::PartSelector, Option<Arc<Definition>>);
-
 impl History {
-    /// If `matchers` select a *part* of a histogram `x` (`x_bucket`, `x_sum` or `x_count`), returns
-    /// what is needed to derive that part. Set `is_otherwise_empty` if no stored series matched.
+    /// Returns the series of `store` that satisfy all `matchers`, sorted by labels.
+    fn select_stored<'a>(
+        &self,
+        store: &'a Store,
+        matchers: &[Matcher],
+    ) -> Result<Vec<(&'a StoredSeries, Labels)>, QueryError> {
+        self.shared.owner.series_cache().select(store, matchers)
+    }
+
+    /// Returns a selector if `matchers` name a classic series of a histogram `x`: `x_bucket`,
+    /// `x_sum` or `x_count`. Set `is_otherwise_empty` if no stored series matched.
     ///
-    /// A stored series named like a part, such as `x_bucket`, hides that part of the HDR histogram
-    /// `x`, because both may hold the same values with different bounds. If `x` is a float
-    /// histogram, both are selected, because version 1 of the log format may have stored the older
-    /// samples of `x` in a series named `x_bucket`.
+    /// A stored series with such a name hides the one derived from the HDR histogram `x`, because
+    /// both may hold the same values with different bounds. If `x` is a float histogram, both are
+    /// selected, because version 1 of the log format may have stored the older samples of `x` in a
+    /// series named `x_bucket`.
     fn classic_selector(
         &self,
         store: &Store,
         matchers: &[Matcher],
         is_otherwise_empty: bool,
     ) -> Result<Option<ClassicSelector>, QueryError> {
-        let Some(part_selector) = classic::PartSelector::of(matchers) else { return Ok(None) };
-        let named = self.shared.owner.series_cache().select(store, part_selector.name())?;
+        let Some(mut selector) = ClassicSelector::of(matchers) else { return Ok(None) };
+        let named = self.select_stored(store, selector.name())?;
         let named = named.into_iter().map(|(series, _)| series);
         let floats = named.filter(|series| series.key.definition.kind == Kind::FloatHistogram);
-        let latest =
-            floats.max_by_key(|series| series.serial).map(|series| series.key.definition.clone());
-        Ok((is_otherwise_empty || latest.is_some()).then_some((part_selector, latest)))
+        let latest = floats.max_by_key(|series| series.serial);
+        selector.float_buckets = latest.map(|series| series.key.definition.buckets);
+        Ok((is_otherwise_empty || latest.is_some()).then_some(selector))
     }
 
-    /// Locks the store to read the last values in `window`, which is `(from_ms, to_ms)`. If the
-    /// window contains the latest snapshot, no older rows are needed, so this does not wait for the
+    /// Locks the store to read the last values in `from_ms..=to_ms`. If that
+    /// range contains the latest snapshot, no older rows are needed, so this does not wait for the
     /// history to load from disk.
-    fn store_for_latest(&self, window: (i64, i64)) -> MutexGuard<'_, Store> {
+    fn store_for_latest(&self, from_ms: i64, to_ms: i64) -> MutexGuard<'_, Store> {
         let store = self.shared.owner.lock();
-        if store.current_time(window).is_some() {
+        if store.current_time(from_ms, to_ms).is_some() {
             return store;
         }
         drop(store);
@@ -296,10 +294,11 @@ impl History {
 
 impl QuerySeries {
     /// Calls `each` with the time and the cumulative value of each sample of a histogram. `add`
-    /// must add a gain (the increase in one row) to a cumulative value.
+    /// must add a gain to a cumulative value.
     fn for_each_cumulative<T: Default>(
         &self,
-        (from_ms, to_ms): (i64, i64),
+        from_ms: i64,
+        to_ms: i64,
         add: impl Fn(&mut T, &Gain),
         mut each: impl FnMut(i64, &T),
     ) {
@@ -310,7 +309,7 @@ impl QuerySeries {
         if let Some(scrapes) = &self.scrapes {
             let points = scrapes.within(from_ms, to_ms);
             let Some(first) = points.first() else { return };
-            let first_part = parts.partition_point(|part| part.times[part.hi - 1] < first.row_ms);
+            let first_part = parts.partition_point(|part| part.last_time() < first.row_ms);
             let mut time_of = times_of(points);
             return self.data.for_each_cumulative(first_part, add, |row, total| {
                 if let Some(time) = time_of(row) {
@@ -318,7 +317,7 @@ impl QuerySeries {
                 }
             });
         }
-        let first_part = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
+        let first_part = parts.partition_point(|part| part.last_time() < from_ms);
         let mut zeros = self.zeros(from_ms, to_ms).peekable();
         self.data.for_each_cumulative(first_part, add, |time, total| {
             if (from_ms..=to_ms).contains(&time) {
@@ -330,24 +329,22 @@ impl QuerySeries {
         });
     }
 
-    /// Returns the first and last times in `from_ms..=to_ms` at which the series is present, and
-    /// the number of rows in that range that contain the series.
-    fn presence(&self, from_ms: i64, to_ms: i64) -> Option<(i64, i64, u64)> {
-        let found = self.data.stretches(from_ms.saturating_sub(1), to_ms);
-        let rows = found.iter().map(|stretch| stretch.rows as u64).sum();
-        Some((found.first()?.first.time, found.last()?.last.time, rows))
-    }
-
     /// [`Series::floats`] of a scraped series.
-    fn scraped_floats(&self, scrapes: &Scrapes, range: (i64, i64), out: &mut Vec<(i64, f64)>) {
+    fn scraped_floats(
+        &self,
+        scrapes: &Scrapes,
+        from_ms: i64,
+        to_ms: i64,
+        out: &mut Vec<(i64, f64)>,
+    ) {
         let (key, start) = (&self.data.key, out.len());
         if !key.is_histogram() {
-            let mut time_of = times_of(scrapes.within(range.0, range.1));
+            let mut time_of = times_of(scrapes.within(from_ms, to_ms));
             self.data.for_each_scalar(|row, value| {
                 out.extend(time_of(row).zip(value.map(|bits| key.exported(bits))));
             });
         }
-        out.extend(scrapes.stale_times(range.0, range.1).map(|time| (time, STALE)));
+        out.extend(scrapes.stale_times(from_ms, to_ms).map(|time| (time, STALE)));
         out[start..].sort_by_key(|(time, _)| *time);
     }
 
@@ -362,9 +359,8 @@ impl QuerySeries {
             self.histograms(from_ms, to_ms, &mut all);
             return Increase::of(&all);
         }
-        let (windows, bytes) = &self.windows;
         let span = to_ms.saturating_sub(from_ms);
-        let delta = windows.gained(&self.data, span, (first.row_ms, last.row_ms), *bytes);
+        let delta = self.windows.increase(&self.data, span, first.row_ms, last.row_ms);
         let samples = points.len() as u64;
         Some(Increase { first_ms: first.time, last_ms: last.time, samples, delta })
     }
@@ -381,21 +377,26 @@ impl Series for QuerySeries {
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         if let Some(scrapes) = &self.scrapes {
-            return self.scraped_floats(scrapes, (from_ms, to_ms), out);
+            return self.scraped_floats(scrapes, from_ms, to_ms, out);
         }
         let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
         let (key, mut was_present) = (&self.data.key, false);
-        let mut zeros = self.zeros(from_ms, to_ms).filter(|_| !key.is_histogram()).peekable();
+        let mut zeros = self.zeros(from_ms, to_ms).peekable();
         self.data.for_each_scalar(|time, value| {
-            if let Some(zero) = zeros.next_if(|zero| *zero < time && is_in_range(time)) {
-                // The zero replaces a staleness marker at the same time.
-                out.pop_if(|last| last.0 == zero);
-                out.push((zero, 0.0));
-            }
-            // A histogram has no float samples, but it still gets a staleness marker when it ends.
-            let number = value.filter(|_| !key.is_histogram()).map(|value| key.exported(value));
-            if is_in_range(time) && (number.is_some() || was_present && value.is_none()) {
-                out.push((time, number.unwrap_or(STALE)));
+            if is_in_range(time) {
+                if !key.is_histogram()
+                    && let Some(zero) = zeros.next_if(|zero| *zero < time)
+                {
+                    // The zero replaces a staleness marker at the same time.
+                    out.pop_if(|last| last.0 == zero);
+                    out.push((zero, 0.0));
+                }
+                // A histogram has no float samples, but it gets a staleness marker when it ends.
+                match value {
+                    Some(bits) if !key.is_histogram() => out.push((time, key.exported(bits))),
+                    None if was_present => out.push((time, STALE)),
+                    _ => {}
+                }
             }
             was_present = value.is_some();
         });
@@ -407,7 +408,7 @@ impl Series for QuerySeries {
         let (mut has_capacity, mut bytes, mut first_dropped_ms) = (true, 0, None);
         let definition = &self.data.key.definition;
         let convert = |total: &Total| distribution(total.populated(), total.sum, definition);
-        self.for_each_cumulative((from_ms, to_ms), Total::add, |time, total| {
+        self.for_each_cumulative(from_ms, to_ms, Total::add, |time, total| {
             if has_capacity {
                 let histogram = convert(total);
                 has_capacity = charge(histogram.bytes()).is_ok();
@@ -419,8 +420,8 @@ impl Series for QuerySeries {
                 }
             }
         });
-        if let Some(first_dropped_ms) = first_dropped_ms.filter(|_| has_capacity) {
-            self.for_each_cumulative((first_dropped_ms, to_ms), Total::add, |time, total| {
+        if has_capacity && let Some(first_dropped_ms) = first_dropped_ms {
+            self.for_each_cumulative(first_dropped_ms, to_ms, Total::add, |time, total| {
                 out.push((time, Arc::new(convert(total))));
             });
         }
@@ -429,9 +430,13 @@ impl Series for QuerySeries {
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
         let (time_ms, row_ms) = match &self.scrapes {
             Some(scrapes) => {
-                scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row_ms))?
+                let last = scrapes.within(from_ms, to_ms).last()?;
+                (last.time, last.row_ms)
             }
-            None => self.presence(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
+            None => {
+                let last = self.data.stretches(from_ms.saturating_sub(1), to_ms).pop()?.last;
+                (last.time, last.time)
+            }
         };
         if let Some(latest) = self.data.latest_at(row_ms) {
             return Some((time_ms, Arc::new(Distribution::of_snapshot(latest))));
@@ -442,18 +447,23 @@ impl Series for QuerySeries {
     }
 
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
-        if let Some(scrapes) = self.scrapes.as_ref().filter(|_| self.data.key.is_histogram()) {
-            return self.scraped_increase(scrapes, from_ms, to_ms);
-        }
-        let (first_ms, last_ms, samples) = self.presence(from_ms, to_ms)?;
-        let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
-        let samples = samples + self.zeros(from_ms, last_ms).count() as u64;
-        if samples < 2 || !self.data.key.is_histogram() {
+        if !self.data.key.is_histogram() {
             return None;
         }
-        let (windows, bytes) = &self.windows;
+        if let Some(scrapes) = &self.scrapes {
+            return self.scraped_increase(scrapes, from_ms, to_ms);
+        }
+
+        let ranges = self.data.stretches(from_ms.saturating_sub(1), to_ms);
+        let (first_ms, last_ms) = (ranges.first()?.first.time, ranges.last()?.last.time);
+        let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
+        let rows: usize = ranges.iter().map(|range| range.rows).sum();
+        let samples = (rows + self.zeros(from_ms, last_ms).count()) as u64;
+        if samples < 2 {
+            return None;
+        }
         let span = to_ms.saturating_sub(from_ms);
-        let delta = windows.gained(&self.data, span, (first_ms, to_ms), *bytes);
+        let delta = self.windows.increase(&self.data, span, first_ms, to_ms);
         Some(Increase { first_ms, last_ms, samples, delta })
     }
 

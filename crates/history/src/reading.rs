@@ -6,12 +6,13 @@ mod histograms;
 mod scalars;
 mod stretches;
 
-pub(crate) use stretches::{Cell, Column, Stretch, stretches};
+pub(crate) use stretches::{Cell, Stretch, stretches};
 
 use crate::column::Origin;
 use crate::column::chunk::Chunk;
 use crate::store::series::{Key, Series};
 use crate::store::tier::Part;
+use crate::store::view::View;
 use crate::store::{StartTime, Store};
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
@@ -71,14 +72,17 @@ impl Store {
         Rows { parts: parts.into(), after, start }
     }
 
-    /// Like [`Store::rows`], but only from the finest tier that reaches back to the start of the
+    /// Returns the rows in `from_ms..=to_ms`, but only from the finest tier that reaches back to the start of the
     /// query. PromQL's extrapolation needs evenly spaced rows, so tiers must not be mixed.
     #[cfg(feature = "promql")]
-    pub(crate) fn single_tier_rows(&self, reader_after: i64, to: i64) -> Rows {
-        let (after, to) = (self.axis.to_axis_time(reader_after), self.axis.to_axis_time(to));
+    pub(crate) fn single_tier_rows(&self, from_ms: i64, to_ms: i64) -> Rows {
+        let reader_after = from_ms.saturating_sub(1);
+        let after = self.axis.to_axis_time(reader_after);
+        let to = self.axis.to_axis_time(to_ms);
+
         let oldest = |tier: &usize| self.tiers[*tier].oldest_time();
         let tiers = || 0..self.tiers.len();
-        // If only a slice of the query's steps is evaluated, choose the tier for the whole query.
+        // If only some of the query's steps are evaluated, choose the tier for the whole query.
         let start = self.axis.to_axis_time(reader_after.saturating_sub(skipped_ms()));
         let covering_tier = tiers().find(|tier| oldest(tier).is_some_and(|oldest| oldest <= start));
         let oldest_tier = || tiers().min_by_key(|tier| oldest(tier).unwrap_or(i64::MAX));
@@ -127,19 +131,19 @@ impl SeriesData {
         self.rows.parts.iter().zip(self.columns.iter().map(Option::as_ref))
     }
 
-    /// Divides the rows later than `after`, up to and including `to`, into *stretches*: consecutive
-    /// rows that contain the series without a reset. See [`stretches()`].
-    pub(crate) fn stretches(&self, after: i64, to: i64) -> Vec<Stretch<&Chunk>> {
+    /// Divides the rows later than `after`, up to and including `to`, at each reset of the series.
+    pub(crate) fn stretches(&self, after: i64, to: i64) -> Vec<Stretch<'_>> {
         let mut found = Vec::new();
-        let parts =
-            self.parts().filter_map(|(part, chunk)| Some((part, part.within(after, to), chunk?)));
+        let parts = self
+            .parts()
+            .filter_map(|(part, chunk)| Some((part, part.within(after, to), View::Closed(chunk?))));
         stretches(parts, &mut found);
         found
     }
 
     /// Returns the rows just before and after each interruption that ends later than `after`. An
     /// interruption is a time during which the history did not observe the series.
-    fn interruptions(&self, after: i64) -> impl Iterator<Item = (Cell<&Chunk>, Cell<&Chunk>)> {
+    fn interruptions(&self, after: i64) -> impl Iterator<Item = (Cell<'_>, Cell<'_>)> {
         let stretches = if self.has_resumed { self.stretches(after, i64::MAX) } else { Vec::new() };
         let resumed = stretches.into_iter().filter(|stretch| stretch.origin == Origin::Unknown);
         resumed.filter_map(|stretch| Some((stretch.before?, stretch.first)))
@@ -147,7 +151,7 @@ impl SeriesData {
 
     /// Returns the increase of a cumulative `value` over the rows later than `after`, up to and
     /// including `to`.
-    fn cumulative_increase(&self, after: i64, to: i64, value: impl Fn(Cell<&Chunk>) -> f64) -> f64 {
+    fn cumulative_increase(&self, after: i64, to: i64, value: impl Fn(Cell<'_>) -> f64) -> f64 {
         let mut increase = 0.0;
         for stretch in self.stretches(after, to) {
             increase += value(stretch.last) - stretch.baseline().map_or(0.0, &value);

@@ -28,11 +28,11 @@ pub fn retention_ms(history: &History) -> i64 {
     history.shared.owner.lock().tiers.last().map_or(0, |tier| tier.span)
 }
 
-/// Gives priority to the series that `interest` selects: if memory is short, the history admits
+/// Gives priority to the series that `selectors` match: if memory is short, the history admits
 /// them first and retains them longest. This applies from the next snapshot until the result is
 /// dropped.
-pub fn prioritize(history: &History, interest: Interest) -> Priority {
-    history.shared.owner.lock().admission.interests.add(interest)
+pub fn prioritize(history: &History, selectors: Interest) -> Priority {
+    history.shared.owner.lock().admission.interests.add(selectors)
 }
 
 /// Stores the output of the recording rules that were evaluated for the latest snapshot.

@@ -8,13 +8,13 @@ use crate::store::axis::millis;
 use crate::store::{StartTime, Store};
 use crate::{History, SharedStore, panic_hook};
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 #[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
 use tachometer_engine::resources::{Claim, MemoryPart, Pace, Work, within_cgroup};
 use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{Subscriber, registry_age, registry_id};
+use tachometer_engine::runtime::{registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HISTORY_SPAN,
@@ -135,17 +135,11 @@ impl HistoryBuilder {
         // apart. Keeping peaks for two of the longest steps thus gets every peak into a row.
         let coarsest_step_ms = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
-        let weak: Weak<SharedStore> = Arc::downgrade(&shared);
-        let subscriber: Weak<dyn Subscriber> = weak;
+        let subscriber = Arc::downgrade(&shared);
         handle.subscribe(subscriber, |latest, is_first_engine| {
             let latest = latest.map(|_| handle.latest());
-            let start = StartState {
-                now: handle.now(),
-                latest,
-                is_first_engine,
-                start_time,
-                is_same_registry,
-            };
+            let now = handle.now();
+            let start = StartState { now, latest, is_first_engine, start_time, is_same_registry };
             let mut store = shared.owner.lock();
             store.attach_to_engine(&start);
             let (engine, items) = (handle.clone(), Vec::new());
@@ -153,7 +147,7 @@ impl HistoryBuilder {
             store.backlog = open_directory.map(|_| Backlog { engine, start, items });
         });
         if let Some((path, directory)) = self.directory.zip(directory) {
-            let queue = Arc::new(Queue::new(shared.owner.lock().tiers.len()));
+            let queue = Arc::new(Queue::new(tiers.len()));
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
             // The panic hook takes a snapshot. With a manual clock, only the caller may do that.

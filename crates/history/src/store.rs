@@ -23,7 +23,7 @@ pub(crate) mod track;
 pub(crate) mod view;
 
 use crate::column::Origin;
-use crate::limits::HISTORY_HELD_GENERATIONS;
+use crate::limits::{MAX_DEFERRAL_SNAPSHOTS, MIN_DEFERRAL_SNAPSHOTS};
 use crate::log::Log;
 use crate::owner::Backlog;
 #[cfg(feature = "promql")]
@@ -34,7 +34,6 @@ use crate::store::index::Index;
 use crate::store::labels::OwnedLabels;
 use crate::store::layouts::Ids;
 use crate::store::memory::Packing;
-use crate::store::rows::MIN_SNAPSHOTS_TO_HOLD;
 use crate::store::series::Series;
 use crate::store::tier::{Part, Tier};
 use crate::store::track::Class;
@@ -73,6 +72,8 @@ pub(crate) struct Counts {
     pub(crate) displaced: u64,
     /// Series refused because of the memory limit.
     pub(crate) refused: u64,
+    /// Times that the engine's clock fell behind the last snapshot.
+    pub(crate) clock_steps: u64,
 }
 
 /// The time at which the series of the first snapshot were zero.
@@ -158,10 +159,12 @@ impl Store {
         Store { tiers, axis, max_bytes, ..Store::default() }
     }
 
-    /// Appends a snapshot. `origin` applies to series that appear for the first time.
-    pub(crate) fn append(&mut self, snapshot: &Snapshot, origin: Origin) {
-        let (previous_ms, columns) = (self.axis.last(), snapshot.columns());
+    pub(crate) fn append(&mut self, snapshot: &Snapshot) {
+        let columns = snapshot.columns();
+        let previous_ms = self.axis.last();
+        let was_ahead = self.axis.ahead_ms > 0;
         let time = self.axis.assign(snapshot.moment());
+        self.counts.clock_steps += u64::from(!was_ahead && self.axis.ahead_ms > 0);
         #[cfg(feature = "promql")]
         self.end_stale_recorded(previous_ms, time);
         if let Some(StartTime::EngineStart) = self.start_time {
@@ -178,6 +181,7 @@ impl Store {
         };
         let has_reset = relayout.as_ref().is_some_and(|relayout| self.has_restart(relayout))
             || changed.iter().any(is_reset);
+        let origin = std::mem::replace(&mut self.new_series_origin, Origin::New);
         let is_baseline = std::mem::replace(&mut self.is_baseline, origin == Origin::Unknown);
         let mut skips_packing = false;
         // The current values are still those of the previous snapshot. Add them to each coarser
@@ -190,12 +194,11 @@ impl Store {
                 && (step_ended || has_reset || is_baseline)
             {
                 self.counts.early_rows += u64::from(!step_ended && has_reset);
-                skips_packing |= !self.push_row(tier, previous_ms, &Gains::default())
-                    && self.tiers[tier].snapshots_per_row >= MIN_SNAPSHOTS_TO_HOLD;
+                let has_deferred = self.push_row(tier, previous_ms, &Gains::default());
+                skips_packing |= !has_deferred && self.tiers[tier].should_defer_histograms();
             }
         }
         self.counts.generations += 1;
-        self.new_series_origin = Origin::New;
         if let Some(relayout) = relayout {
             // Adopting the layout can assign an ID to an added series, or reset its value.
             changed.extend(relayout.added_scalars());
@@ -210,9 +213,8 @@ impl Store {
         // A coarser tier defers writing the histograms of its last row to their columns. Write one
         // snapshot's share of them.
         for tier in 1..self.tiers.len() {
-            let (min_snapshots, max_snapshots) = HISTORY_HELD_GENERATIONS;
-            let spread_over = (self.tiers[tier].snapshots_per_row.saturating_sub(1) as usize)
-                .clamp(min_snapshots, max_snapshots);
+            let spread_over = self.tiers[tier].snapshots_per_row.saturating_sub(1) as usize;
+            let spread_over = spread_over.clamp(MIN_DEFERRAL_SNAPSHOTS, MAX_DEFERRAL_SNAPSHOTS);
             self.flush_held(tier, self.ids.histograms.len().div_ceil(spread_over));
         }
         // If a coarser tier could not defer its histograms, this snapshot has already done a lot of
@@ -223,7 +225,7 @@ impl Store {
         self.evict_excess_ended();
         self.expire(time);
         self.enforce_memory_limit();
-        self.axis.forget_gaps_before(self.retained_times().map_or(time, |kept| kept.0));
+        self.axis.forget_gaps_before(self.retained_times().map_or(time, |(oldest, _)| oldest));
     }
 
     /// Returns the indices in `snapshot` of the scalars that differ from their current values in
@@ -330,12 +332,10 @@ impl Store {
         for (index, tier) in self.tiers.iter().enumerate() {
             let Some(oldest) = tier.oldest_time() else { continue };
             let coarser = self.tiers.get(index + 1);
+            let coarser_oldest = coarser.and_then(Tier::oldest_time);
             // This is the last tier to read if it reaches back to `after`, or if the next coarser
             // tier reaches back no further. `true` includes the preceding row.
-            if oldest <= after
-                || coarser
-                    .is_none_or(|coarser| coarser.oldest_time().is_none_or(|first| first >= oldest))
-            {
+            if oldest <= after || coarser_oldest.is_none_or(|time| time >= oldest) {
                 tier.parts(index, after, to, true, &mut newest_first);
                 break;
             }
@@ -359,10 +359,16 @@ impl Store {
         Some((oldest, newest))
     }
 
-    /// The value of a scalar series in the last snapshot, or `None` if it was absent or is a
-    /// histogram.
-    pub(crate) fn current_value(&self, series: &Series) -> Option<u64> {
-        let has_value = series.is_live && series.class != Class::Histogram;
-        has_value.then(|| self.values[series.id as usize])
+    pub(crate) fn get(&self, id: u32) -> Option<&Series> {
+        self.series.get(id as usize)?.as_ref()
+    }
+
+    pub(crate) fn get_mut(&mut self, id: u32) -> Option<&mut Series> {
+        self.series.get_mut(id as usize)?.as_mut()
+    }
+
+    /// Iterates over all series, including those that have ended.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Series> {
+        self.series.iter().flatten()
     }
 }

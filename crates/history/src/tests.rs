@@ -7,7 +7,6 @@
 //! `Store::new` takes the step and the span of each tier, in milliseconds.
 
 use crate::History;
-use crate::column::Origin;
 use crate::log::{Directory, LogSettings, LogThread, Queue};
 use crate::owner::StoreOwner;
 use crate::reading::Rows;
@@ -50,7 +49,7 @@ impl Fixture {
     fn append(&self, store: &mut Store) -> Arc<Snapshot> {
         self.clock.advance(Duration::from_secs(1));
         let snapshot = self.engine.refresh();
-        store.append(&snapshot, Origin::New);
+        store.append(&snapshot);
         store.check_counts();
         snapshot
     }
@@ -153,15 +152,9 @@ fn staged_scalars_are_read_like_flushed_ones() {
         }
         fixture.append(&mut store);
         snapshots.push((store.axis.last().unwrap(), numbers));
-        let all_columns = || {
-            store
-                .series
-                .iter()
-                .flatten()
-                .filter_map(|series| store.tiers[0].tracks.columns(series.id))
-        };
-        let is_behind = store.series.iter().flatten().any(|series| {
-            let tier = &store.tiers[0];
+        let tier = &store.tiers[0];
+        let all_columns = || store.iter().filter_map(|series| tier.tracks.columns(series.id));
+        let is_behind = store.iter().any(|series| {
             tier.tracks.columns(series.id).is_some() && tier.tracks.end(series.id) < tier.rows
         });
         staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slot_count() > 0);
@@ -176,7 +169,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
         // The finest tier retains at least 300 rows.
         let recent = &snapshots[snapshots.len().saturating_sub(300)..];
         let rows = store.rows(recent[0].0 - 1, i64::MAX);
-        for series in store.series.iter().flatten() {
+        for series in store.iter() {
             let Some(index) = series.key.label("at") else { continue };
             let index: usize = index.parse().unwrap();
             let mut found = Vec::new();
@@ -224,7 +217,7 @@ fn held_histograms_are_read_like_flushed_ones() {
         if !has_held_histograms && step % 29 != 0 {
             continue;
         }
-        // Read all rows of the coarse tier, which is the only tier that holds histograms.
+        // Read all rows of the coarse tier, which is the only tier that defers histograms.
         let mut parts = Vec::new();
         store.tiers[1].parts(1, 0, i64::MAX, true, &mut parts);
         parts.reverse();
@@ -232,7 +225,7 @@ fn held_histograms_are_read_like_flushed_ones() {
         let Some(newest) = store.tiers[1].newest_time() else { continue };
         let (_, published) =
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
-        for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
+        for series in store.iter().filter(|series| series.key.is_histogram()) {
             let index: usize = series.key.label("at").unwrap().parse().unwrap();
             let read = store.read(series, &rows).expect("the series is stored").gained(0, i64::MAX);
             let read = read.histogram(&series.key.definition);
@@ -262,7 +255,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
         partial_snapshots += u64::from(is_partial);
         if is_partial && partial_snapshots % 5 == 0 || step == 699 {
             let rows = store.rows(0, i64::MAX);
-            for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
+            for series in store.iter().filter(|series| series.key.is_histogram()) {
                 let reading = store.read(series, &rows).expect("the series is stored");
                 let all = reading.gained(0, i64::MAX);
                 // The history has all of the histogram's rows, and each row adds 60 values.
@@ -283,11 +276,7 @@ fn appending_a_row_writes_only_to_the_series_that_changed() {
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
     // Returns the `at` label of each series that has been written to after the store's first row.
     let visited = |store: &Store| {
-        let all = store
-            .series
-            .iter()
-            .flatten()
-            .filter(|series| store.tiers[0].tracks.end(series.id) != 1);
+        let all = store.iter().filter(|series| store.tiers[0].tracks.end(series.id) != 1);
         let all = all.filter(|series| !series.key.definition.name.starts_with("tachometer_"));
         all.map(|series| series.key.label("at").unwrap().to_owned()).collect::<Vec<_>>()
     };
@@ -324,9 +313,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
         fixture.append(&mut store);
     }
     let rows = store.rows(0, i64::MAX);
-    for series in
-        store.series.iter().flatten().filter(|series| series.key.definition.name == "level")
-    {
+    for series in store.iter().filter(|series| series.key.definition.name == "level") {
         let mut found = Vec::new();
         store.read(series, &rows).unwrap().for_each_scalar(|_, value| found.push(value));
         // The gauges keep their last value in all 70 new rows.
@@ -408,7 +395,9 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     // rows. Flushing these changes makes the block exceed 1 MiB, the size at which a block of at
     // least 60 rows can close early.
     for _ in 0..63 {
-        gauges.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+        for gauge in &gauges {
+            gauge.set(f64::from_bits(random.next() >> 2));
+        }
         fixture.clock.advance(seconds(2));
         fixture.engine.refresh();
         history.flush(seconds(60)).unwrap();

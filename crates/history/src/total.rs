@@ -38,11 +38,11 @@ impl Total {
     /// Like [`Total::add`], for a gain that is still encoded.
     #[inline]
     pub(crate) fn add_short(&mut self, gain: &ShortGain<'_>) {
-        let first = gain.first.0 as usize;
+        let first = gain.first_bucket as usize;
         // Each remaining bucket is at most 128 ordinals after the previous one.
         self.grow(first + 1 + 128 * gain.rest.len());
         let (counts, mut ordinal) = (self.counts.as_mut_slice(), first);
-        counts[first] = counts[first].wrapping_add(gain.first.1);
+        counts[first] = counts[first].wrapping_add(gain.first_count);
         for &[gap, count] in gain.rest {
             ordinal += usize::from(gap) + 1;
             counts[ordinal] = counts[ordinal].wrapping_add(count.into());

@@ -217,15 +217,17 @@ impl Window {
     /// Returns the increase of integer counters over the rows later than `after`, in the window's
     /// recorded unit.
     fn increase_after(&self, after: i64) -> Result<u64, Error> {
-        self.series().try_fold(0u64, |sum, series| {
+        let mut sum = 0_u64;
+        for series in self.series() {
             series.check_kind("counter", is_counter)?;
             let divisor = self.definition.unit.divisor();
             let factor = divisor / series.definition().unit.divisor();
             let in_series = series.0.increase(after).saturating_mul(factor);
             let across_unit_change =
                 (self.increase_across_unit_change(series.0, after) * divisor as f64).round() as u64;
-            Ok(sum.wrapping_add(in_series).wrapping_add(across_unit_change))
-        })
+            sum = sum.wrapping_add(in_series).wrapping_add(across_unit_change);
+        }
+        Ok(sum)
     }
 
     /// Returns a counter's increase in the row in which its unit changed, in the exported unit.
@@ -253,11 +255,11 @@ impl Window {
         finer.for_each_scalar(|time, value| {
             // Find the last whole value. It is usually in the previous row, but a coarser tier can
             // have both series in one row.
-            let before =
-                whole_values[row].or(whole_values[row.saturating_sub(1)]).filter(|_| time > after);
+            let before = whole_values[row].or(whole_values[row.saturating_sub(1)]);
             // The unit changed in this row if the finer series starts here without earlier values.
-            let has_unknown_origin = |stretch: &Stretch<_>| stretch.origin == Origin::Unknown;
+            let has_unknown_origin = |stretch: &Stretch<'_>| stretch.origin == Origin::Unknown;
             if let Some((before, value)) = before.zip(value)
+                && time > after
                 && finer.stretches(time - 1, time).first().is_some_and(has_unknown_origin)
             {
                 gained = gained.wrapping_add(value.saturating_sub(before.saturating_mul(factor)));
@@ -316,15 +318,15 @@ impl<'a> WindowSeries<'a> {
         self.0.key.label(name)
     }
 
-    /// Returns an error unless `accepts` returns `true` for the series' kind. `wanted` names the
+    /// Returns an error unless `accepts` returns `true` for the series' kind. `expected` names the
     /// accepted kinds in the error message.
-    fn check_kind(&self, wanted: &str, accepts: impl Fn(Kind) -> bool) -> Result<(), Error> {
+    fn check_kind(&self, expected: &str, accepts: impl Fn(Kind) -> bool) -> Result<(), Error> {
         let Definition { name, kind, .. } = self.definition();
         if accepts(*kind) {
             return Ok(());
         }
         let advice = format!("{name} is of type {}", kind.name());
-        Err(Error::NoSuchSeries { asked: format!("{name} of type {wanted}"), advice })
+        Err(Error::NoSuchSeries { asked: format!("{name} of type {expected}"), advice })
     }
 
     /// Like [`Window::histogram`], but for this series only.
@@ -342,9 +344,8 @@ impl<'a> WindowSeries<'a> {
         self.check_kind("histogram", is_histogram)?;
         let gained = self.0.gained(self.0.rows.after, i64::MAX);
         let mut histogram = gained.converted(self.definition(), definition);
-        for gained_in_interruption in self.0.gained_in_interruptions(self.0.rows.after, definition)
-        {
-            histogram.merge(&gained_in_interruption)?;
+        for increase in self.0.gained_in_interruptions(self.0.rows.after, definition) {
+            histogram.merge(&increase)?;
         }
         histogram.set_time_unit(&definition.name);
         Ok(histogram)
@@ -381,7 +382,7 @@ impl<'a> WindowSeries<'a> {
         self.check_kind("gauge or up-down counter", |kind| !is_cumulative(kind))?;
         let stretches = self.0.stretches(self.0.rows.after, i64::MAX);
         let Some((first, last)) = stretches.first().zip(stretches.last()) else { return Ok(0.0) };
-        let number = |cell: Cell<_>| self.0.key.number(cell.value());
+        let number = |cell: Cell<'_>| self.0.key.number(cell.value());
         // Start from the series' last value before the window, or else from its first value in it.
         Ok(number(last.last) - number(first.before.unwrap_or(first.first)))
     }

@@ -28,11 +28,10 @@ const COMPACTION_WORK: usize = 128;
 pub(crate) enum Body {
     /// The same scalar in every row.
     Same(u64),
-    /// One scalar per row, not yet compressed as a whole.
+    /// Scalars, as they were appended.
     Raw(Arc<Pieces>),
-    /// The contents of `Raw`, copied into a single allocation. The finest tier stores scalars this
-    /// way.
-    Pieces(Arc<[u8]>),
+    /// The contents of `Raw` in a single allocation, as the finest tier stores them.
+    CompactFrames(Arc<[u8]>),
     /// Scalars, compressed as a whole. This is the most common variant, so it uses a `Box`: the
     /// reference counts of an `Arc` would be a significant part of its size.
     Packed(Box<[u8]>),
@@ -116,7 +115,7 @@ impl Chunk {
         match &self.body {
             Body::Same(_) => &[],
             Body::Raw(values) => &values.packed,
-            Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes,
+            Body::CompactFrames(bytes) | Body::DenseGains(bytes) => bytes,
             Body::Packed(bytes) => bytes,
             Body::Gains(gains) | Body::CompactGains(gains) => &gains.rows,
         }
@@ -180,7 +179,7 @@ impl Chunk {
                 work = scalars_work(values.len(), dense.is_some());
                 match dense {
                     Some(_) => Body::Packed(numbers::pack(&values.values(), is_float).into()),
-                    None => Body::Pieces(values.packed[..].into()),
+                    None => Body::CompactFrames(values.packed[..].into()),
                 }
             }
             Body::Gains(gains) => {
@@ -216,7 +215,7 @@ impl Chunk {
                 gains.base.heap_bytes() + rows + size_of::<Gains>() + ARC_OVERHEAD
             }
             Body::Packed(bytes) => bytes.len() + ALLOCATION_OVERHEAD,
-            Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes.len() + ARC_OVERHEAD,
+            Body::CompactFrames(bytes) | Body::DenseGains(bytes) => bytes.len() + ARC_OVERHEAD,
         };
         body + self.runs.heap_bytes()
     }
@@ -241,7 +240,7 @@ impl Chunk {
     pub(crate) fn values(&self) -> Vec<u64> {
         match &self.body {
             Body::Raw(values) => values.values(),
-            Body::Pieces(bytes) => pieces::values(bytes, self.runs.row_count()),
+            Body::CompactFrames(bytes) => pieces::values(bytes, self.runs.row_count()),
             Body::Packed(bytes) => numbers::unpack(bytes, self.runs.row_count()),
             Body::Same(value) => vec![*value; HISTORY_BLOCK_ROWS],
             _ => vec![0; HISTORY_BLOCK_ROWS],
@@ -253,7 +252,7 @@ impl Chunk {
         let value = match &self.body {
             Body::Same(value) => Some(*value),
             Body::Raw(values) => values.value(index),
-            Body::Pieces(bytes) => pieces::value(bytes, index),
+            Body::CompactFrames(bytes) => pieces::value(bytes, index),
             Body::Packed(bytes) => numbers::unpack(bytes, index + 1).pop(),
             _ => None,
         };
@@ -279,28 +278,44 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` is
-    /// `(range, may_merge)`: the rows to visit, and whether the gains of several rows may be added
-    /// up and passed to `each` in one call.
+    /// Calls `each` with the index and the gain of those `rows` of `block` in which the histogram
+    /// increased. The gains of several rows may be merged into one call.
     pub(crate) fn for_each_gain(
         &self,
         block: u32,
         precision: Precision,
-        rows: (Range<usize>, bool),
+        rows: Range<usize>,
         each: impl FnMut(u32, &Gain),
     ) {
         self.for_each_gain_from(&mut plain::Cursor::default(), block, precision, rows, each);
     }
 
+    /// Like [`Chunk::for_each_gain`], but never merges rows.
+    pub(crate) fn for_each_unmerged_gain(
+        &self,
+        block: u32,
+        precision: Precision,
+        rows: Range<usize>,
+        each: impl FnMut(u32, &Gain),
+    ) {
+        match &self.body {
+            Body::DenseGains(bytes) if block == self.first_block => {
+                Dense::open(bytes, precision).rows(rows.start as u32..rows.end as u32, false, each);
+            }
+            // Only the dense encoding merges rows.
+            _ => self.for_each_gain(block, precision, rows, each),
+        }
+    }
+
     /// Adds up the `sum` fields of a histogram's gains in the given `rows` of `block`.
     pub(crate) fn gained_sum(&self, block: u32, precision: Precision, rows: Range<usize>) -> u128 {
-        if let Some(gains) = self.plain_gains().filter(|_| block == self.first_block) {
+        if let Some(gains) = self.plain_gains()
+            && block == self.first_block
+        {
             return plain::sum(&gains.rows, rows.start as u32..rows.end as u32);
         }
         let mut sum = 0_u128;
-        self.for_each_gain(block, precision, (rows, true), |_, gain| {
-            sum = sum.wrapping_add(gain.sum)
-        });
+        self.for_each_gain(block, precision, rows, |_, gain| sum = sum.wrapping_add(gain.sum));
         sum
     }
 
@@ -311,7 +326,7 @@ impl Chunk {
         cursor: &mut plain::Cursor,
         block: u32,
         precision: Precision,
-        (rows, may_merge): (Range<usize>, bool),
+        rows: Range<usize>,
         each: impl FnMut(u32, &Gain),
     ) {
         let rows = rows.start as u32..rows.end as u32;
@@ -321,7 +336,7 @@ impl Chunk {
             Body::Gains(gains) | Body::CompactGains(gains) => {
                 plain::rows_from(&gains.rows, cursor, rows, each)
             }
-            Body::DenseGains(bytes) => Dense::open(bytes, precision).rows(rows, may_merge, each),
+            Body::DenseGains(bytes) => Dense::open(bytes, precision).rows(rows, true, each),
             _ => {}
         }
     }

@@ -4,11 +4,11 @@
 //! *gain* per row: the increase of its buckets and sum since the previous row. See the
 //! [crate documentation](crate) for the other terms.
 
-use crate::column::chunk::{Body, Chunk, Gains, gains_work, scalars_work};
+use crate::column::chunk::{Body, Chunk, Gains, gains_work};
 use crate::column::{Base, Origin, Run, Runs, allocated};
 use crate::packing::pieces::Pieces;
 use crate::packing::plain;
-use crate::store::tier::RowPosition;
+use crate::store::tier::{BlockRows, RowPosition};
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, prefetch};
 
@@ -83,13 +83,14 @@ impl Head {
     /// need not be compressed.
     pub(crate) fn extend_scalars(
         &mut self,
-        (block, row): (u32, u16),
+        block: u32,
+        row: u16,
         values: &[u64],
         is_float: bool,
         is_read_only: bool,
     ) {
         match self.prepare_pieces(values, is_float) {
-            Some(pieces) if is_read_only => pieces.append(values),
+            Some(pieces) if is_read_only => pieces.extend_uncompressed(values),
             Some(pieces) => pieces.extend(values, is_float),
             None => {}
         }
@@ -97,20 +98,13 @@ impl Head {
         self.runs.extend(row, values.len() as u16);
     }
 
-    /// Adds `rows` rows that all hold `value`, starting at index `row` of `block`. The rows
-    /// continue the last run.
-    pub(crate) fn repeat_scalar(
-        &mut self,
-        (block, row): (u32, u16),
-        rows: u16,
-        value: u64,
-        is_float: bool,
-    ) {
+    /// Extends the last run by `rows`, which all hold `value`.
+    pub(crate) fn repeat_scalar(&mut self, rows: &BlockRows, value: u64, is_float: bool) {
         if let Some(pieces) = self.prepare_pieces(&[value], is_float) {
-            pieces.repeat(value, rows.into(), is_float);
+            pieces.repeat(value, rows.len().into(), is_float);
         }
-        self.block = block;
-        self.runs.extend(row, rows);
+        self.block = rows.block;
+        self.runs.extend(rows.index, rows.len());
     }
 
     /// Adds a run to a column that has the same value in all of its rows: `scalar`, or an empty
@@ -145,19 +139,14 @@ impl Head {
         }
     }
 
-    /// Adds `rows` rows in which a histogram did not change, starting at index `row` of `block`.
-    /// The rows continue the last run. `base` returns the histogram's cumulative value.
-    pub(crate) fn repeat_histogram(
-        &mut self,
-        (block, row): (u32, u16),
-        rows: u16,
-        base: impl FnOnce() -> Base,
-    ) {
+    /// Extends the last run by `rows`, in which a histogram did not change. `base` returns the
+    /// histogram's cumulative value.
+    pub(crate) fn repeat_histogram(&mut self, rows: &BlockRows, base: impl FnOnce() -> Base) {
         if self.is_empty() {
             self.body = OpenBody::Gains { base: base(), rows: Vec::new() };
         }
-        self.block = block;
-        self.runs.extend(row, rows);
+        self.block = rows.block;
+        self.runs.extend(rows.index, rows.len());
     }
 
     /// Adds a row of the histogram `id`. `gain` is the increase since the previous row, or the
@@ -177,29 +166,23 @@ impl Head {
         } else if origin == Origin::Unknown {
             self.runs.push_base(row.index, base());
         }
-        self.set_gain(row.index, gain, id as usize);
         self.block = row.block;
         self.runs.push(row.index, origin);
-    }
 
-    /// Sets a histogram's increase in `row`, which must come after [`Head::last_gain_row`] if any
-    /// increase is stored already. `stagger` is a number that differs between series. It varies how
-    /// much the buffer grows, so that the series do not all reallocate in the same row.
-    #[inline]
-    fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let OpenBody::Gains { rows, .. } = &mut self.body
             && !gain.is_empty()
         {
             // An estimate of the encoded size, which is almost never exceeded.
-            let needed = 4 * gain.buckets.len() + 24;
+            let needed_bytes = 4 * gain.buckets.len() + 24;
             let min_growth = if gain.buckets.len() > 2 { 256 } else { 64 };
-            if rows.capacity() - rows.len() < needed {
-                // Grow by between a quarter and a half, depending on `stagger`.
-                let growth = rows.len() / 4 + rows.len() * (stagger % 64) / 256;
-                rows.reserve_exact(needed.max(growth).max(min_growth));
+            if rows.capacity() - rows.len() < needed_bytes {
+                // Grow by between a quarter and a half. The amount depends on the ID, so that the
+                // series do not all reallocate in the same row.
+                let growth = rows.len() / 4 + rows.len() * (id as usize % 64) / 256;
+                rows.reserve_exact(needed_bytes.max(growth).max(min_growth));
             }
-            plain::push(rows, u32::from(row - self.last_gain_row), gain);
-            self.last_gain_row = row;
+            plain::push(rows, u32::from(row.index - self.last_gain_row), gain);
+            self.last_gain_row = row.index;
         }
     }
 
@@ -250,13 +233,9 @@ impl Head {
         Some(Chunk::new(self.block, self.runs, body))
     }
 
-    /// Estimates the cost of compressing the column, as the equivalent number of bytes of scalars.
-    /// `dense` selects the smallest encoding.
-    pub(crate) fn work(&self, dense: bool) -> usize {
-        match &self.body {
-            OpenBody::Gains { rows, .. } => gains_work(rows.len(), self.runs.row_count(), dense),
-            OpenBody::Values(values) => scalars_work(values.len(), dense),
-            OpenBody::Same(_) => 0,
-        }
+    /// Estimates the work of compressing a histogram's column. See [`gains_work`].
+    pub(crate) fn histogram_work(&self, is_dense: bool) -> usize {
+        let OpenBody::Gains { rows, .. } = &self.body else { return 0 };
+        gains_work(rows.len(), self.runs.row_count(), is_dense)
     }
 }

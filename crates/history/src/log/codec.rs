@@ -46,9 +46,7 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, previous: u64) {
     out.extend_from_slice(&differing.to_be_bytes()[leading..8 - trailing]);
 }
 
-/// Writes a histogram's increase, or *gain*: the number of buckets, then each bucket, then the sum.
-/// A bucket is written as its *gap*, followed by its count. The gap is the number of *ordinals*
-/// (bucket indices) skipped since the previous bucket.
+/// Writes a histogram's gain: the number of buckets, then each bucket, then the sum. A bucket is written as the number of buckets skipped since the previous one, followed by its count.
 pub(super) fn put_gain(out: &mut Vec<u8>, gain: &Gain) {
     put_varint(out, gain.buckets.len() as u64);
     let mut next_ordinal = 0;
@@ -167,15 +165,16 @@ impl<'a> Input<'a> {
     pub(super) fn short_gain(&mut self) -> Option<ShortGain<'a>> {
         let mut input = Input(self.0);
         let other_buckets = u32::try_from(input.short_varint()?).ok()?.checked_sub(1)?;
-        let first = (u32::try_from(input.short_varint()?).ok()?, input.short_varint()?);
+        let first_bucket = u32::try_from(input.short_varint()?).ok()?;
+        let first_count = input.short_varint()?;
         let rest = input.take((other_buckets as usize).checked_mul(2)?).ok()?;
         // `is_ascii` checks that every remaining gap and count is a one-byte varint.
-        if first.1 == 0 || !rest.is_ascii() {
+        if first_count == 0 || !rest.is_ascii() {
             return None;
         }
         let sum = input.short_varint()?;
         self.0 = input.0;
-        Some(ShortGain { first, rest: rest.as_chunks().0, sum })
+        Some(ShortGain { first_bucket, first_count, rest: rest.as_chunks().0, sum })
     }
 
     /// Reads what [`put_gain`] wrote. Calls `each` with the ordinal and count of every bucket, and

@@ -32,7 +32,7 @@ struct SeriesState {
 }
 
 impl SeriesState {
-    /// Validates and skips a histogram's gain (its increase), adds the gain's count to `bits`, and
+    /// Validates and skips a histogram's gain, adds the gain's count to `bits`, and
     /// returns the gain's position in `payload`. `input` must be the unread rest of `payload`.
     #[inline]
     fn skip_gain(
@@ -43,7 +43,7 @@ impl SeriesState {
         let start = payload.len() - input.0.len();
         let mut count = u128::from(self.bits);
         if let Some(short) = input.short_gain() {
-            let mut last_ordinal = short.first.0 as usize;
+            let mut last_ordinal = short.first_bucket as usize;
             let mut rest_count = 0_u64;
             // Drops to 0 if any bucket is empty, which is invalid.
             let mut min_count = 1_u8;
@@ -55,7 +55,7 @@ impl SeriesState {
             if last_ordinal >= self.max_buckets as usize || min_count == 0 {
                 return Err("a bucket is invalid");
             }
-            count += u128::from(short.first.1) + u128::from(rest_count);
+            count += u128::from(short.first_count) + u128::from(rest_count);
         } else {
             input.gain(self.max_buckets, |_, more| count += u128::from(more))?;
         }
@@ -66,7 +66,7 @@ impl SeriesState {
 
 /// The full value of a series that was added or reset.
 #[derive(Clone, Debug)]
-pub(super) enum Content {
+pub(super) enum FullValue {
     Scalar(u64),
     /// The position of a histogram's cumulative value in the payload.
     Histogram(Range<usize>),
@@ -82,7 +82,7 @@ pub(super) struct AddedSeries {
     pub(super) start_time: i64,
     /// Set unless the series is known to have started from zero.
     pub(super) is_start_unknown: bool,
-    pub(super) content: Content,
+    pub(super) value: FullValue,
 }
 
 /// A series that appears in the segment for the first time, and is assigned the next series number.
@@ -123,8 +123,8 @@ pub(super) struct Names {
 impl Names {
     /// Returns a shared copy of `definition`.
     fn definition(&mut self, definition: Definition) -> Arc<Definition> {
-        if let Some(shared) =
-            self.definitions.get(&definition.name).filter(|existing| ***existing == definition)
+        if let Some(shared) = self.definitions.get(&definition.name)
+            && **shared == definition
         {
             return shared.clone();
         }
@@ -156,8 +156,8 @@ impl Names {
         &mut self,
         bytes: &[u8],
     ) -> Result<(Rc<[u8]>, Labels), &'static str> {
-        if let Some((bytes, known)) = self.labels.get_key_value(bytes) {
-            return Ok((bytes.clone(), known.clone()));
+        if let Some((bytes, labels)) = self.labels.get_key_value(bytes) {
+            return Ok((bytes.clone(), labels.clone()));
         }
         let labels = read_labels(&mut Input(bytes))?;
         if self.labels.len() >= MAX_SHARED_LABEL_SETS {
@@ -289,18 +289,18 @@ impl Decoder {
         let age = i64::try_from(input.number()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
         series.is_present = true;
-        let content = if series.class == Class::Histogram {
+        let value = if series.class == Class::Histogram {
             series.bits = 0;
-            Content::Histogram(series.skip_gain(payload, input)?)
+            FullValue::Histogram(series.skip_gain(payload, input)?)
         } else {
             let bits =
                 input.take(8)?.first_chunk().ok_or("the data ends in the middle of a number")?;
             series.bits = u64::from_le_bytes(*bits);
-            Content::Scalar(series.bits)
+            FullValue::Scalar(series.bits)
         };
         let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
         let start_time = self.time.saturating_sub(age);
-        Ok(AddedSeries { number, origin, start_time, is_start_unknown, content })
+        Ok(AddedSeries { number, origin, start_time, is_start_unknown, value })
     }
 }
 

@@ -59,19 +59,19 @@ pub(super) fn invalid_directory(path: &Path, reason: impl Display) -> Error {
 }
 
 impl Directory {
-    /// Creates the directory if necessary, locks it, and lists its segments. The inner error is the
-    /// reason for a failure that is worth retrying.
+    /// Creates the directory if necessary, locks it, and lists its segments.
+    ///
+    /// The outer error is permanent. The inner error is the reason for a temporary failure, such as
+    /// a full disk.
     pub(crate) fn open(path: &Path) -> Result<Result<Directory, String>, Error> {
         if let Err(error) = create_private_directory(path)
             && error.kind() != ErrorKind::AlreadyExists
         {
-            let io_error = io_error(path, "create the directory", &error);
-            return if is_transient(error.kind()) {
-                Ok(Err(io_error.to_string()))
-            } else {
-                Err(io_error)
-            };
+            let can_retry = is_transient(error.kind());
+            let error = io_error(path, "create the directory", &error);
+            return if can_retry { Ok(Err(error.to_string())) } else { Err(error) };
         }
+
         let name =
             |entry: io::Result<DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
         let names = std::fs::read_dir(path).and_then(|all| all.map(name).collect());
@@ -89,10 +89,9 @@ impl Directory {
             Ok(lock) => lock,
             Err(reason) => return Ok(Err(reason)),
         };
-        let mut numbered_names: Vec<(u64, String)> = names
-            .into_iter()
-            .filter_map(|name| format::number_of(&name).map(|number| (number, name)))
-            .collect();
+
+        let with_number = |name: String| Some((format::number_of(&name)?, name));
+        let mut numbered_names: Vec<_> = names.into_iter().filter_map(with_number).collect();
         numbered_names.sort();
         let next_number = numbered_names.last().map_or(1, |last| last.0.saturating_add(1));
         let (segments, unreadable, report) = Default::default();
@@ -111,11 +110,11 @@ impl Directory {
     /// Reads the header of a segment, and adds the segment to `segments` or reports it as damaged.
     /// Deletes a file whose header is truncated.
     fn add_segment(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
-        let failed = |error| io_error(&path, "read the history segment", &error);
+        let read_error = |error| io_error(&path, "read the history segment", &error);
         let file = OpenOptions::new().read(true).write(true).open(&path);
-        let file = or_read_only(&path, file).map_err(failed)?;
-        let length = file.metadata().map_err(failed)?.len();
-        match SegmentReader::new(&path, file, length).map_err(failed)? {
+        let file = or_read_only(&path, file).map_err(read_error)?;
+        let length = file.metadata().map_err(read_error)?.len();
+        match SegmentReader::new(&path, file, length).map_err(read_error)? {
             Ok(segment) if segment.header.number == number => self.segments.push(segment),
             Ok(_) => {
                 let reason = "the file name does not match the segment number";
@@ -131,12 +130,8 @@ impl Directory {
                     HeaderError::Damaged => {
                         // The age of the rows is unknown, so the segment never expires. It is
                         // deleted only to stay within the size limit.
-                        self.unreadable.push(Segment {
-                            path,
-                            bytes: length,
-                            last_time: i64::MAX,
-                            span: 0,
-                        });
+                        let last_time = i64::MAX;
+                        self.unreadable.push(Segment { path, bytes: length, last_time, span: 0 });
                     }
                 }
             }

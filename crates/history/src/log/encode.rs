@@ -69,9 +69,11 @@ fn code<T: PartialEq>(all: &[T], value: &T) -> u8 {
 /// The value of a series in a row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Value<'a> {
-    /// A single number, and `true` if that number is the bits of a float.
-    Scalar(u64, bool),
-    /// A histogram, and what it gained since the previous row.
+    Scalar {
+        bits: u64,
+        is_float: bool,
+    },
+    /// A histogram, and its increase since the previous row.
     Histogram(&'a HistogramSnapshot, &'a Gain),
 }
 
@@ -240,15 +242,13 @@ impl Encoder {
         let was_present = std::mem::replace(&mut state.is_present, true) && is_named;
         if was_present && known_origin == Some(Origin::Continues) {
             match value {
-                Value::Scalar(value, _) if value == state.last_value => {}
-                Value::Scalar(value, true) => {
-                    put_float(self.changed.push(state.number), value, state.last_value)
+                Value::Scalar { bits, .. } if bits == state.last_value => {}
+                Value::Scalar { bits, is_float: true } => {
+                    put_float(self.changed.push(state.number), bits, state.last_value);
                 }
-                Value::Scalar(value, false) => {
-                    put_signed(
-                        self.changed.push(state.number),
-                        value.wrapping_sub(state.last_value) as i64,
-                    );
+                Value::Scalar { bits, is_float: false } => {
+                    let difference = bits.wrapping_sub(state.last_value) as i64;
+                    put_signed(self.changed.push(state.number), difference);
                 }
                 Value::Histogram(_, gain) if gain.is_empty() => {}
                 Value::Histogram(_, gain) => put_gain(self.changed.push(state.number), gain),
@@ -275,12 +275,12 @@ impl Encoder {
             let out = &mut self.added.bytes;
             put_varint(out, self.time.saturating_sub(state.start_time) as u64);
             match value {
-                Value::Scalar(value, _) => out.extend_from_slice(&value.to_le_bytes()),
+                Value::Scalar { bits, .. } => out.extend_from_slice(&bits.to_le_bytes()),
                 Value::Histogram(now, _) => put_gain(out, &explicit::cumulative_gain(now)),
             }
         }
-        if let Value::Scalar(value, _) = value {
-            state.last_value = value;
+        if let Value::Scalar { bits, .. } = value {
+            state.last_value = bits;
         }
     }
 
@@ -341,11 +341,10 @@ impl Encoder {
 
     /// The heap memory that the encoder uses, in bytes. A map entry is estimated at 32 bytes.
     pub(super) fn heap_bytes(&self) -> usize {
-        let capacities =
-            [&self.removed, &self.added, &self.changed].map(|list| list.bytes.capacity());
-        self.series.capacity() * size_of::<SeriesInLog>()
-            + capacities.iter().sum::<usize>()
-            + self.definitions.capacity() * 32
+        let lists = [&self.removed, &self.added, &self.changed];
+        let list_bytes: usize = lists.iter().map(|list| list.bytes.capacity()).sum();
+        let series_bytes = self.series.capacity() * size_of::<SeriesInLog>();
+        list_bytes + series_bytes + self.definitions.capacity() * 32
     }
 }
 

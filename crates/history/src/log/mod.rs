@@ -44,7 +44,7 @@ pub(super) use queue::{Counts, Queue};
 pub(super) use read_only::{load_read_only, load_segments};
 pub(super) use thread::{LogSettings, LogThread};
 
-use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
+use crate::limits::{HISTORY_SEGMENTS, MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES};
 use crate::store::Store;
 use encode::Encoder;
 use queue::Job;
@@ -67,12 +67,12 @@ pub(super) struct Log {
 
 impl Log {
     fn new(store: &Store, settings: &LogSettings) -> Log {
-        let (min, max) = HISTORY_SEGMENT_BYTES;
+        let segment_bytes = (settings.disk_bytes / HISTORY_SEGMENTS) as usize;
         let durations = store.tiers.iter().map(|tier| (tier.span / HISTORY_SPAN_SEGMENTS).max(1));
         Log {
             encoders: store.tiers.iter().map(|_| Encoder::default()).collect(),
             max_durations: durations.collect(),
-            segment_bytes: ((settings.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(min, max),
+            segment_bytes: segment_bytes.clamp(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES),
             queue: settings.queue.clone(),
         }
     }
@@ -98,7 +98,7 @@ impl Log {
         if !encoder.is_recording {
             return;
         }
-        let mut record = self.queue.buffer();
+        let mut record = self.queue.lock().spare_buffers.pop().unwrap_or_default();
         record.clear();
         // Reserve space for the frame header, which the writer fills in.
         record.resize(FRAME, 0);

@@ -51,10 +51,10 @@ pub(crate) struct Counts {
 #[derive(Clone, Debug, Default)]
 struct TierStatus {
     /// Whether the tier's last row was dropped before it was queued.
-    skipped: bool,
+    has_skipped: bool,
     /// Whether a write has failed since the last row was admitted. The writer then has no open
     /// segment, so the next row must start one.
-    failed: bool,
+    has_failed: bool,
     /// The reason why the last write failed, if it did.
     reason: Option<String>,
     /// The end of the backoff after a failed write.
@@ -118,8 +118,8 @@ impl Queue {
         let is_full =
             state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
         let status = &mut state.tiers[tier];
-        let starts_segment = status.failed || status.skipped;
-        let admitted = if starts_segment {
+        let starts_segment = status.has_failed || status.has_skipped;
+        let is_admitted = if starts_segment {
             // A segment's first row is large, so admit it only once the writer has caught up and
             // the backoff has elapsed.
             let is_backing_off = status.retry_at.is_some_and(|retry_at| Instant::now() < retry_at);
@@ -127,13 +127,13 @@ impl Queue {
         } else {
             !is_full
         };
-        status.skipped = !admitted;
-        match (admitted, status.failed) {
-            (true, _) => status.failed = false,
+        status.has_skipped = !is_admitted;
+        match (is_admitted, status.has_failed) {
+            (true, _) => status.has_failed = false,
             (false, true) => state.counts.dropped_failed += 1,
             (false, false) => state.counts.dropped_queue_full += 1,
         }
-        admitted.then_some(starts_segment)
+        is_admitted.then_some(starts_segment)
     }
 
     /// Waits until the queue is less than half full, for at most `timeout`.
@@ -149,11 +149,6 @@ impl Queue {
         let mut state = self.progress.wait_timeout_while(self.lock(), timeout, must_wait);
         let timed_out = must_wait(&mut state);
         state.has_stalled = timed_out || state.has_stalled && !state.jobs.is_empty();
-    }
-
-    /// Returns a buffer for the next row, reusing a spare one if possible.
-    pub(super) fn buffer(&self) -> Vec<u8> {
-        self.lock().spare_buffers.pop().unwrap_or_default()
     }
 
     pub(super) fn push(&self, job: Job) {
@@ -172,7 +167,7 @@ impl Queue {
         state.counts.dropped_failed += 1;
         let retry_at = backoff.then(|| Instant::now() + HISTORY_LOG_RETRY);
         state.tiers[tier] =
-            TierStatus { skipped: false, failed: true, reason: Some(reason), retry_at };
+            TierStatus { has_skipped: false, has_failed: true, reason: Some(reason), retry_at };
     }
 
     /// Records that a row of `tier` was written, which ends any backoff.
@@ -208,12 +203,12 @@ impl Queue {
         !self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle).should_stop
     }
 
-    /// Counts rows that were not written. `waiting` rows were dropped because too many snapshots
-    /// arrived while the log was loading. `failed` rows had no open log or segment to go to.
-    pub(crate) fn count_dropped(&self, waiting: u64, failed: u64) {
+    /// Counts rows that were dropped because too many snapshots arrived while the log was loading,
+    /// and rows that had no open log to go to.
+    pub(crate) fn count_dropped(&self, backlog_full: u64, without_log: u64) {
         let mut state = self.lock();
-        state.counts.dropped_queue_full += waiting;
-        state.counts.dropped_failed += failed;
+        state.counts.dropped_queue_full += backlog_full;
+        state.counts.dropped_failed += without_log;
     }
 
     pub(crate) fn counts(&self) -> Counts {

@@ -19,7 +19,7 @@
 //! within the gap is treated as reset.
 
 use super::codec::Input;
-use super::decode::{AddedSeries, Content, Row};
+use super::decode::{AddedSeries, FullValue, Row};
 use super::encode::Encoder;
 use super::gains::{Transcoder, decode, difference};
 use super::pending::Pending;
@@ -190,12 +190,12 @@ impl<'a> Replay<'a> {
         }
         let follows_tier = self.store.tiers[tier].staged.state(id) != State::Stopped;
         let continues = follows_tier && origin == Origin::Continues;
-        let bytes = match &added.content {
-            Content::Scalar(value) if continues && *value == self.store.values[id as usize] => {
+        let bytes = match &added.value {
+            FullValue::Scalar(value) if continues && *value == self.store.values[id as usize] => {
                 return;
             }
-            Content::Scalar(value) => return self.set_scalar(row, id, origin, *value),
-            Content::Histogram(bytes) => &payload[bytes.clone()],
+            FullValue::Scalar(value) => return self.set_scalar(row, id, origin, *value),
+            FullValue::Histogram(bytes) => &payload[bytes.clone()],
         };
         self.flush(id);
         decode(&mut Input(bytes), &mut self.gain);

@@ -58,12 +58,11 @@ impl Resolver {
             Some(id) => id,
             None => self.find_or_admit(store, definition, labels)?,
         };
-        let Some(series) = store.series.get_mut(id as usize) else { return Ok(id) };
+        let Some(series) = store.get_mut(id) else { return Ok(id) };
+
         // Only ever set `is_summary_sum`. Segments of format version 1 lack the flag, so a missing
         // flag must not clear it.
-        if named.is_summary_sum
-            && let Some(series) = series
-        {
+        if named.is_summary_sum {
             series.key.is_summary_sum = true;
         }
         if let Some(Some(previous)) = self.encoded.get_mut(self.previous as usize) {

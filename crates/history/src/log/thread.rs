@@ -75,10 +75,7 @@ fn load_and_write(
         }
         // `open` returns a permanent failure as its outer error, and a temporary failure as its
         // inner error. The history is already running, so both kinds are retried.
-        directory = match Directory::open(&settings.path) {
-            Ok(opened_or_temporary_error) => opened_or_temporary_error,
-            Err(permanent_error) => Err(permanent_error.to_string()),
-        };
+        directory = Directory::open(&settings.path).unwrap_or_else(|error| Err(error.to_string()));
     };
     let mut loaded = {
         let store = owner.lock();

@@ -31,7 +31,7 @@ pub(super) struct Segment {
     pub(super) span: i64,
 }
 
-/// The segments of one tier. `step` and `span` are in milliseconds.
+/// The segments of one tier.
 #[derive(Debug)]
 pub(super) struct TierFiles {
     pub(super) step: i64,
@@ -50,7 +50,7 @@ impl TierFiles {
 
     /// The oldest segment, unless it is being appended to.
     fn oldest_closed(&self) -> Option<&Segment> {
-        self.segments.front().filter(|_| self.open.is_none() || self.segments.len() > 1)
+        if self.open.is_some() && self.segments.len() == 1 { None } else { self.segments.front() }
     }
 }
 
@@ -143,7 +143,8 @@ impl Writer {
         } else if self.tiers[job.tier].open.is_none() {
             // An earlier write failed. This row holds changes relative to the lost row, so count it
             // as one more failed row instead of writing it.
-            return self.settings.queue.count_dropped(0, 1);
+            self.settings.queue.lock().counts.dropped_failed += 1;
+            return;
         }
         let bytes = (job.record.len() + if job.starts_segment { HEADER_BYTES } else { 0 }) as u64;
         if let Err(reason) = self.free_space(bytes) {
@@ -251,9 +252,8 @@ impl Writer {
         if let Err(error) = std::fs::remove_file(&segment.path)
             && error.kind() != io::ErrorKind::NotFound
         {
-            self.settings
-                .queue
-                .record_error(format!("cannot delete {}: {error}", segment.path.display()));
+            let reason = format!("cannot delete {}: {error}", segment.path.display());
+            self.settings.queue.record_error(reason);
         }
     }
 }

@@ -36,10 +36,6 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
 pub(crate) const STRETCH_BUCKETS: usize = 16;
-/// An entry `(n, segments)` gives the number of segments in a block that has at least 2ⁿ values.
-/// The first matching entry applies. A block with more values gets more segments, because its rows
-/// take longer to decode and the overhead of a segment matters less.
-const SEGMENTS: [(u64, usize); 4] = [(17, 8), (14, 4), (12, 2), (0, 1)];
 /// A histogram whose base has more values than this keeps the plain encoding.
 const MAX_BASE_VALUES: u64 = 1 << 44;
 /// A block with more values than this keeps the plain encoding.
@@ -140,11 +136,11 @@ impl Sums {
             // float histogram, whose sums mostly have about the same bit length.
             let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
             let zeros = low.leading_zeros().min(63);
-            let bit = |(index, probability)| {
-                u32::from(coder.bit(probability, zeros >> index & 1 == 1)) << index
-            };
-            let zeros: u32 = (0_u32..).zip(&mut self.lengths).map(bit).sum();
-            let low = coder.bits(64 - zeros, low);
+            let mut coded_zeros = 0;
+            for (index, probability) in self.lengths.iter_mut().enumerate() {
+                coded_zeros |= u32::from(coder.bit(probability, zeros >> index & 1 == 1)) << index;
+            }
+            let low = coder.bits(64 - coded_zeros, low);
             let high =
                 if coder.bit(&mut self.is_wide, high > 0) { coder.bits(64, high) } else { 0 };
             gain.sum = u128::from(high) << 64 | u128::from(low);
@@ -166,14 +162,15 @@ impl Sums {
 
 /// Returns the minimum sum that the bucket counts allow, and by how much the maximum sum exceeds
 /// that minimum. Ordinals beyond the last bucket of `precision` are ignored.
-fn sum_range(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
+fn sum_range(buckets: &[(u32, u64)], precision: Precision) -> (u128, u128) {
     let limit = bucket_count_of(precision) as u32;
-    let present = gained.iter().filter(|bucket| bucket.0 < limit);
-    present.fold((0, 0), |(min_sum, max_excess), &(ordinal, count)| {
+    let (mut min_sum, mut max_excess) = (0_u128, 0_u128);
+    for &(ordinal, count) in buckets.iter().filter(|bucket| bucket.0 < limit) {
         let (low, high) = bucket_range(precision, ordinal as usize);
-        let times = |each: u64| u128::from(each).wrapping_mul(count.into());
-        (u128::wrapping_add(min_sum, times(low)), u128::wrapping_add(max_excess, times(high - low)))
-    })
+        min_sum = min_sum.wrapping_add(u128::from(low) * u128::from(count));
+        max_excess = max_excess.wrapping_add(u128::from(high - low) * u128::from(count));
+    }
+    (min_sum, max_excess)
 }
 
 /// Codes the histogram's value before the block, predicting each bucket from the three before it.
@@ -194,7 +191,7 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
             let [a, b, c] = recent_counts;
             // The weighted mean (3a + 2b + c) / 6, plus 1/8, in units of 2⁻¹⁶.
             let predicted = ((3 * a + 2 * b + c) << 15) / 3 + (1 << 13);
-            *cell = counts.code(coder, 0, predicted, (0, MAX_BASE_VALUES), *cell);
+            *cell = counts.code(coder, 0, predicted, 0..=MAX_BASE_VALUES, *cell);
             total = total.saturating_add(*cell);
             recent_counts = [*cell, a, b];
             if *cell > 0 {
@@ -244,11 +241,15 @@ impl Header {
     }
 }
 
-/// The number of rows per segment in a block with `values` values.
+/// The number of rows per segment in a block with `values` values. A block with more values gets more segments, because its rows take longer to decode and the overhead of a segment matters less.
 fn rows_per_segment(values: u64) -> u32 {
-    let count =
-        SEGMENTS.iter().find(|(exponent, _)| values >> exponent > 0).map_or(1, |found| found.1);
-    (HISTORY_BLOCK_ROWS / count) as u32
+    let segments = match values.max(1).ilog2() {
+        0..12 => 1,
+        12..14 => 2,
+        14..17 => 4,
+        _ => 8,
+    };
+    HISTORY_BLOCK_ROWS as u32 / segments
 }
 
 /// Codes the number of non-empty rows in a segment, which is usually all of them.
@@ -299,7 +300,6 @@ impl<'a> Dense<'a> {
         let mut header = Header { values: 0, stretches: Stretches::default() };
         header.code(coder, self.precision, base);
         let segment_rows = rows_per_segment(header.values);
-        let stretches = header.stretches.clone();
         let mut model = Model::new(self.precision, header, base);
         let mut is_full = FULL_SEGMENT;
         let (mut total, mut gain) = (Gain::default(), Gain::default());
@@ -320,7 +320,7 @@ impl<'a> Dense<'a> {
                 each(first, &total);
                 continue;
             }
-            let mut segment = Segment::new(self.precision, &stretches, row_count, &total);
+            let mut segment = Segment::new(self.precision, &model.stretches, row_count, &total);
             let mut coder = RangeReader::new(piece);
             let (mut next_row, mut row) = (first, 0);
             gain.clear();
@@ -338,7 +338,7 @@ impl<'a> Dense<'a> {
 /// The initial probability that a segment has no empty rows.
 const FULL_SEGMENT: Probability = Probability::of(0xe000, 2);
 
-/// Takes the next *piece*: an independently coded run of bytes. `end` is the row after the piece's
+/// Takes the next independently coded piece. `end` is the row after the piece's
 /// segment, or 0 for the first piece, which holds the totals. Every piece has a length prefix,
 /// unless its segment ends the block.
 fn take_piece<'a>(bytes: &mut &'a [u8], end: u32) -> &'a [u8] {

@@ -9,8 +9,8 @@
 //! 4. Alternatively, each distance from the median is divided by the common divisor and stored as a
 //!    Rice code. This replaces the frames if it takes fewer bits.
 //!
-//! The output begins with seven bits: three for the scale (the *mode*), two for the order, and two
-//! for the encoding. One initial value (a *head*) follows for each round of delta encoding.
+//! The output begins with seven bits: three for the scale, two for the order, and two
+//! for the encoding. One initial value follows for each round of delta encoding.
 //!
 //! `docs/decisions/history.md` compares this encoding with the `pco` crate.
 
@@ -20,54 +20,56 @@ use crate::packing::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
 const SHORT_FRAME: usize = 48;
 /// The scales that are tried for converting floats to integers.
 const SCALES: [f64; 7] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
-/// The estimated size of a head, in bits.
-const HEAD_BITS: usize = 70;
-/// The mode for values that are stored as raw bits rather than scaled decimals.
-const AS_BITS: u64 = SCALES.len() as u64;
+/// The estimated size of an initial value, in bits.
+const INITIAL_VALUE_BITS: usize = 70;
+/// The scale code for values that are stored as raw bits rather than scaled decimals.
+const UNSCALED: u64 = SCALES.len() as u64;
 
 /// Compresses integers, or the bits of floats, to the smallest available encoding.
 ///
 /// Frames are tried with every order. The size of a Rice code takes several times longer to
 /// compute, so it is tried only with the order that is best for frames, which also suits it best.
-pub(crate) fn pack(values: &[u64], is_float: bool) -> Vec<u8> {
+pub fn pack(values: &[u64], is_float: bool) -> Vec<u8> {
     let mut numbers = vec![0; values.len()];
-    let mode = to_integers(values, is_float, &mut numbers);
+    let scale_code = to_integers(values, is_float, &mut numbers);
     let differences = |numbers: &[i64]| -> Vec<i64> {
         numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0])).collect()
     };
     let first = differences(&numbers);
     let second = differences(&first);
     let orders = [numbers, first, second];
-    // The size in bits, the order and the encoding of the best candidate so far.
-    let mut best = (usize::MAX, 0, Encoding::ShortFrames);
+
+    let mut best_bits = usize::MAX;
+    let (mut best_order, mut best_encoding) = (0, Encoding::ShortFrames);
     for (order, numbers) in orders.iter().enumerate() {
         if order > 0 && orders[order - 1].is_empty() {
             break;
         }
         let (encoding, bits) = Encoding::frames(numbers);
-        // Each round of delta encoding stores one head.
-        if bits + HEAD_BITS * order < best.0 {
-            best = (bits + HEAD_BITS * order, order, encoding);
+        if bits + INITIAL_VALUE_BITS * order < best_bits {
+            best_bits = bits + INITIAL_VALUE_BITS * order;
+            (best_order, best_encoding) = (order, encoding);
         }
     }
-    let (encoding, bits) = Encoding::rice(&orders[best.1]);
-    if bits + HEAD_BITS * best.1 < best.0 {
-        best = (bits, best.1, encoding);
+    let (encoding, bits) = Encoding::rice(&orders[best_order]);
+    if bits + INITIAL_VALUE_BITS * best_order < best_bits {
+        best_bits = bits;
+        best_encoding = encoding;
     }
-    let (bits, order, encoding) = best;
-    let mut out = BitWriter::appending(Vec::with_capacity(24 + bits.div_ceil(8)));
-    out.put(mode, 3);
-    out.put(order as u64, 2);
-    out.put(encoding.code(), 2);
-    for numbers in &orders[..order] {
+
+    let mut out = BitWriter::appending(Vec::with_capacity(24 + best_bits.div_ceil(8)));
+    out.put(scale_code, 3);
+    out.put(best_order as u64, 2);
+    out.put(best_encoding.code(), 2);
+    for numbers in &orders[..best_order] {
         out.varint(zigzag(numbers[0]));
     }
-    encoding.write(&orders[order], &mut out);
+    best_encoding.write(&orders[best_order], &mut out);
     out.finish()
 }
 
 /// Decodes the first `count` values that [`pack`] wrote.
-pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
+pub fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
     let mut values = vec![0; count];
     unpack_into(bytes, &mut values);
     values
@@ -85,37 +87,37 @@ pub(crate) fn pack_frame<const N: usize>(
     out: &mut Vec<u8>,
     header: impl FnOnce(usize) -> [u8; N],
 ) {
-    let mode = to_integers(values, is_float, scratch);
-    let (mut order, mut heads) = (0, [0; 2]);
+    let scale_code = to_integers(values, is_float, scratch);
+    let (mut order, mut initial_values) = (0, [0; 2]);
     let mut range = range_of(scratch);
     while order < 2 && order + 1 < scratch.len() {
         let numbers = &mut scratch[order..];
         let differences = numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0]));
         let next_range = differences.fold((i64::MAX, i64::MIN), widen);
-        let bits = |(lowest, highest): (i64, i64)| 64 - highest.abs_diff(lowest).leading_zeros();
+        let bits = |(min, max): (i64, i64)| 64 - max.abs_diff(min).leading_zeros();
         let saved_bits = bits(range).saturating_sub(bits(next_range)) as usize * numbers.len();
         // Another round of delta encoding must save more than the extra varint that it needs.
         if saved_bits <= varint_bits(zigzag(next_range.0)) {
             break;
         }
-        heads[order] = zigzag(numbers[0]);
+        initial_values[order] = zigzag(numbers[0]);
         for index in (1..numbers.len()).rev() {
             numbers[index] = numbers[index].wrapping_sub(numbers[index - 1]);
         }
         order += 1;
         range = next_range;
     }
-    let (heads, numbers) = (&heads[..order], &scratch[order..]);
+    let (initial_values, numbers) = (&initial_values[..order], &scratch[order..]);
     let frame = Frame::within(numbers, range);
-    let head_bits: usize = heads.iter().map(|head| varint_bits(*head)).sum();
-    // The first seven bits hold the mode, the order and the encoding.
-    let bytes = (7 + head_bits + frame.bits(numbers.len())).div_ceil(8);
+    let initial_bits: usize = initial_values.iter().map(|value| varint_bits(*value)).sum();
+    // The first seven bits hold the scale, the order and the encoding.
+    let bytes = (7 + initial_bits + frame.bits(numbers.len())).div_ceil(8);
     out.reserve_exact(N + bytes);
     out.extend_from_slice(&header(bytes));
     let mut writer = BitWriter::appending(std::mem::take(out));
-    writer.put(mode | (order as u64) << 3 | Encoding::Frame(frame).code() << 5, 7);
-    for head in heads {
-        writer.varint(*head);
+    writer.put(scale_code | (order as u64) << 3 | Encoding::Frame(frame).code() << 5, 7);
+    for value in initial_values {
+        writer.varint(*value);
     }
     frame.write(numbers, &mut writer);
     *out = writer.finish();
@@ -124,34 +126,35 @@ pub(crate) fn pack_frame<const N: usize>(
 /// Returns the value at `index` among those that [`pack_frame`] packed.
 pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     let mut reader = BitReader::new(bytes);
-    let Header { mode, order, heads, .. } = Header::read(&mut reader);
-    let lowest = unzigzag(reader.varint());
+    let Header { scale_code, order, initial_values, .. } = Header::read(&mut reader);
+    let min = unzigzag(reader.varint());
     let divisor = reader.varint();
     let width = reader.take(7);
-    // Each stored number is `lowest + distance * divisor`. With order 0, the value is the last
+    // Each stored number is `min + distance * divisor`. With order 0, the value is the last
     // number read. With order 1 it needs the sum of the numbers, and with order 2 the sum of their
-    // running sums. The distances are summed first, and `lowest` and `divisor` are applied once.
+    // running sums. The distances are summed first, and `min` and `divisor` are applied once.
     let count = (index + 1).saturating_sub(order) as u64;
     let (mut distance, mut sum, mut sum_of_sums) = (0, 0u64, 0u64);
-    for _ in 0..if width == 0 { 0 } else { count } {
+    let stored_count = if width == 0 { 0 } else { count };
+    for _ in 0..stored_count {
         distance = reader.take(width as u32);
         sum = sum.wrapping_add(distance);
         sum_of_sums = sum_of_sums.wrapping_add(sum);
     }
-    let (lowest_count, distances) = match order {
+    let (min_count, distances) = match order {
         0 => (1, distance),
         1 => (count, sum),
         _ => (count * (count + 1) / 2, sum_of_sums),
     };
-    let start = heads[0].wrapping_add(heads[1].wrapping_mul(index as i64));
-    let number = start.wrapping_add(lowest.wrapping_mul(lowest_count as i64));
-    from_integer(mode, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
+    let start = initial_values[0].wrapping_add(initial_values[1].wrapping_mul(index as i64));
+    let number = start.wrapping_add(min.wrapping_mul(min_count as i64));
+    from_integer(scale_code, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
 /// Fills `values` with the first values that [`pack`] or [`pack_frame`] wrote.
 pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
     let mut reader = BitReader::new(bytes);
-    let Header { mode, order, encoding, heads } = Header::read(&mut reader);
+    let Header { scale_code, order, encoding, initial_values } = Header::read(&mut reader);
     let order = order.min(values.len());
     // 2 is the code of `Encoding::Rice`, and 3 is unused.
     if encoding >= 2 {
@@ -165,52 +168,53 @@ pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
     } else {
         let is_short = encoding == Encoding::ShortFrames.code();
         for frame in values[order..].chunks_mut(if is_short { SHORT_FRAME } else { usize::MAX }) {
-            let (lowest, divisor) = (unzigzag(reader.varint()), reader.varint());
+            let (min, divisor) = (unzigzag(reader.varint()), reader.varint());
             let width = reader.take(7).min(64) as u32;
             for value in frame {
-                *value = reader.take(width).wrapping_mul(divisor).wrapping_add_signed(lowest);
+                *value = reader.take(width).wrapping_mul(divisor).wrapping_add_signed(min);
             }
         }
     }
     // Undo each round of delta encoding.
     for depth in (0..order).rev() {
-        let mut sum = heads[depth] as u64;
+        let mut sum = initial_values[depth] as u64;
         values[depth] = sum;
         for value in &mut values[depth + 1..] {
             sum = sum.wrapping_add(*value);
             *value = sum;
         }
     }
-    if mode != AS_BITS {
+    if scale_code != UNSCALED {
         for value in values {
-            *value = from_integer(mode, *value as i64);
+            *value = from_integer(scale_code, *value as i64);
         }
     }
 }
 
 /// The start of the output. See the [module documentation](self).
 struct Header {
-    mode: u64,
+    scale_code: u64,
     order: usize,
     encoding: u64,
-    /// Only the first `order` heads are read. The third is needed only for damaged input.
-    heads: [i64; 3],
+    /// Only the first `order` values are read. The third is needed only for damaged input.
+    initial_values: [i64; 3],
 }
 
 impl Header {
     #[inline]
     fn read(reader: &mut BitReader<'_>) -> Header {
-        let (mode, order, encoding) = (reader.take(3), reader.take(2) as usize, reader.take(2));
-        let mut heads = [0; 3];
-        for head in &mut heads[..order] {
-            *head = unzigzag(reader.varint());
+        let (scale_code, order, encoding) =
+            (reader.take(3), reader.take(2) as usize, reader.take(2));
+        let mut initial_values = [0; 3];
+        for value in &mut initial_values[..order] {
+            *value = unzigzag(reader.varint());
         }
-        Header { mode, order, encoding, heads }
+        Header { scale_code, order, encoding, initial_values }
     }
 }
 
-/// Converts `values` to `numbers`, and returns the mode: the number of decimal digits, or
-/// [`AS_BITS`].
+/// Converts `values` to `numbers`, and returns the scale code: the number of decimal digits, or
+/// [`UNSCALED`].
 fn to_integers(values: &[u64], is_float: bool, numbers: &mut [i64]) -> u64 {
     if is_float && let Some(digits) = scale_to_integers(values, numbers) {
         return digits as u64;
@@ -218,12 +222,12 @@ fn to_integers(values: &[u64], is_float: bool, numbers: &mut [i64]) -> u64 {
     for (number, value) in numbers.iter_mut().zip(values) {
         *number = *value as i64;
     }
-    AS_BITS
+    UNSCALED
 }
 
 /// The inverse of [`to_integers`], for one number.
-fn from_integer(mode: u64, number: i64) -> u64 {
-    SCALES.get(mode as usize).map_or(number as u64, |scale| (number as f64 / scale).to_bits())
+fn from_integer(scale_code: u64, number: i64) -> u64 {
+    SCALES.get(scale_code as usize).map_or(number as u64, |scale| (number as f64 / scale).to_bits())
 }
 
 /// Multiplies floats by `10^digits`, and writes the resulting integers to `numbers`. Returns the
@@ -237,8 +241,8 @@ fn scale_to_integers(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
     /// and can therefore be vectorized.
     const BATCH: usize = 16;
     SCALES.into_iter().position(|scale| {
-        let mut parts = values.chunks(BATCH).zip(numbers.chunks_mut(BATCH));
-        parts.all(|(values, numbers)| {
+        let mut batches = values.chunks(BATCH).zip(numbers.chunks_mut(BATCH));
+        batches.all(|(values, numbers)| {
             let mut is_exact = true;
             for (&bits, number) in values.iter().zip(numbers) {
                 let scaled = f64::from_bits(bits) * scale;
@@ -258,8 +262,8 @@ enum Encoding {
     Frame(Frame),
     /// One frame for every [`SHORT_FRAME`] numbers.
     ShortFrames,
-    /// The median, the common divisor of all distances from it, and the Rice parameter.
-    Rice(i64, u64, u32),
+    /// Rice codes with the parameter `k`, for the distances from `median` divided by `divisor`.
+    Rice { median: i64, divisor: u64, k: u32 },
 }
 
 impl Encoding {
@@ -268,15 +272,12 @@ impl Encoding {
         match self {
             Encoding::Frame(_) => 0,
             Encoding::ShortFrames => 1,
-            Encoding::Rice(..) => 2,
+            Encoding::Rice { .. } => 2,
         }
     }
 
     /// Chooses between one frame and short frames. Also returns the size in bits.
     fn frames(numbers: &[i64]) -> (Encoding, usize) {
-        if numbers.is_empty() {
-            return (Encoding::ShortFrames, 0);
-        }
         let mut combined: Option<Frame> = None;
         let mut bits: usize = 0;
         for numbers in numbers.chunks(SHORT_FRAME) {
@@ -285,7 +286,7 @@ impl Encoding {
             combined = Some(combined.map_or(frame, |combined| combined.union(frame)));
         }
         let single = combined.map(|frame| (Encoding::Frame(frame), frame.bits(numbers.len())));
-        single.filter(|single| single.1 <= bits).unwrap_or((Encoding::ShortFrames, bits))
+        single.filter(|(_, size)| *size <= bits).unwrap_or((Encoding::ShortFrames, bits))
     }
 
     /// Chooses the Rice parameter from the mean distance to the median. Also returns the size in
@@ -314,7 +315,7 @@ impl Encoding {
             if lower_k_bits < k_bits { (k.saturating_sub(1), lower_k_bits) } else { (k, k_bits) };
         // The parameters precede the codes, and `k` takes 6 bits.
         let parameter_bits = varint_bits(zigzag(median)) + varint_bits(divisor) + 6;
-        (Encoding::Rice(median, divisor, k), parameter_bits + bits)
+        (Encoding::Rice { median, divisor, k }, parameter_bits + bits)
     }
 
     fn write(self, numbers: &[i64], out: &mut BitWriter) {
@@ -325,7 +326,7 @@ impl Encoding {
                     Frame::of(frame).write(frame, out);
                 }
             }
-            Encoding::Rice(median, divisor, k) => {
+            Encoding::Rice { median, divisor, k } => {
                 out.varint(zigzag(median));
                 out.varint(divisor);
                 out.put(k.into(), 6);
@@ -351,9 +352,9 @@ fn varint_bits(value: u64) -> usize {
     8 * (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
 }
 
-/// Extends the range `(lowest, highest)` to include `number`.
-fn widen((lowest, highest): (i64, i64), number: i64) -> (i64, i64) {
-    (lowest.min(number), highest.max(number))
+/// Extends the range `(min, max)` to include `number`.
+fn widen((min, max): (i64, i64), number: i64) -> (i64, i64) {
+    (min.min(number), max.max(number))
 }
 
 /// The smallest and the largest number.
@@ -364,9 +365,9 @@ fn range_of(numbers: &[i64]) -> (i64, i64) {
 /// The parameters of a group of numbers that are stored at the same bit width.
 #[derive(Clone, Copy, Debug)]
 struct Frame {
-    lowest: i64,
-    highest: i64,
-    /// The greatest common divisor of the distances from `lowest`, or 0 if all numbers are equal.
+    min: i64,
+    max: i64,
+    /// The greatest common divisor of the distances from `min`, or 0 if all numbers are equal.
     divisor: u64,
 }
 
@@ -376,36 +377,36 @@ impl Frame {
     }
 
     /// Like [`Frame::of`], for a known minimum and maximum.
-    fn within(numbers: &[i64], (lowest, highest): (i64, i64)) -> Frame {
+    fn within(numbers: &[i64], (min, max): (i64, i64)) -> Frame {
         // The divisor nearly always reaches 1 after a few numbers.
         let mut divisor = 0;
         for number in numbers {
-            divisor = common_divisor(divisor, number.abs_diff(lowest));
+            divisor = common_divisor(divisor, number.abs_diff(min));
             if divisor == 1 {
                 break;
             }
         }
-        Frame { lowest, highest, divisor }
+        Frame { min, max, divisor }
     }
 
     /// Returns a frame that covers the numbers of both frames.
     fn union(self, other: Frame) -> Frame {
-        let apart = self.lowest.abs_diff(other.lowest);
+        let difference = self.min.abs_diff(other.min);
         Frame {
-            lowest: self.lowest.min(other.lowest),
-            highest: self.highest.max(other.highest),
-            divisor: common_divisor(common_divisor(self.divisor, other.divisor), apart),
+            min: self.min.min(other.min),
+            max: self.max.max(other.max),
+            divisor: common_divisor(common_divisor(self.divisor, other.divisor), difference),
         }
     }
 
     /// The number of bits that each number takes.
     fn width(self) -> u32 {
-        64 - (self.highest.abs_diff(self.lowest) / self.divisor.max(1)).leading_zeros()
+        64 - (self.max.abs_diff(self.min) / self.divisor.max(1)).leading_zeros()
     }
 
     /// The size in bits of a frame of `count` numbers, including the 7 bits that store the width.
     fn bits(self, count: usize) -> usize {
-        varint_bits(zigzag(self.lowest))
+        varint_bits(zigzag(self.min))
             + varint_bits(self.divisor.max(1))
             + 7
             + self.width() as usize * count
@@ -413,11 +414,14 @@ impl Frame {
 
     fn write(self, numbers: &[i64], out: &mut BitWriter) {
         let (divisor, width) = (self.divisor.max(1), self.width());
-        out.varint(zigzag(self.lowest));
+        out.varint(zigzag(self.min));
         out.varint(divisor);
         out.put(width.into(), 7);
-        for number in numbers.iter().filter(|_| width > 0) {
-            let distance = number.abs_diff(self.lowest);
+        if width == 0 {
+            return;
+        }
+        for number in numbers {
+            let distance = number.abs_diff(self.min);
             // The divisor is usually 1, and a division would dominate the loop.
             out.put(if divisor == 1 { distance } else { distance / divisor }, width);
         }
@@ -433,9 +437,9 @@ fn common_divisor(a: u64, b: u64) -> u64 {
     let twos = (a | b).trailing_zeros();
     let (mut a, mut b) = (a >> a.trailing_zeros(), b >> b.trailing_zeros());
     while a != b {
-        let apart = a.abs_diff(b);
+        let difference = a.abs_diff(b);
         a = a.min(b);
-        b = apart >> apart.trailing_zeros();
+        b = difference >> difference.trailing_zeros();
     }
     a << twos
 }

@@ -52,7 +52,7 @@ impl Pieces {
     /// Keeping them unpacked until a piece is full would take more memory than all pieces of a
     /// slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], is_float: bool) {
-        debug_assert!(self.tail().is_empty(), "a reader's copy must only grow through `append`");
+        debug_assert!(self.tail().is_empty(), "no frame may follow the uncompressed values");
         let offset = usize::from(self.last_offset);
         let last_count = usize::from(self.last_count);
         if values.is_empty() {
@@ -71,7 +71,7 @@ impl Pieces {
     }
 
     /// Appends values without compressing them, for a column that is about to be read.
-    pub(crate) fn append(&mut self, values: &[u64]) {
+    pub(crate) fn extend_uncompressed(&mut self, values: &[u64]) {
         self.tail = Some(Box::new(Tail([self.tail(), values].concat())));
     }
 
@@ -213,7 +213,7 @@ mod tests {
             for index in 0..=expected.len() {
                 prop_assert_eq!(value(&compacted, index), expected.get(index).copied());
             }
-            pieces.append(&values);
+            pieces.extend_uncompressed(&values);
             expected.extend_from_slice(&values);
             for (index, value) in expected.iter().enumerate() {
                 prop_assert_eq!(pieces.value(index), Some(*value));

@@ -23,8 +23,9 @@ const BUFFER_BYTES: usize = 64;
 /// all rows. It borrows its bytes from a record of the on-disk log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShortGain<'a> {
-    /// The ordinal and the count of the first bucket.
-    pub(crate) first: (u32, u64),
+    /// The index of the first bucket.
+    pub(crate) first_bucket: u32,
+    pub(crate) first_count: u64,
     /// The gap before each further bucket, and its count. Both are below 128.
     pub(crate) rest: &'a [[u8; 2]],
     pub(crate) sum: u64,
@@ -41,16 +42,16 @@ pub(crate) fn push_short(out: &mut Vec<u8>, distance: u32, gain: &ShortGain<'_>)
     const MAX_INLINE: u8 = (1 << ROW_COUNT_BITS) - 1;
     push_with(out, distance, |out| {
         varint(out, gain.sum.into());
-        put_bucket::<ROW_COUNT_BITS>(out, gain.first.0, gain.first.1);
+        put_bucket::<ROW_COUNT_BITS>(out, gain.first_bucket, gain.first_count);
         let mut used = out.len();
         // A bucket takes at most three bytes: two for the gap and inline count, and one for the
         // rest of the count.
         out.resize(used + 3 * gain.rest.len(), 0);
         let bytes = out.as_mut_slice();
         for &[gap, count] in gain.rest {
-            let (encoded, length) = two_byte_varint(
-                u32::from(gap) << ROW_COUNT_BITS | u32::from((count - 1).min(MAX_INLINE)),
-            );
+            let inline_count = u32::from((count - 1).min(MAX_INLINE));
+            let (encoded, length) =
+                two_byte_varint(u32::from(gap) << ROW_COUNT_BITS | inline_count);
             bytes[used..used + 2].copy_from_slice(&encoded);
             used += length;
             if count > MAX_INLINE {
@@ -198,7 +199,7 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
         out.extend_from_slice(&buffer[..used_bytes]);
         // If the loop stopped early, the next bucket needs the general encoding.
         let stopped_early = buckets_done < BUFFER_BYTES / 2;
-        if let Some(&(ordinal, count)) = rest.get(buckets_done).filter(|_| stopped_early) {
+        if stopped_early && let Some(&(ordinal, count)) = rest.get(buckets_done) {
             put_bucket::<BITS>(out, ordinal - next_ordinal, count);
             buckets_done += 1;
             next_ordinal = ordinal + 1;

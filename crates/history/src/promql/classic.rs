@@ -5,6 +5,7 @@
 use super::QuerySeries;
 use crate::explicit;
 use crate::store::series::Series as StoredSeries;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, bucket_range, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
@@ -29,18 +30,20 @@ enum Part {
 }
 
 /// A selector that names a derived series, such as `x_bucket`.
-pub(super) struct PartSelector {
+pub(super) struct ClassicSelector {
     part: Part,
     /// The name of the derived series.
     name: String,
     /// The matchers for the underlying histogram. The last one matches its name.
     pub(super) matchers: Vec<Matcher>,
+    /// The buckets of the latest float histogram with that name.
+    pub(super) float_buckets: Option<Buckets>,
 }
 
-impl PartSelector {
+impl ClassicSelector {
     /// Returns `None` if `matchers` do not name a part, or if the query also selects the histogram
     /// itself. A query such as `rate(x[1m]) or rate(x_bucket[1m])` thus gets only one of the forms.
-    pub(super) fn of(matchers: &[Matcher]) -> Option<PartSelector> {
+    pub(super) fn of(matchers: &[Matcher]) -> Option<ClassicSelector> {
         let derived = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
         let (name, part) =
@@ -48,13 +51,12 @@ impl PartSelector {
         if selects(name) {
             return None;
         }
-        let label_matchers = matchers
-            .iter()
-            .filter(|matcher| ![METRIC_NAME, BOUND_LABEL].contains(&matcher.name()))
-            .cloned();
+        let is_inherited =
+            |matcher: &&Matcher| ![METRIC_NAME, BOUND_LABEL].contains(&matcher.name());
+        let label_matchers = matchers.iter().filter(is_inherited).cloned();
         let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
         let matchers = label_matchers.chain([name]).collect();
-        Some(PartSelector { part, name: derived.to_owned(), matchers })
+        Some(ClassicSelector { part, name: derived.to_owned(), matchers, float_buckets: None })
     }
 
     /// The matcher for the histogram's name.
@@ -78,7 +80,8 @@ impl PartSelector {
             Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows });
         // `x_bucket` has one series for each bound and one for `+Inf`. The other parts have one.
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        for index in 0..if has_bounds { bounds.len() + 1 } else { 1 } {
+        let series_count = if has_bounds { bounds.len() + 1 } else { 1 };
+        for index in 0..series_count {
             let part = if has_bounds { Part::Bucket(index) } else { self.part };
             let upper = bounds.get(index).copied().unwrap_or(f64::INFINITY);
             let bound = has_bounds.then(|| canonical_bound(upper));
@@ -88,37 +91,34 @@ impl PartSelector {
                 Labels::new(inherited.chain([(METRIC_NAME, &*self.name)]).chain(bound_label));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                 charge(labels.bytes())?;
-                found.push(Arc::new(PartSeries { labels, part, parent: parent.clone() }));
+                found.push(Arc::new(ClassicSeries { labels, part, parent: parent.clone() }));
             }
         }
         Ok(found)
     }
-}
 
-/// Returns the definition that provides the bucket bounds for a histogram's derived series.
-///
-/// Version 1 of the on-disk log stored float histograms as HDR histograms, for which the log has no
-/// bounds. An HDR histogram that has ended and has no bounds therefore takes the bounds of
-/// `successor`, the latest float histogram of the same name. Each bucket then continues as one
-/// series across the upgrade.
-pub(super) fn with_bounds(
-    series: &StoredSeries,
-    successor: Option<&Arc<Definition>>,
-) -> Arc<Definition> {
-    let definition = &series.key.definition;
-    let lacks_bounds = definition.kind == Kind::Histogram
-        && definition.buckets == Buckets::Auto
-        && !series.is_live;
-    match successor.filter(|_| lacks_bounds) {
-        Some(successor) => {
-            Arc::new(Definition { buckets: successor.buckets, ..(**definition).clone() })
+    /// Returns the definition that provides the bucket bounds for a histogram's derived series.
+    ///
+    /// Version 1 of the on-disk log stored float histograms as HDR histograms, for which the log
+    /// has no bounds. An HDR histogram that has ended and has no bounds therefore takes the bounds
+    /// of the latest float histogram of the same name. Each bucket then continues as one series
+    /// across the upgrade.
+    pub(super) fn definition_with_bounds(&self, series: &StoredSeries) -> Arc<Definition> {
+        let mut definition = series.key.definition.clone();
+        let lacks_bounds =
+            definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto;
+        if lacks_bounds
+            && !series.is_live
+            && let Some(buckets) = self.float_buckets
+        {
+            Arc::make_mut(&mut definition).buckets = buckets;
         }
-        None => definition.clone(),
+        definition
     }
 }
 
 /// The most recently read time range in milliseconds, and its rows.
-type CachedRows = ((i64, i64), Arc<[Row]>);
+type CachedRows = (RangeInclusive<i64>, Arc<[Row]>);
 
 /// A histogram whose parts are read together.
 struct Histogram {
@@ -146,7 +146,7 @@ struct Cumulative {
 }
 
 impl Histogram {
-    /// Adds `gain`, the histogram's increase in one row, to `cumulative`.
+    /// Adds `gain` to `cumulative`.
     fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
         let definition = &self.histogram.data.key.definition;
         let explicit = explicit::explicit_bucket_count(definition);
@@ -176,13 +176,13 @@ impl Histogram {
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
         let mut cached_rows = self.cached_rows.lock();
         if let Some((range, rows)) = &*cached_rows
-            && *range == (from_ms, to_ms)
+            && *range == (from_ms..=to_ms)
         {
             return rows.clone();
         }
         let (mut rows, mut is_within_limit) = (Vec::new(), true);
         let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
-        self.histogram.for_each_cumulative((from_ms, to_ms), add, |time, cumulative| {
+        self.histogram.for_each_cumulative(from_ms, to_ms, add, |time, cumulative| {
             // Stop collecting rows at the query's memory limit. The query fails later, when the
             // evaluator charges for the result.
             if is_within_limit {
@@ -197,19 +197,19 @@ impl Histogram {
         rows.extend(stale_markers.into_iter().map(|(time, _)| Row { time, cumulative: None }));
         rows.sort_by_key(|row| row.time);
         let rows: Arc<[Row]> = rows.into();
-        *cached_rows = Some(((from_ms, to_ms), rows.clone()));
+        *cached_rows = Some((from_ms..=to_ms, rows.clone()));
         rows
     }
 }
 
 /// A series derived from one part of a histogram.
-struct PartSeries {
+struct ClassicSeries {
     labels: Labels,
     part: Part,
     parent: Arc<Histogram>,
 }
 
-impl Series for PartSeries {
+impl Series for ClassicSeries {
     fn labels(&self) -> &Labels {
         &self.labels
     }
@@ -225,12 +225,10 @@ impl Series for PartSeries {
             Part::Sum if definition.kind == Kind::FloatHistogram => explicit::float(cumulative.sum),
             Part::Sum => cumulative.sum as f64 / divisor,
             Part::Count => cumulative.counts.last().map_or(0.0, |count| *count as f64),
-            Part::Bucket(at) => cumulative.counts.get(at).map_or(0.0, |count| *count as f64),
+            Part::Bucket(index) => cumulative.counts.get(index).map_or(0.0, |count| *count as f64),
         };
-        let rows = self.parent.rows(from_ms, to_ms);
-        out.extend(
-            rows.iter().map(|row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of))),
-        );
+        let sample = |row: &Row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of));
+        out.extend(self.parent.rows(from_ms, to_ms).iter().map(sample));
     }
 
     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}

@@ -21,7 +21,7 @@ const PREFETCH_BATCH: usize = 64;
 impl Store {
     /// Returns the time of the latest snapshot, if that time is in `from_ms..=to_ms` and
     /// [`Store::values`] holds the snapshot's values.
-    pub(super) fn current_time(&self, (from_ms, to_ms): (i64, i64)) -> Option<i64> {
+    pub(super) fn current_time(&self, from_ms: i64, to_ms: i64) -> Option<i64> {
         // The layout's ID is 0 until a snapshot is appended. Until then, the store has only rows
         // that were loaded from disk, and no current values.
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
@@ -35,15 +35,16 @@ impl Store {
     pub(super) fn for_each_latest(
         &self,
         entries: &[Entry],
-        (from_ms, to_ms): (i64, i64),
+        from_ms: i64,
+        to_ms: i64,
         mut each: impl FnMut(u32, i64, f64),
     ) -> Option<bool> {
-        let Some(row_ms) = self.current_time((from_ms, to_ms)) else {
+        let Some(row_ms) = self.current_time(from_ms, to_ms) else {
             // The current values do not apply, so read a window of just the last stored row.
-            let rows = self.single_tier_rows(from_ms.saturating_sub(1), to_ms);
-            let part = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms)?;
+            let rows = self.single_tier_rows(from_ms, to_ms);
+            let part = rows.parts.last().filter(|part| part.last_time() >= from_ms)?;
             let window = WindowReader::new(self, vec![(part, part.hi - 1..part.hi)], None);
-            return window.each(entries, |index, ends| each(index, ends.last.0, ends.last.1));
+            return window.read_all(entries, |index, ends| each(index, ends.last.0, ends.last.1));
         };
         let mut has_data = false;
         for entry in entries {
@@ -53,7 +54,7 @@ impl Store {
             if !entry.is_live {
                 continue;
             }
-            let time_ms = match self.scraped(entry) {
+            let time_ms = match self.scraped_series(entry) {
                 Some(series) => self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?,
                 None => row_ms,
             };
@@ -67,11 +68,12 @@ impl Store {
     pub(super) fn for_each_ends(
         &self,
         entries: &[Entry],
-        (from_ms, to_ms): (i64, i64),
+        from_ms: i64,
+        to_ms: i64,
         each: impl FnMut(u32, &Ends),
     ) -> Option<bool> {
-        let rows = self.single_tier_rows(from_ms.saturating_sub(1), to_ms);
-        WindowReader::of(self, &rows).each(entries, each)
+        let rows = self.single_tier_rows(from_ms, to_ms);
+        WindowReader::of(self, &rows).read_all(entries, each)
     }
 
     #[inline]
@@ -82,7 +84,7 @@ impl Store {
 
     /// Returns the entry's series if it may come from a scrape, whose time differs from the row's.
     #[inline]
-    fn scraped(&self, entry: &Entry) -> Option<&Series> {
+    fn scraped_series(&self, entry: &Entry) -> Option<&Series> {
         if !self.has_scrapes {
             return None;
         }
@@ -101,7 +103,7 @@ pub(super) struct WindowReader<'a> {
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
     /// The result of the last call of [`WindowReader::find_stretches`].
-    pub(super) stretches: Vec<Stretch<View<'a>>>,
+    pub(super) stretches: Vec<Stretch<'a>>,
 }
 
 /// The position of a window in the finest tier.
@@ -150,18 +152,13 @@ impl<'a> WindowReader<'a> {
         parts: Vec<(&'a Part, Range<usize>)>,
         zeros: Option<&'a Rows>,
     ) -> WindowReader<'a> {
-        WindowReader {
-            store,
-            extent: Extent::of(store, &parts),
-            parts,
-            zeros,
-            stretches: Vec::new(),
-        }
+        let extent = Extent::of(store, &parts);
+        WindowReader { store, extent, parts, zeros, stretches: Vec::new() }
     }
 
     /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
     /// entry had samples, or `None` if the caller must fall back to `Source::select`.
-    fn each(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
+    fn read_all(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
         let store = self.store;
         // A store at its memory limit drops the older rows of some series. Only a window that
         // starts at or after `trimmed_before_ms` is known to have all rows of every series.
@@ -174,8 +171,8 @@ impl<'a> WindowReader<'a> {
         // current value is not in a row yet.
         let constant_extent = |entry: &Entry| {
             let staged = &store.tiers[0].staged;
-            let extent = untrimmed_extent.as_ref().filter(|_| entry.in_layout)?;
-            staged.is_idle_before(entry.id, extent.rows.start).then_some(extent)
+            let is_idle = |extent: &Extent| staged.is_idle_before(entry.id, extent.rows.start);
+            untrimmed_extent.as_ref().filter(|extent| entry.in_layout && is_idle(extent))
         };
         let (mut previous_index, mut changed) = (None, Vec::new());
         for batch in entries.chunks(PREFETCH_BATCH) {
@@ -190,7 +187,7 @@ impl<'a> WindowReader<'a> {
                 // Fall back for histograms, for scraped series, and for a series that has samples
                 // under both an old and a new definition (two entries with the same index).
                 if !store.is_float(entry)
-                    || store.scraped(entry).is_some()
+                    || store.scraped_series(entry).is_some()
                     || previous_index == Some(entry.index)
                 {
                     return None;
@@ -208,7 +205,7 @@ impl<'a> WindowReader<'a> {
         Some(previous_index.is_some())
     }
 
-    /// Sets `self.stretches` to the runs of rows in which `series` is present and is not reset.
+    /// Sets `self.stretches` to the ranges of rows in which `series` is present and is not reset.
     pub(super) fn find_stretches(&mut self, series: &'a Series) {
         let tiers = &self.store.tiers;
         let parts = self.parts.iter().filter_map(|(part, rows)| {
@@ -222,28 +219,28 @@ impl<'a> WindowReader<'a> {
     /// no samples.
     fn read(&mut self, series: &'a Series) -> Option<Ends> {
         self.find_stretches(series);
-        let (found, zeros) = (&self.stretches, self.zeros);
-        let exported = |cell: Cell<_>| series.key.exported(cell.value());
-        let zero_before = |stretch: &Stretch<View<'a>>| {
+        let (ranges, zeros) = (&self.stretches, self.zeros);
+        let exported = |cell: Cell<'_>| series.key.exported(cell.value());
+        let zero_before = |stretch: &Stretch<'a>| {
             let zero = zeros?.zero_before(stretch)?;
             (series.has_zero_samples() && series.key.needs_zero(stretch.first.value()))
                 .then_some(zero)
         };
         // The time and value of a stretch's first sample, which may be a synthetic zero.
-        let first_sample = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {
+        let first_sample = |stretch: &Stretch<'a>| match zero_before(stretch) {
             Some(zero) => (zero, 0.0),
             None => (stretch.first.time, exported(stretch.first)),
         };
-        let (first, last) = (first_sample(found.first()?), found.last()?.last);
+        let (first, last) = (first_sample(ranges.first()?), ranges.last()?.last);
         // The total of the counter's values just before each of its resets.
         let lost = is_counter(series.key.definition.kind).then(|| {
-            found.windows(2).fold(0.0, |lost, pair| {
+            ranges.windows(2).fold(0.0, |lost, pair| {
                 let before_gap = exported(pair[0].last);
                 if first_sample(&pair[1]).1 < before_gap { lost + before_gap } else { lost }
             })
         });
         let samples = |stretch| u64::from(zero_before(stretch).is_some()) + stretch.rows as u64;
-        let samples = found.iter().map(samples).sum();
+        let samples = ranges.iter().map(samples).sum();
         let last = if samples == 1 { first } else { (last.time, exported(last)) };
         Some(Ends { first, last, samples, lost })
     }

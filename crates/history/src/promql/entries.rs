@@ -77,13 +77,13 @@ impl Store {
             prefetch::value(&self.series[id as usize]);
             tracks.prefetch(id);
         }
-        let tracks = series.filter_map(|(id, offsets)| Some((tracks.columns(id)?, offsets)));
-        for (columns, _) in tracks.clone() {
+        let all_columns = series.filter_map(|(id, offsets)| Some((tracks.columns(id)?, offsets)));
+        for (columns, _) in all_columns.clone() {
             prefetch::value(columns);
         }
         // `head` is the column that is still growing. If the window starts in an earlier block, the
         // start is assumed to be in the newest of the closed columns (`chunks`).
-        for (columns, [first, last]) in tracks.clone() {
+        for (columns, [first, last]) in all_columns.clone() {
             prefetch_at(columns.head.encoded(), last);
             if columns.head.block <= first_block {
                 prefetch_at(columns.head.encoded(), first);
@@ -91,9 +91,10 @@ impl Store {
                 prefetch::value(chunk);
             }
         }
-        let starting_in_chunks = tracks.filter(|(columns, _)| columns.head.block > first_block);
-        for (columns, [first, _]) in starting_in_chunks {
-            if let Some(chunk) = columns.chunks.last() {
+        for (columns, [first, _]) in all_columns {
+            if columns.head.block > first_block
+                && let Some(chunk) = columns.chunks.last()
+            {
                 prefetch_at(chunk.encoded(), first);
             }
         }

@@ -28,28 +28,27 @@ struct Selector {
     lookback_ms: u32,
     /// Whether this selector for `x` was derived from one for `x_bucket`, `x_sum` or `x_count`. It
     /// then applies only if `x` is a histogram.
-    is_part: bool,
+    is_classic: bool,
 }
 
 impl Interest {
-    /// Adds a selector that looks back `back_ms` milliseconds.
-    pub fn add(&mut self, matchers: &[Matcher], back_ms: i64) {
-        let lookback_ms = u32::try_from(back_ms.max(1)).unwrap_or(u32::MAX);
-        let selector = |matchers, is_part| Selector { matchers, lookback_ms, is_part };
+    /// Adds a selector that looks back `lookback_ms` milliseconds.
+    pub fn add(&mut self, matchers: &[Matcher], lookback_ms: i64) {
+        let lookback_ms = u32::try_from(lookback_ms.max(1)).unwrap_or(u32::MAX);
+        let selector = |matchers, is_classic| Selector { matchers, lookback_ms, is_classic };
         let Some(name) = matchers.iter().find_map(Matcher::metric) else {
             return self.unnamed.push(selector(matchers.to_vec(), false));
         };
         self.by_name.entry(name.to_owned()).or_default().push(selector(matchers.to_vec(), false));
         // A selector such as `x_bucket` also reads the histogram `x`.
-        if let Some(part_selector) = super::classic::PartSelector::of(matchers)
-            && let Some(name) =
-                part_selector.matchers.iter().find_map(Matcher::metric).map(str::to_owned)
+        if let Some(classic) = super::classic::ClassicSelector::of(matchers)
+            && let Some(name) = classic.matchers.iter().find_map(Matcher::metric).map(str::to_owned)
         {
-            self.by_name.entry(name).or_default().push(selector(part_selector.matchers, true));
+            self.by_name.entry(name).or_default().push(selector(classic.matchers, true));
         }
     }
 
-    fn selectors(&self) -> impl Iterator<Item = &Selector> {
+    fn iter(&self) -> impl Iterator<Item = &Selector> {
         self.by_name.values().flatten().chain(&self.unnamed)
     }
 
@@ -57,7 +56,7 @@ impl Interest {
     fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
-            (!selector.is_part || is_histogram(definition.kind))
+            (!selector.is_classic || is_histogram(definition.kind))
                 && is_selected(definition, labels, &selector.matchers)
         });
         selecting.map(|selector| selector.lookback_ms).max().unwrap_or(0)
@@ -76,21 +75,21 @@ pub(super) fn is_selected<'a>(
     })
 }
 
-/// The interests of all rule managers that read a history.
+/// The selectors of all rule managers that read a history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interests {
-    /// Each interest, with a weak reference to the [`Priority`] that keeps it in effect.
+    /// The selectors of each manager, and the [`Priority`] that keeps them in effect.
     all: Vec<(Arc<Interest>, Weak<()>)>,
     /// Whether the next [`Store::apply_rule_changes`] must recompute the lookback of all series,
-    /// even if no interest was dropped.
+    /// even if no [`Priority`] was dropped.
     has_changed: bool,
 }
 
 impl Interests {
-    /// Adds an interest, which stays in effect until the returned [`Priority`] is dropped.
-    pub(crate) fn add(&mut self, interest: Interest) -> Priority {
+    /// Adds selectors, which stay in effect until the returned [`Priority`] is dropped.
+    pub(crate) fn add(&mut self, selectors: Interest) -> Priority {
         let owner = Arc::new(());
-        self.all.push((Arc::new(interest), Arc::downgrade(&owner)));
+        self.all.push((Arc::new(selectors), Arc::downgrade(&owner)));
         self.has_changed = true;
         Priority { _owner: owner }
     }
@@ -106,24 +105,22 @@ impl Interests {
             // get the longest lookback of all.
             return self.longest_lookback_ms(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
         }
-        self.all
-            .iter()
-            .map(|(interest, _)| interest.lookback_ms(definition, labels))
-            .max()
-            .unwrap_or(0)
+        let lookbacks =
+            self.all.iter().map(|(selectors, _)| selectors.lookback_ms(definition, labels));
+        lookbacks.max().unwrap_or(0)
     }
 
     /// Returns the longest lookback that is at most `max_ms`, or 0 if none is that short. Returns
     /// `None` if there are no rules.
     pub(crate) fn longest_lookback_ms(&self, max_ms: i64) -> Option<i64> {
-        let all = self.all.iter().flat_map(|(interest, _)| interest.selectors());
+        let all = self.all.iter().flat_map(|(selectors, _)| selectors.iter());
         let within = all.map(|selector| i64::from(selector.lookback_ms)).filter(|ms| *ms <= max_ms);
         (!self.is_empty()).then(|| within.max().unwrap_or(0))
     }
 
     /// Whether a rule selects the metric by its name.
     pub(crate) fn selects_name(&self, name: &str) -> bool {
-        self.all.iter().any(|(interest, _)| interest.by_name.contains_key(name))
+        self.all.iter().any(|(selectors, _)| selectors.by_name.contains_key(name))
     }
 
     /// Returns a copy that is marked as changed, so that a new store applies it to its series.
@@ -132,7 +129,7 @@ impl Interests {
     }
 }
 
-/// Keeps an [`Interest`] in effect.
+/// Gives priority to the series that a set of rules reads, until it is dropped.
 #[derive(Debug)]
 #[must_use = "the series lose their priority when this is dropped"]
 pub struct Priority {

@@ -4,7 +4,7 @@
 //! Rules are evaluated after a snapshot has been appended, so their results are stored in the next
 //! row. Queries for the current value see them immediately. A series keeps its last recorded value
 //! until it ends, or until it has not been recorded for the query lookback period. Recorded series
-//! are not part of the engine's list of series (its *layout*), so an alert that starts or ends does
+//! are not part of the engine's layout, so an alert that starts or ends does
 //! not make the store look up the other series again.
 
 use crate::column::Origin;
@@ -126,9 +126,9 @@ impl Store {
             self.recorded.entries.push(labels.clone(), Entry { id, bytes, last_seen, snapshot_ms });
             id
         };
-        let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
+
         // If the application has a series with the same key, that series takes precedence.
-        if let Some(series) = series.filter(|series| !series.in_layout) {
+        if let Some(series) = self.get_mut(id).filter(|series| !series.in_layout) {
             if !std::mem::replace(&mut series.is_live, true) {
                 self.notify_queries(id);
                 self.restart(id, Origin::New);
@@ -142,18 +142,16 @@ impl Store {
     /// which case the series can be tried again later.
     fn admit_recorded(&mut self, labels: &Labels) -> Option<u32> {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
-        match self.find(&key) {
-            Some(id) => Some(id),
-            // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so
-            // that rules with unbounded labels cannot displace the application's series.
-            None if self.recorded.bytes
-                > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) =>
-            {
-                self.counts.refused += 1;
-                None
-            }
-            None => Some(self.admit(key, Origin::New)).filter(|id| *id != REFUSED),
+        if let Some(id) = self.find(&key) {
+            return Some(id);
         }
+        // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so that
+        // rules with unbounded labels cannot displace the application's series.
+        if self.recorded.bytes > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) {
+            self.counts.refused += 1;
+            return None;
+        }
+        Some(self.admit(key, Origin::New)).filter(|id| *id != REFUSED)
     }
 
     fn end_recorded(&mut self, labels: &Labels) {
@@ -162,8 +160,7 @@ impl Store {
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
         self.add_ended_bytes(entry.id);
-        let series = self.series.get_mut(entry.id as usize).and_then(Option::as_mut);
-        if let Some(series) = series.filter(|series| !series.in_layout) {
+        if let Some(series) = self.get_mut(entry.id).filter(|series| !series.in_layout) {
             // The series stays in `ending` until every tier has stored its final value, so that
             // even a short-lived series reaches the coarser tiers.
             series.is_live = false;

@@ -2,10 +2,10 @@
 //!
 //! The store has one row per snapshot, so the values of a scrape first appear some time after it
 //! happened, and can repeat in many rows. Each scraped source also has a [`SCRAPE_TIME`] series
-//! that changes together with its other series. This module calls that series the source's *clock*.
+//! that changes together with its other series. That series serves as the source's clock.
 //! Queries see one sample for each distinct scrape time.
 
-use super::series_cache::SeriesCache;
+use crate::History;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series;
@@ -21,7 +21,7 @@ use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 const REPEAT_MS: i64 = 4 * 60_000;
 /// A scrape is assumed to reach a row within this time plus one step of the coarsest tier. Queries
 /// read that far beyond their end, to find all scrapes that happened before the end.
-const DELAY_MS: i64 = 5 * 60_000;
+const MAX_DELAY_MS: i64 = 5 * 60_000;
 
 /// The ID of the series that holds the scrape times of a scraped series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +43,8 @@ impl Store {
         // `scraped_page` identifies the source that a series was scraped from.
         let clocks: HashMap<_, _> = times.map(|(entry, id)| (entry.scraped_page(), *id)).collect();
         for (entry, id) in all() {
-            if let Some(Some(series)) = self.series.get_mut(*id as usize) {
-                let clock = entry.scraped_page().and_then(|page| clocks.get(&Some(page)));
+            if let Some(series) = self.get_mut(*id) {
+                let clock = entry.scraped_page().and_then(|source| clocks.get(&Some(source)));
                 // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
                 // same value as `Clock::NONE`.
                 series.clock = clock.map_or(Clock::NONE, |id| Clock(*id));
@@ -55,17 +55,15 @@ impl Store {
     /// Whether the samples of `series` may have timestamps that differ from those of their rows.
     pub(super) fn may_be_scraped(&self, series: &Series) -> bool {
         let name = &series.key.definition.name;
-        self.has_scrapes
-            && match series.clock {
-                Clock::NONE => false,
-                // A series that was loaded from disk may have been scraped. The output of rules
-                // (`a:b` or `ALERTS`) is excluded by name, because it carries the labels of scraped
-                // series and could be mistaken for them.
-                Clock::UNKNOWN => {
-                    !series.is_live && !name.contains(':') && !name.starts_with("ALERTS")
-                }
-                _ => true,
-            }
+        match series.clock {
+            _ if !self.has_scrapes => false,
+            Clock::NONE => false,
+            // A series that was loaded from disk may have been scraped. The output of rules
+            // (`a:b` or `ALERTS`) is excluded by name, because it carries the labels of scraped
+            // series and could be mistaken for them.
+            Clock::UNKNOWN => !series.is_live && !name.contains(':') && !name.starts_with("ALERTS"),
+            _ => true,
+        }
     }
 
     fn clock_of(&self, series: &Series) -> Option<&Series> {
@@ -75,7 +73,9 @@ impl Store {
     /// Returns the timestamp of a scraped series' latest sample. `row_ms` is the time of the last
     /// row. Returns `None` if the timestamp cannot be determined without reading earlier rows.
     pub(super) fn last_scrape(&self, series: &Series, row_ms: i64) -> Option<i64> {
-        let time = scrape_ms(self.current_value(self.clock_of(series)?)?);
+        let clock =
+            self.clock_of(series).filter(|clock| clock.is_live && !clock.key.is_histogram())?;
+        let time = scrape_ms(self.values[clock.id as usize]);
         (0..REPEAT_MS).contains(&row_ms.saturating_sub(time)).then_some(time)
     }
 }
@@ -87,7 +87,7 @@ fn scrape_ms(bits: u64) -> i64 {
 
 /// A sample of a scraped series.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Point {
+pub(super) struct ScrapedSample {
     /// The timestamp that queries see.
     pub(super) time: i64,
     /// The time of the last row that holds the sample's value.
@@ -99,7 +99,7 @@ pub(super) struct Point {
 /// The samples and staleness markers of a scraped series, by time.
 #[derive(Debug, Default)]
 pub(super) struct Scrapes {
-    points: Vec<Point>,
+    points: Vec<ScrapedSample>,
     /// The times of the staleness markers.
     stale_times: Vec<i64>,
 }
@@ -115,7 +115,7 @@ impl Scrapes {
             let now = (row_ms, scrape, value.is_some());
             let (previous_row_ms, previous_scrape, was_present) =
                 std::mem::replace(&mut previous, now);
-            let new_scrape = scrape.filter(|_| scrape != previous_scrape);
+            let new_scrape = if scrape == previous_scrape { None } else { scrape };
             if value.is_none() {
                 if was_present {
                     let time = scrapes.assign_time(new_scrape, row_ms);
@@ -134,7 +134,11 @@ impl Scrapes {
                 || repeats(row_ms) > repeats(previous_row_ms)
             {
                 let time = scrapes.assign_time(new_scrape, row_ms);
-                scrapes.points.push(Point { time, row_ms, is_scrape: new_scrape.is_some() });
+                scrapes.points.push(ScrapedSample {
+                    time,
+                    row_ms,
+                    is_scrape: new_scrape.is_some(),
+                });
             } else if let Some(last) = scrapes.points.last_mut() {
                 last.row_ms = row_ms;
             }
@@ -158,7 +162,7 @@ impl Scrapes {
     }
 
     /// The samples in `from_ms..=to_ms`.
-    pub(super) fn within(&self, from_ms: i64, to_ms: i64) -> &[Point] {
+    pub(super) fn within(&self, from_ms: i64, to_ms: i64) -> &[ScrapedSample] {
         let later = &self.points[self.points.partition_point(|point| point.time < from_ms)..];
         &later[..later.partition_point(|point| point.time <= to_ms)]
     }
@@ -171,7 +175,7 @@ impl Scrapes {
 
 /// Returns a function that maps the time of a row to the time of the point in that row. The
 /// function must be called in ascending order of time.
-pub(super) fn times_of(points: &[Point]) -> impl FnMut(i64) -> Option<i64> {
+pub(super) fn times_of(points: &[ScrapedSample]) -> impl FnMut(i64) -> Option<i64> {
     let mut points = points.iter().peekable();
     move |row_ms| points.next_if(|point| point.row_ms == row_ms).map(|point| point.time)
 }
@@ -188,15 +192,16 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(super) fn new(
+        history: &History,
         store: &'a Store,
-        series_cache: &mut SeriesCache,
-        (from_ms, to_ms): (i64, i64),
+        from_ms: i64,
+        to_ms: i64,
     ) -> Result<Reader<'a>, QueryError> {
-        let delay = DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step);
-        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms.saturating_add(delay));
+        let delay_ms = MAX_DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step);
+        let rows = store.single_tier_rows(from_ms, to_ms.saturating_add(delay_ms));
         let name = Vec::from_iter(Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok());
         let clocks =
-            series_cache.select(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
+            history.select_stored(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
         Ok(Reader { store, rows, clocks, times: HashMap::new() })
     }
 
@@ -247,10 +252,9 @@ impl<'a> Reader<'a> {
         }
         clocks.sort_by_key(|clock| std::cmp::Reverse(shared_label_count(clock)));
         // Collect the value in each row. A histogram is represented by its count.
-        let (mut values, mut counts) = (Vec::new(), Vec::new().into_iter());
-        if series.key.is_histogram() {
-            counts = data.counts().into_iter();
-        }
+        let counts = if series.key.is_histogram() { data.counts() } else { Vec::new() };
+        let mut counts = counts.into_iter();
+        let mut values = Vec::new();
         data.for_each_scalar(|_, value| {
             values.push(value.map(|bits| counts.next().map_or(bits, |(_, count)| count)));
         });

@@ -51,15 +51,15 @@ impl SelectedSeries {
         let mut cache = history.shared.owner.series_cache();
         // Select all series again if the changes are no longer known, or if most indices of `shape`
         // are unused.
-        let added = match store.changes_since(self.version).filter(|_| !self.shape.is_sparse()) {
-            Some(changes) => {
+        let added = match store.changes_since(self.version) {
+            Some(changes) if !self.shape.is_sparse() => {
                 self.apply_changes(&changes);
                 let added = changes.added().filter(|series| {
                     is_selected(&series.key.definition, &series.key.labels, &*self.matchers)
                 });
                 cache.with_labels(store, added)
             }
-            None => {
+            _ => {
                 let matchers = self.matchers.clone();
                 *self = SelectedSeries { matchers, ..SelectedSeries::default() };
                 cache.select(store, &self.matchers).ok()?
@@ -131,7 +131,7 @@ impl SelectedSeries {
     ) -> Option<Found> {
         let store = history.store();
         self.update(history, &store)?;
-        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = store.single_tier_rows(from_ms, to_ms);
         let mut window = WindowReader::of(&store, &rows);
         // Only a window in the finest tier has an extent. For a coarser tier, fall back to the
         // general evaluator, which reads the rows without holding the store's lock.
@@ -141,10 +141,8 @@ impl SelectedSeries {
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (position, entry) in self.entries.iter().enumerate() {
             if position % PREFETCH_BATCH == 0 {
-                let batch = self.entries[position..]
-                    .iter()
-                    .zip(&self.windows[position..])
-                    .take(PREFETCH_BATCH);
+                let rest = self.entries[position..].iter().zip(&self.windows[position..]);
+                let batch = rest.take(PREFETCH_BATCH);
                 let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
                 store.prefetch_columns(extent.first_block, series);
             }
@@ -181,8 +179,8 @@ impl SelectedSeries {
     /// Builds the result of a read. Returns `None` if the selector also matches a histogram's
     /// classic series, such as `_bucket`.
     fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<Found> {
-        let parts = history.classic_selector(store, &self.matchers, !has_data).ok()?;
-        parts.is_none().then(|| Found { shape: self.shape.clone(), has_data })
+        let classic = history.classic_selector(store, &self.matchers, !has_data).ok()?;
+        classic.is_none().then(|| Found { shape: self.shape.clone(), has_data })
     }
 }
 
@@ -194,9 +192,9 @@ impl Selection for BoundSelection {
         each: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<Found> {
         let BoundSelection { history, series } = self;
-        let store = history.store_for_latest((from_ms, to_ms));
+        let store = history.store_for_latest(from_ms, to_ms);
         series.update(history, &store)?;
-        let has_data = store.for_each_latest(&series.entries, (from_ms, to_ms), each)?;
+        let has_data = store.for_each_latest(&series.entries, from_ms, to_ms, each)?;
         series.found(history, &store, has_data)
     }
 
@@ -209,7 +207,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store();
         series.update(history, &store)?;
-        let has_data = store.for_each_ends(&series.entries, (from_ms, to_ms), each)?;
+        let has_data = store.for_each_ends(&series.entries, from_ms, to_ms, each)?;
         series.found(history, &store, has_data)
     }
 

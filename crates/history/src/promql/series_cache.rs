@@ -40,12 +40,12 @@ const SHARES_WITHOUT_RULES: [usize; 3] = [0, 1, 1];
 
 /// A cached series: its ID in the store, and its labels including the metric name.
 #[derive(Clone, Debug)]
-struct Entry {
+struct CachedSeries {
     id: u32,
     labels: Labels,
 }
 
-impl Entry {
+impl CachedSeries {
     fn bytes(&self) -> usize {
         entry_bytes(self.labels.len())
     }
@@ -53,10 +53,10 @@ impl Entry {
 
 /// The size of an entry with this many labels, including the metric name.
 fn entry_bytes(labels: usize) -> usize {
-    size_of::<Entry>() + ARC_OVERHEAD + labels * size_of::<SharedLabel>()
+    size_of::<CachedSeries>() + ARC_OVERHEAD + labels * size_of::<SharedLabel>()
 }
 
-impl AsRef<Labels> for Entry {
+impl AsRef<Labels> for CachedSeries {
     fn as_ref(&self) -> &Labels {
         &self.labels
     }
@@ -65,7 +65,7 @@ impl AsRef<Labels> for Entry {
 /// The series of one name, sorted by labels.
 #[derive(Debug)]
 struct CachedMetric {
-    entries: Vec<Entry>,
+    entries: Vec<CachedSeries>,
     /// Whether all entries are known to have the same label names.
     is_uniform: bool,
     bytes: usize,
@@ -74,7 +74,7 @@ struct CachedMetric {
 
 impl CachedMetric {
     /// Drops the entries of removed series, and inserts `added`.
-    fn update(&mut self, changes: &Changes<'_>, mut added: Vec<Entry>) {
+    fn update(&mut self, changes: &Changes<'_>, mut added: Vec<CachedSeries>) {
         let CachedMetric { entries, bytes, .. } = self;
         let len_before = entries.len();
         entries.retain(|entry| {
@@ -94,8 +94,9 @@ impl CachedMetric {
         // If the existing entries are uniform, the first of them can represent them all.
         let compared = Vec::from_iter(entries.first().into_iter().chain(&added));
         self.is_uniform &= is_uniform(&compared);
-        *bytes += added.iter().map(Entry::bytes).sum::<usize>();
-        let position = |new: &Entry| entries.partition_point(|entry| entry.labels <= new.labels);
+        *bytes += added.iter().map(CachedSeries::bytes).sum::<usize>();
+        let position =
+            |new: &CachedSeries| entries.partition_point(|entry| entry.labels <= new.labels);
         let added = added.into_iter().map(|new| (position(&new), new)).collect();
         insert_all(entries, added);
     }
@@ -111,18 +112,18 @@ impl CachedMetric {
 pub(crate) struct SeriesCache {
     /// The store's version at the last update.
     version: Version,
-    names: HashMap<Box<str>, CachedMetric, foldhash::fast::RandomState>,
+    metrics: HashMap<Box<str>, CachedMetric, foldhash::fast::RandomState>,
     interner: LabelInterner,
-    windows: Arc<WindowCache>,
+    windows: WindowCache,
     /// The cache's share of the process's memory budget.
     allowance: Allowance,
 }
 
 impl SeriesCache {
-    /// Returns the cache of histogram windows and its size limit.
-    pub(crate) fn windows(&mut self, store: &Store) -> (Arc<WindowCache>, usize) {
-        let max_bytes = self.limit(store, 0, Section::Windows);
-        (self.windows.clone(), max_bytes)
+    /// Returns the cache of histogram windows, after updating its size limit.
+    pub(crate) fn windows(&mut self, store: &Store) -> WindowCache {
+        self.windows.max_bytes = self.limit(store, 0, Section::Windows);
+        self.windows.clone()
     }
 
     /// Requests enough of the memory budget for the cache to grow by `extra_bytes`, and returns the
@@ -133,29 +134,27 @@ impl SeriesCache {
         let (share, total_shares) = (shares[section as usize], shares.iter().sum::<usize>());
         let sizes =
             [Section::Rules, Section::Others, Section::Windows].map(|section| self.bytes(section));
-        let used: usize = sizes.iter().sum();
+        let used_bytes: usize = sizes.iter().sum();
         // The window cache is counted twice, so that it has space to grow after the store's lock is
         // released.
-        let wanted = used + extra_bytes + sizes[Section::Windows as usize];
-        let allowed = self.allowance.request(wanted, store.max_bytes / 64 * total_shares);
+        let needed_bytes = used_bytes + extra_bytes + sizes[Section::Windows as usize];
+        let allowed_bytes =
+            self.allowance.request(needed_bytes, store.max_bytes / 64 * total_shares);
         // Report the current size to the memory budget.
-        self.allowance.set_used(used);
+        self.allowance.set_used(used_bytes);
         // The allowance covers only what is needed so far, so a proportional share of it can be too
         // small. A section may therefore also use what the other sections leave unused, up to its
         // share of the history's memory limit.
-        let left_by_others = allowed.saturating_sub(used - sizes[section as usize]);
-        (allowed / total_shares * share).max(left_by_others).min(store.max_bytes / 64 * share)
+        let left_by_others = allowed_bytes.saturating_sub(used_bytes - sizes[section as usize]);
+        (allowed_bytes / total_shares * share).max(left_by_others).min(store.max_bytes / 64 * share)
     }
 
     fn bytes(&self, section: Section) -> usize {
         if section == Section::Windows {
             return self.windows.bytes();
         }
-        self.names
-            .values()
-            .filter(|cached| cached.section == section)
-            .map(|cached| cached.bytes)
-            .sum()
+        let metrics = self.metrics.values().filter(|cached| cached.section == section);
+        metrics.map(|cached| cached.bytes).sum()
     }
 
     /// Pairs each series of `all` with its labels, and sorts the pairs by labels.
@@ -169,7 +168,7 @@ impl SeriesCache {
         for series in all {
             let labels = self.interner.entry(series).labels;
             // If the cache has an equal label set, share its memory.
-            let metric = self.names.get(series.key.definition.name.as_str());
+            let metric = self.metrics.get(series.key.definition.name.as_str());
             let shared = metric.and_then(|metric| metric.find(&labels)).cloned();
             found.push((series, shared.unwrap_or(labels)));
         }
@@ -185,10 +184,10 @@ impl SeriesCache {
     ) -> Result<Vec<(&'a Series, Labels)>, QueryError> {
         self.update(store);
         let name = matchers.iter().find_map(Matcher::metric);
-        if let Some(name) = name.filter(|name| !self.names.contains_key(*name)) {
+        if let Some(name) = name.filter(|name| !self.metrics.contains_key(*name)) {
             self.cache_metric(store, name);
         }
-        if let Some(cached) = name.and_then(|name| self.names.get(name)) {
+        if let Some(cached) = name.and_then(|name| self.metrics.get(name)) {
             // All cached entries match the name, so only the remaining matchers are checked.
             // Usually there are none, and no label has to be read.
             let label_matchers: Vec<_> =
@@ -232,17 +231,18 @@ impl SeriesCache {
                 // name for another would not help.
                 return;
             }
-            self.names.retain(|_, cached| cached.section == Section::Rules);
+            self.metrics.retain(|_, cached| cached.section == Section::Rules);
             self.interner.prune();
         }
-        let mut entries: Vec<Entry> =
+        let mut entries: Vec<CachedSeries> =
             all.iter().map(|series| self.interner.entry(series)).collect();
         entries.sort_by(|a, b| a.labels.cmp(&b.labels));
         // Measure the size again. The estimate includes labels with empty values, which the entries
         // leave out.
-        let bytes = OVERHEAD_BYTES + name.len() + entries.iter().map(Entry::bytes).sum::<usize>();
+        let bytes =
+            OVERHEAD_BYTES + name.len() + entries.iter().map(CachedSeries::bytes).sum::<usize>();
         let cached = CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, section };
-        self.names.insert(name.into(), cached);
+        self.metrics.insert(name.into(), cached);
     }
 
     /// Applies the additions and removals of series since the last call.
@@ -253,11 +253,11 @@ impl SeriesCache {
         }
         match store.changes_since(previous) {
             Some(changes) => self.apply(&changes),
-            None => self.names.clear(),
+            None => self.metrics.clear(),
         }
         for section in [Section::Others, Section::Rules] {
             if self.bytes(section) > self.limit(store, 0, section) {
-                self.names.retain(|_, cached| cached.section != section);
+                self.metrics.retain(|_, cached| cached.section != section);
             }
         }
         if self.interner.bytes > 2 * self.interner.pruned_bytes {
@@ -266,14 +266,14 @@ impl SeriesCache {
     }
 
     fn apply(&mut self, changes: &Changes<'_>) {
-        let mut added: HashMap<&str, Vec<Entry>> = HashMap::new();
+        let mut added: HashMap<&str, Vec<CachedSeries>> = HashMap::new();
         for series in changes.added() {
             let name = series.key.definition.name.as_str();
-            if self.names.contains_key(name) {
+            if self.metrics.contains_key(name) {
                 added.entry(name).or_default().push(self.interner.entry(series));
             }
         }
-        for (name, cached) in &mut self.names {
+        for (name, cached) in &mut self.metrics {
             cached.update(changes, added.remove(&**name).unwrap_or_default());
         }
     }
@@ -316,12 +316,12 @@ impl LabelInterner {
         new
     }
 
-    fn entry(&mut self, series: &Series) -> Entry {
+    fn entry(&mut self, series: &Series) -> CachedSeries {
         let Key { definition, labels, .. } = &series.key;
         let series_labels = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(series_labels);
         let labels = all.map(|(name, value)| self.intern(name, value)).collect();
-        Entry { id: series.id, labels: SharedLabel::into_set(labels) }
+        CachedSeries { id: series.id, labels: SharedLabel::into_set(labels) }
     }
 
     /// Drops the labels that no series uses.
@@ -359,7 +359,7 @@ mod tests {
                 bytes,
                 section: Section::Rules,
             };
-            cache.names.insert("level".into(), cached);
+            cache.metrics.insert("level".into(), cached);
             assert_eq!(bytes <= cache.limit(&store, 0, Section::Rules), bytes <= share, "{bytes}");
         }
     }

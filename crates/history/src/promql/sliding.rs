@@ -20,7 +20,7 @@ use tachometer_query::bound::Counts;
 /// at the default precision.
 const MAX_BUCKETS: usize = 4096;
 /// The range of buckets grows and shrinks by multiples of this many buckets.
-const GRANULE: usize = 16;
+const RESIZE_STEP: usize = 16;
 
 /// The window of one histogram, in the finest tier.
 #[derive(Clone, Debug, Default)]
@@ -29,21 +29,29 @@ pub(super) struct SlidingWindow {
     /// the first read.
     rows: Range<u64>,
     /// The times of the first and last of `rows`.
-    times: (i64, i64),
+    first_row_ms: i64,
+    last_row_ms: i64,
     /// The time of the synthetic zero sample at the start of the series, if it is in the window.
-    zero: Option<i64>,
-    /// Whether `zero` is the first sample. This is the case if the first row already has
+    zero_ms: Option<i64>,
+    /// Whether `zero_ms` is the first sample. This is the case if the first row already has
     /// observations.
     starts_at_zero: bool,
     /// The histogram's cumulative count at the first sample.
     initial: u64,
     /// The increase from the first sample to the last.
     buckets: Buckets,
-    /// The block and position of the next row to leave the window, and of the next row to enter it.
-    cursors: [(u32, Cursor); 2],
+    /// The next row to leave the window, and the next row to enter it.
+    leaving: ReadPosition,
+    entering: ReadPosition,
     /// The value of `rows.end` when the counts last exceeded the capacity of [`Buckets`]. The
     /// counts are not computed again until the window starts at or after that row.
     overflow_end: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+struct ReadPosition {
+    block: u32,
+    cursor: Cursor,
 }
 
 impl SlidingWindow {
@@ -66,12 +74,13 @@ impl SlidingWindow {
         if row_numbers.start < self.overflow_end || series.key.definition.kind != Kind::Histogram {
             return false;
         }
-        let zeros = window.zeros.filter(|_| series.has_zero_samples());
-        let zero = zeros.and_then(|rows| rows.zero_before(stretch));
-        self.times = (stretch.first.time, stretch.last.time);
-        let has_slid = self.slide(store, series, &row_numbers, zero).is_some();
+        let zeros = if series.has_zero_samples() { window.zeros } else { None };
+        let zero_ms = zeros.and_then(|rows| rows.zero_before(stretch));
+        self.first_row_ms = stretch.first.time;
+        self.last_row_ms = stretch.last.time;
+        let has_slid = self.slide(store, series, &row_numbers, zero_ms).is_some();
         self.rows = row_numbers;
-        self.zero = zero;
+        self.zero_ms = zero_ms;
         has_slid || self.fill(store, series, rows).is_some()
     }
 
@@ -82,20 +91,22 @@ impl SlidingWindow {
         store: &Store,
         series: &Series,
         rows: &Range<u64>,
-        zero: Option<i64>,
+        zero_ms: Option<i64>,
     ) -> Option<()> {
         // The series has no gap or reset in the old window, nor in the new one. If the two windows
         // share a row, there is none between them either.
         let overlaps = self.rows.contains(&rows.start) && self.rows.end <= rows.end;
         // A new window that contains the zero sample must have the same start as the old window.
-        if !overlaps || zero.is_some() && (zero, rows.start) != (self.zero, self.rows.start) {
+        if !overlaps
+            || zero_ms.is_some() && (zero_ms, rows.start) != (self.zero_ms, self.rows.start)
+        {
             return None;
         }
         // The first row's increase is included only if the window starts with the zero sample.
         let old_start = self.rows.start + u64::from(!self.starts_at_zero);
-        self.starts_at_zero &= zero.is_some();
+        self.starts_at_zero &= zero_ms.is_some();
         let start = rows.start + u64::from(!self.starts_at_zero);
-        let SlidingWindow { buckets, cursors: [leaving, entering], initial, .. } = self;
+        let SlidingWindow { buckets, leaving, entering, initial, .. } = self;
         let mut is_valid = true;
         let add = |gain: &Gain| is_valid &= buckets.add(gain).is_some();
         for_each_row_gain(store, series, self.rows.end..rows.end, entering, add)?;
@@ -112,11 +123,11 @@ impl SlidingWindow {
     /// or if the counts exceed the capacity of [`Buckets`].
     fn fill(&mut self, store: &Store, series: &Series, rows: &Rows) -> Option<()> {
         let data = store.read(series, rows)?;
-        let first_count = data.count_at(self.times.0, u64::MAX);
-        self.starts_at_zero = self.zero.is_some() && first_count > 0;
+        let first_count = data.count_at(self.first_row_ms, u64::MAX);
+        self.starts_at_zero = self.zero_ms.is_some() && first_count > 0;
         self.initial = if self.starts_at_zero { 0 } else { first_count };
-        (self.buckets, self.cursors) = Default::default();
-        let added = self.buckets.add(&data.gained(self.first_ms(), self.times.1).to_gain());
+        (self.buckets, self.leaving, self.entering) = Default::default();
+        let added = self.buckets.add(&data.gained(self.first_ms(), self.last_row_ms).to_gain());
         if added.is_none() {
             self.overflow_end = self.rows.end;
         }
@@ -125,29 +136,32 @@ impl SlidingWindow {
 
     /// The time of the first sample, which may be the synthetic zero.
     fn first_ms(&self) -> i64 {
-        self.zero.filter(|_| self.starts_at_zero).unwrap_or(self.times.0)
+        match self.zero_ms {
+            Some(zero_ms) if self.starts_at_zero => zero_ms,
+            _ => self.first_row_ms,
+        }
     }
 
     /// Calls `read` with the increase, unless the window has fewer than two samples.
     pub(super) fn read(&self, series: &Series, read: impl FnOnce(Counts<'_>)) {
         let samples = self.rows.end - self.rows.start + u64::from(self.starts_at_zero);
-        let Buckets { lowest, counts, total } = &self.buckets;
+        let Buckets { first_bucket, counts, total } = &self.buckets;
         if samples >= 2 {
             read(Counts {
                 first_ms: self.first_ms(),
-                last_ms: self.times.1,
+                last_ms: self.last_row_ms,
                 samples,
                 initial: self.initial,
                 total: u64::from(*total),
                 buckets: counts,
-                bounds: &|index| exported_bounds(&series.key.definition, lowest + index),
+                bounds: &|index| exported_bounds(&series.key.definition, first_bucket + index),
             });
         }
     }
 
     /// Returns the byte offsets of the next rows to leave and to enter the window.
     pub(super) fn offsets(&self) -> [usize; 2] {
-        [self.cursors[0].1.offset, self.cursors[1].1.offset]
+        [self.leaving.cursor.offset, self.entering.cursor.offset]
     }
 
     /// Prefetches the counts.
@@ -173,24 +187,26 @@ fn for_each_row_gain(
     store: &Store,
     series: &Series,
     mut rows: Range<u64>,
-    (block, cursor): &mut (u32, Cursor),
+    position: &mut ReadPosition,
     mut each: impl FnMut(&Gain),
 ) -> Option<()> {
     let tier = &store.tiers[0];
     while !rows.is_empty() {
-        let block_rows = tier
-            .first_block_rows(rows.clone())
-            .filter(|block_rows| block_rows.rows.start == rows.start)?;
-        if std::mem::replace(block, block_rows.block) != block_rows.block {
-            *cursor = Cursor::default();
+        let block_rows = tier.first_block_rows(rows.clone())?;
+        if block_rows.rows.start != rows.start {
+            return None;
         }
+        if position.block != block_rows.block {
+            *position = ReadPosition { block: block_rows.block, cursor: Cursor::default() };
+        }
+
+        let cursor = &mut position.cursor;
         let (start, end) = (block_rows.index, block_rows.index + block_rows.len());
         let each = |_: u32, gain: &Gain| each(gain);
         match series.view(block_rows.block, tier)? {
             View::Closed(chunk) => {
                 let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
-                // `true` allows the gains of several rows to be merged into one call.
-                chunk.for_each_gain_from(cursor, block_rows.block, precision, (rows, true), each);
+                chunk.for_each_gain_from(cursor, block_rows.block, precision, rows, each);
             }
             View::Open(Some(head), _) => {
                 plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);
@@ -205,8 +221,8 @@ fn for_each_row_gain(
 /// The counts of a range of adjacent buckets.
 #[derive(Clone, Debug, Default)]
 struct Buckets {
-    /// The *ordinal* of the first bucket in `counts`: its index among all buckets of the histogram.
-    lowest: usize,
+    /// The bucket index of `counts[0]`.
+    first_bucket: usize,
     counts: Vec<u32>,
     total: u32,
 }
@@ -221,7 +237,7 @@ impl Buckets {
         for &(ordinal, count) in &gain.buckets {
             let count = u32::try_from(count).ok()?;
             self.total = self.total.checked_add(count)?;
-            *self.counts.get_mut((ordinal as usize).checked_sub(self.lowest)?)? += count;
+            *self.counts.get_mut((ordinal as usize).checked_sub(self.first_bucket)?)? += count;
         }
         Some(())
     }
@@ -230,7 +246,7 @@ impl Buckets {
     fn subtract(&mut self, gain: &Gain) -> Option<()> {
         for &(ordinal, count) in &gain.buckets {
             let count = u32::try_from(count).ok()?;
-            let bucket = self.counts.get_mut((ordinal as usize).checked_sub(self.lowest)?)?;
+            let bucket = self.counts.get_mut((ordinal as usize).checked_sub(self.first_bucket)?)?;
             *bucket = bucket.checked_sub(count)?;
             self.total -= count;
         }
@@ -239,19 +255,20 @@ impl Buckets {
 
     /// Extends the range to include `ordinals`. Returns `None` if it would exceed [`MAX_BUCKETS`].
     fn cover(&mut self, ordinals: Range<usize>) -> Option<()> {
-        let start = ordinals.start / GRANULE * GRANULE;
+        let start = ordinals.start / RESIZE_STEP * RESIZE_STEP;
         if self.counts.is_empty() {
-            self.lowest = start;
+            self.first_bucket = start;
         }
-        let (start, old_end) = (start.min(self.lowest), self.lowest + self.counts.len());
-        let len = ordinals.end.next_multiple_of(GRANULE).max(old_end) - start;
+        let (start, old_end) =
+            (start.min(self.first_bucket), self.first_bucket + self.counts.len());
+        let len = ordinals.end.next_multiple_of(RESIZE_STEP).max(old_end) - start;
         if len > MAX_BUCKETS {
             return None;
         }
         if len > self.counts.len() {
             let mut counts = vec![0; len];
-            counts[self.lowest - start..old_end - start].copy_from_slice(&self.counts);
-            self.lowest = start;
+            counts[self.first_bucket - start..old_end - start].copy_from_slice(&self.counts);
+            self.first_bucket = start;
             self.counts = counts;
         }
         Some(())
@@ -260,12 +277,12 @@ impl Buckets {
     /// Drops the empty buckets at both ends once they are more than half of the range. That happens
     /// when an outlier leaves the window.
     fn shrink(&mut self) {
-        let is_empty = |granule: &&[u32]| granule.iter().all(|count| *count == 0);
-        let start = GRANULE * self.counts.chunks(GRANULE).take_while(is_empty).count();
+        let is_empty = |counts: &&[u32]| counts.iter().all(|count| *count == 0);
+        let start = RESIZE_STEP * self.counts.chunks(RESIZE_STEP).take_while(is_empty).count();
         let rest = &self.counts[start..];
-        let len = rest.len() - GRANULE * rest.rchunks(GRANULE).take_while(is_empty).count();
+        let len = rest.len() - RESIZE_STEP * rest.rchunks(RESIZE_STEP).take_while(is_empty).count();
         if 2 * len < self.counts.len() {
-            self.lowest += start;
+            self.first_bucket += start;
             self.counts = rest[..len].to_vec();
         }
     }

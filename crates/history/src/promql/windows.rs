@@ -15,14 +15,18 @@ use crate::reading::SeriesData;
 use crate::store::tier::Part;
 use std::collections::HashMap;
 use std::ops::Range;
+use std::sync::Arc;
 use tachometer_engine::Kind;
 use tachometer_engine::columns::Gain;
 use tachometer_query::Distribution;
 use tachometer_support::sync::Mutex;
 
-/// The cache. It is valid for a single store.
-#[derive(Debug, Default)]
-pub(crate) struct WindowCache(Mutex<Cache>);
+/// A handle to the cache of one store.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WindowCache {
+    cache: Arc<Mutex<Cache>>,
+    pub(super) max_bytes: usize,
+}
 
 #[derive(Debug, Default)]
 struct Cache {
@@ -31,9 +35,9 @@ struct Cache {
     bytes: usize,
     /// The end time of the last window that found the cache full and evicted the idle windows.
     /// Evicting again for the same end time would free nothing, so that is skipped.
-    full_at: Option<i64>,
+    full_at_ms: Option<i64>,
     /// The number of windows that remained after the last eviction.
-    retained: usize,
+    len_after_eviction: usize,
 }
 
 /// The rows of a window, and their total gain.
@@ -62,16 +66,16 @@ const MAX_IDLE_MS: i64 = 60_000;
 impl WindowCache {
     /// Returns the result of [`SeriesData::gained`] for the rows later than `after`, up to and
     /// including `to`. `span` is the length of the query's window in milliseconds, and is part of
-    /// the cache key. `max_bytes` is the size limit of the cache.
-    pub(crate) fn gained(
+    /// the cache key.
+    pub(crate) fn increase(
         &self,
         data: &SeriesData,
         span: i64,
-        (after, to): (i64, i64),
-        max_bytes: usize,
+        after: i64,
+        to: i64,
     ) -> Distribution {
-        let id = (data.serial, span);
-        let cached = self.0.lock().remove(id);
+        let key = (data.serial, span);
+        let cached = self.cache.lock().remove(key);
         let mut rows = data.counted_rows(after, to);
         let gained = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
             // A float histogram's sum cannot be updated row by row, because each row stores only
@@ -90,34 +94,34 @@ impl WindowCache {
         }
         let buckets = populated[..len].iter().copied();
         let distribution = distribution(buckets, gained.sum, &data.key.definition);
-        self.0.lock().insert(id, CachedWindow { rows, gained, to }, max_bytes);
+        self.cache.lock().insert(key, CachedWindow { rows, gained, to }, self.max_bytes);
         distribution
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.0.lock().bytes
+        self.cache.lock().bytes
     }
 }
 
 impl Cache {
-    fn remove(&mut self, id: (u64, i64)) -> Option<CachedWindow> {
-        let window = self.windows.remove(&id)?;
+    fn remove(&mut self, key: (u64, i64)) -> Option<CachedWindow> {
+        let window = self.windows.remove(&key)?;
         self.bytes -= window.bytes();
         Some(window)
     }
 
-    fn insert(&mut self, id: (u64, i64), window: CachedWindow, max_bytes: usize) {
+    fn insert(&mut self, key: (u64, i64), window: CachedWindow, max_bytes: usize) {
         let window_bytes = window.bytes();
-        if self.bytes + window_bytes > max_bytes && self.full_at != Some(window.to) {
+        if self.bytes + window_bytes > max_bytes && self.full_at_ms != Some(window.to) {
             self.evict_idle(window.to);
-            self.full_at = Some(window.to);
-        } else if self.windows.len() > 2 * self.retained {
+            self.full_at_ms = Some(window.to);
+        } else if self.windows.len() > 2 * self.len_after_eviction {
             // The windows of series that have ended must not pile up until the cache is full.
             self.evict_idle(window.to);
         }
         if self.bytes + window_bytes <= max_bytes {
             self.bytes += window_bytes;
-            let replaced = self.windows.insert(id, window);
+            let replaced = self.windows.insert(key, window);
             self.bytes -= replaced.map_or(0, |replaced| replaced.bytes());
         }
     }
@@ -125,8 +129,8 @@ impl Cache {
     fn evict_idle(&mut self, now: i64) {
         self.windows.retain(|_, cached| cached.to >= now - MAX_IDLE_MS);
         self.bytes = self.windows.values().map(CachedWindow::bytes).sum();
-        self.retained = self.windows.len();
-        self.windows.shrink_to(2 * self.retained);
+        self.len_after_eviction = self.windows.len();
+        self.windows.shrink_to(2 * self.len_after_eviction);
     }
 }
 
@@ -143,7 +147,7 @@ impl SeriesData {
     fn counted_rows(&self, after: i64, to: i64) -> Vec<RowRange> {
         let rows = |(index, (part, chunk)): (usize, (&Part, Option<&Chunk>))| {
             chunk?;
-            let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
+            let hi = part.end_at(to);
             let rows = self.first_counted_row(index, after)..hi;
             let (tier, block, cursors) = (part.tier, part.block, Default::default());
             (!rows.is_empty()).then_some(RowRange { tier, block, rows, cursors })
@@ -181,14 +185,13 @@ impl SeriesData {
                 added.start = added.start.max(old.rows.end);
                 new.cursors = old.cursors;
             }
-            for ((rows, is_added), cursor) in
-                [(removed, false), (added, true)].into_iter().zip(&mut new.cursors)
-            {
+            let [start_cursor, end_cursor] = &mut new.cursors;
+            let edges = [(removed, start_cursor, false), (added, end_cursor, true)];
+            for (rows, cursor, is_added) in edges {
                 if rows.is_empty() {
                     continue;
                 }
-                // `true` allows the gains of several rows to be merged into one call.
-                chunk?.for_each_gain_from(cursor, new.block, precision, (rows, true), |_, gain| {
+                chunk?.for_each_gain_from(cursor, new.block, precision, rows, |_, gain| {
                     // A linear search is faster than a binary one here, because the list is not in
                     // the CPU's cache.
                     let mut buckets = gained.buckets.iter_mut().peekable();
@@ -211,9 +214,11 @@ impl SeriesData {
             gained.buckets.reserve_exact(new_buckets.len());
             gained.buckets.append(&mut new_buckets);
             gained.buckets.sort_by_key(|bucket| bucket.0);
-            gained.buckets.dedup_by(|later, kept| {
-                let is_same = later.0 == kept.0;
-                kept.1 = if is_same { kept.1.wrapping_add(later.1) } else { kept.1 };
+            gained.buckets.dedup_by(|later, earlier| {
+                let is_same = later.0 == earlier.0;
+                if is_same {
+                    earlier.1 = earlier.1.wrapping_add(later.1);
+                }
                 is_same
             });
             let empty = gained.buckets.iter().filter(|bucket| bucket.1 == 0).count();

@@ -29,7 +29,7 @@ impl Rows {
     /// Returns the time of the zero sample before `stretch`, a range of rows without a reset.
     /// Returns `None` unless the series started from zero at the first row of `stretch`, and the
     /// zero falls within the time range of `self`.
-    pub(crate) fn zero_before<C>(&self, stretch: &Stretch<C>) -> Option<i64> {
+    pub(crate) fn zero_before(&self, stretch: &Stretch<'_>) -> Option<i64> {
         if stretch.origin != Origin::New {
             return None;
         }

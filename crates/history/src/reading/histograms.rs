@@ -27,21 +27,17 @@ impl SeriesData {
         target: &Definition,
     ) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
-        let cumulative_at = |cell: Cell<&Chunk>| {
+        let cumulative_at = |cell: Cell<'_>| {
             let (part, chunk, run, row) = self.locate(cell.time)?;
             let (start, mut total) = (usize::from(run.start), Total::default());
             if let Some(base) = chunk.base_at(start, run.origin, definition.precision) {
                 total.add(&base);
             }
-            chunk.for_each_gain(
-                part.block,
-                definition.precision,
-                (start..row + 1, true),
-                |_, gain| total.add(gain),
-            );
+            let add = |_, gain: &Gain| total.add(gain);
+            chunk.for_each_gain(part.block, definition.precision, start..row + 1, add);
             Some(total.converted(definition, target))
         };
-        let mut gained = Vec::new();
+        let mut increases = Vec::new();
         for (last, first) in self.interruptions(after) {
             if let (Some(last), Some(first)) = (cumulative_at(last), cumulative_at(first))
                 && let Ok(increase) = first.since(&last)
@@ -49,13 +45,13 @@ impl SeriesData {
                 // an interruption is skipped.
                 && increase.count().saturating_add(last.count()) == first.count()
             {
-                gained.push(increase);
+                increases.push(increase);
             }
         }
-        gained
+        increases
     }
 
-    /// The sum of the values that a float histogram gained in the rows later than `after`, up to
+    /// The increase of a float histogram's sum over the rows later than `after`, up to
     /// and including `to`.
     pub(crate) fn float_sum(&self, after: i64, to: i64) -> f64 {
         self.cumulative_increase(after, to, |cell| {
@@ -73,7 +69,7 @@ impl SeriesData {
     /// Finds the row at `time`, and returns its part, column and run, and its index in the block.
     /// The series must be present at that time.
     fn locate(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
-        let index = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
+        let index = self.rows.parts.partition_point(|part| part.last_time() < time);
         let (part, chunk) = (self.rows.parts.get(index)?, self.columns[index].as_ref()?);
         let row = part.times.partition_point(|&row_time| row_time < time);
         let runs = chunk.runs(part.block, part.times.len());
@@ -84,7 +80,7 @@ impl SeriesData {
     /// its tier and contains the series.
     pub(crate) fn latest_at(&self, time: i64) -> Option<&HistogramSnapshot> {
         let last = self.rows.parts.last().and_then(|part| part.times.last())?;
-        self.latest.as_deref().filter(|_| *last == time)
+        if *last == time { self.latest.as_deref() } else { None }
     }
 
     /// Returns a histogram's cumulative count at `time`. The series must be present at that time.
@@ -101,7 +97,7 @@ impl SeriesData {
             next = rows.end;
             batch_rows *= 4;
             let add = |_, gain: &Gain| total = total.wrapping_add(count(gain));
-            chunk.for_each_gain(part.block, precision, (rows, true), add);
+            chunk.for_each_gain(part.block, precision, rows, add);
         }
         total
     }
@@ -128,12 +124,12 @@ impl SeriesData {
             let Some(chunk) = chunk else { continue };
             let rows = part.times.len();
             let lo = self.first_counted_row(index, after);
-            let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
+            let hi = part.end_at(to);
             let has_pending_base = pending_base == Some(index);
             let continues = hi == rows && self.continues_in_next_block(index);
             // For the last part, the tier's latest value takes the place of the next block's base.
             let is_last = index + 1 == self.columns.len() && hi == rows && self.is_unbroken(index);
-            let latest = self.latest.as_ref().filter(|_| is_last);
+            let latest = if is_last { self.latest.as_ref() } else { None };
             // Decode whichever rows are fewer: the block's rows before the window, or those within
             // it.
             if (continues || latest.is_some()) && (has_pending_base || lo < rows / 2) {
@@ -143,9 +139,7 @@ impl SeriesData {
                     total.sub(&base(chunk));
                 }
                 if lo > 0 {
-                    chunk.for_each_gain(part.block, precision, (0..lo, true), |_, gain| {
-                        total.sub(gain)
-                    });
+                    chunk.for_each_gain(part.block, precision, 0..lo, |_, gain| total.sub(gain));
                 }
                 match latest {
                     Some(latest) => total.add(&explicit::cumulative_gain(latest)),
@@ -156,9 +150,7 @@ impl SeriesData {
                     total.add(&base(chunk));
                 }
                 if lo < hi {
-                    chunk.for_each_gain(part.block, precision, (lo..hi, true), |_, gain| {
-                        total.add(gain)
-                    });
+                    chunk.for_each_gain(part.block, precision, lo..hi, |_, gain| total.add(gain));
                 }
             }
         }
@@ -242,8 +234,9 @@ impl SeriesData {
                     }
                 }
             };
-            let gained = |row: u32, gain: &Gain| advance_to(row as usize, Some(gain));
-            chunk.for_each_gain(part.block, precision, (0..part.hi, false), gained);
+            chunk.for_each_unmerged_gain(part.block, precision, 0..part.hi, |row, gain| {
+                advance_to(row as usize, Some(gain));
+            });
             advance_to(part.hi, None);
         }
     }

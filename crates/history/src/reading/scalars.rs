@@ -60,7 +60,7 @@ impl SeriesData {
             let mut previous = None;
             self.for_each_scalar(|time, value| {
                 let value = value.map(exported);
-                let continues = |stretch: &Stretch<_>| stretch.origin == Origin::Continues;
+                let continues = |stretch: &Stretch<'_>| stretch.origin == Origin::Continues;
                 if let (Some(baseline), Some(current)) = (previous, value)
                     && time > after
                     && current < baseline

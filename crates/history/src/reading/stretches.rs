@@ -1,46 +1,27 @@
 //! Divides the rows (stored snapshots) of a series into *stretches*: consecutive rows without a
 //! reset of the series. Unlike a [`Run`], a stretch can span several blocks of rows.
 
-use crate::column::chunk::Chunk;
-use crate::column::{Origin, Run};
+use crate::column::Origin;
 use crate::store::tier::Part;
+use crate::store::view::View;
 use std::ops::Range;
-
-/// The values of one series in one block.
-pub(crate) trait Column: Copy {
-    /// Calls `each` with every run in which the series is present. `rows` is the number of rows in
-    /// `block`.
-    fn runs(self, block: u32, rows: usize, each: impl FnMut(Run));
-    /// See [`Chunk::value`].
-    fn value(self, index: usize) -> u64;
-}
-
-impl Column for &Chunk {
-    fn runs(self, block: u32, rows: usize, each: impl FnMut(Run)) {
-        Chunk::runs(self, block, rows).for_each(each);
-    }
-
-    fn value(self, index: usize) -> u64 {
-        Chunk::value(self, index)
-    }
-}
 
 /// Consecutive rows in which a series is present, without a restart or reset.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stretch<C> {
+pub(crate) struct Stretch<'a> {
     /// How the first row relates to the series' earlier values.
     pub(crate) origin: Origin,
     /// The last earlier row in which the series is present.
-    pub(crate) before: Option<Cell<C>>,
-    pub(crate) first: Cell<C>,
-    pub(crate) last: Cell<C>,
+    pub(crate) before: Option<Cell<'a>>,
+    pub(crate) first: Cell<'a>,
+    pub(crate) last: Cell<'a>,
     /// The number of rows from `first` to `last`, inclusive.
     pub(crate) rows: usize,
 }
 
-impl<C: Column> Stretch<C> {
+impl<'a> Stretch<'a> {
     /// The row from which a cumulative value increases, or `None` if it starts from zero.
-    pub(super) fn baseline(&self) -> Option<Cell<C>> {
+    pub(super) fn baseline(&self) -> Option<Cell<'a>> {
         match self.origin {
             Origin::New => None,
             Origin::Continues => Some(self.before.unwrap_or(self.first)),
@@ -51,14 +32,14 @@ impl<C: Column> Stretch<C> {
 
 /// A series in one row. Its value is decoded on demand.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Cell<C> {
+pub(crate) struct Cell<'a> {
     pub(crate) time: i64,
-    column: C,
+    column: View<'a>,
     /// The index of the value in the column.
     index: usize,
 }
 
-impl<C: Column> Cell<C> {
+impl Cell<'_> {
     pub(crate) fn value(self) -> u64 {
         self.column.value(self.index)
     }
@@ -69,15 +50,15 @@ impl<C: Column> Cell<C> {
 ///
 /// `parts` yields, for each block, its rows, the range of those rows to examine, and the series'
 /// column.
-pub(crate) fn stretches<'a, C: Column>(
-    parts: impl Iterator<Item = (&'a Part, Range<usize>, C)>,
-    found: &mut Vec<Stretch<C>>,
+pub(crate) fn stretches<'a>(
+    parts: impl Iterator<Item = (&'a Part, Range<usize>, View<'a>)>,
+    found: &mut Vec<Stretch<'a>>,
 ) {
     // The latest row so far that contains the series, even if it precedes the examined range.
     let mut last = None;
     for (part, within, column) in parts {
         let mut values_before = 0;
-        column.runs(part.block, part.times.len(), |run| {
+        column.for_each_run(part.block, part.times.len(), |run| {
             let cell = |row: usize| Cell {
                 time: part.times[row],
                 column,

@@ -72,10 +72,6 @@ pub(crate) enum Eviction {
 }
 
 impl Store {
-    pub(crate) fn get(&self, id: u32) -> Option<&Series> {
-        self.series.get(id as usize)?.as_ref()
-    }
-
     /// The series whose metric name satisfies `accepts`.
     pub(crate) fn series_named(
         &self,
@@ -84,7 +80,7 @@ impl Store {
         // The series of one metric share its definition, and most of them are adjacent. `accepts`
         // is therefore called only when the definition differs from that of the previous series.
         let (mut last, mut is_accepted) = (std::ptr::null(), false);
-        self.series.iter().flatten().filter(move |series| {
+        self.iter().filter(move |series| {
             let definition = &series.key.definition;
             if last != Arc::as_ptr(definition) {
                 last = Arc::as_ptr(definition);
@@ -164,10 +160,10 @@ impl Store {
     /// The limit of [`Store::fixed_bytes`] for admitting a series.
     pub(crate) fn series_limit(&self, is_read_by_rules: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
-        self.admission
-            .reduced_series_limit
-            .filter(|_| !is_read_by_rules)
-            .map_or(limit, |reduced| reduced.min(limit))
+        match self.admission.reduced_series_limit {
+            Some(reduced) if !is_read_by_rules => reduced.min(limit),
+            _ => limit,
+        }
     }
 
     /// Returns the extra bytes that are allowed when a series of this metric is admitted. Only
@@ -358,12 +354,13 @@ impl Store {
         if self.fixed_bytes() <= target {
             return;
         }
-        let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
-        // Series with lower ranks are evicted first. A rank consists of the `Eviction` that covers
-        // the series, a group within that `Eviction`, and the order within the group.
+        let (now, step_ms) = (self.counts.generations, self.tiers[0].step_ms as u64);
+
+        // Series with lower ranks are evicted first. A rank is the `Eviction` that covers the
+        // series, then 0 or 1 to put live series before ended ones, and then a tiebreaker.
         let rank = |series: &Series| {
             let is_still_read =
-                now.saturating_sub(series.last_seen) * step < u64::from(series.lookback_ms);
+                now.saturating_sub(series.last_seen) * step_ms < u64::from(series.lookback_ms);
             // Among live series, histograms go first, because they have the largest rows. Then the
             // newest series go first, which keeps older metrics complete.
             let live_order = (!series.key.is_histogram(), u64::MAX - series.serial);
@@ -374,7 +371,7 @@ impl Store {
                 (true, _) => (Eviction::All, 0, live_order),
             }
         };
-        let candidates = self.series.iter().flatten().filter(|series| is_candidate(self, series));
+        let candidates = self.iter().filter(|series| is_candidate(self, series));
         let ranked = candidates.map(|series| (rank(series), series.id));
         // Usually only a few series are evicted, so a heap is faster than sorting all of them.
         let mut victims: BinaryHeap<_> =
@@ -427,7 +424,7 @@ impl Store {
         };
         if self.fixed_bytes() == bytes_before
             && bytes_before > target
-            && self.series.iter().flatten().any(is_removable)
+            && self.iter().any(is_removable)
         {
             self.evict_if(target, max_eviction, is_candidate);
             self.recount_refused();
@@ -454,7 +451,7 @@ impl Store {
             let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
             self.constant_series_bytes() + columns.count() * Columns::BYTES + labels
         };
-        let live = self.series.iter().flatten().filter(|series| series.is_live);
+        let live = self.iter().filter(|series| series.is_live);
         let live_bytes: usize = live.map(live_series_bytes).sum();
         // Up to `limit / 16` more can end before the next count, so evict at 15/16 of the limit.
         // Going down to 7/8 leaves some slack.

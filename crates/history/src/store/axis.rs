@@ -26,8 +26,6 @@ const TOLERANCE_MS: i64 = 10_000;
 pub(crate) struct Axis {
     /// The engine's time and the axis time of the last snapshot.
     last: Option<(Moment, i64)>,
-    /// The number of times that the engine's time fell behind the last snapshot.
-    pub(crate) steps_back: u64,
     /// How many milliseconds the last snapshot's axis time is ahead of the engine's time, or 0 if
     /// that is within [`TOLERANCE_MS`].
     pub(crate) ahead_ms: i64,
@@ -70,9 +68,7 @@ impl Axis {
             self.record_gap(last, time);
         }
         let ahead_ms = time - now;
-        let ahead_ms = if ahead_ms > TOLERANCE_MS { ahead_ms } else { 0 };
-        self.steps_back += u64::from(self.ahead_ms == 0 && ahead_ms > 0);
-        self.ahead_ms = ahead_ms;
+        self.ahead_ms = if ahead_ms > TOLERANCE_MS { ahead_ms } else { 0 };
         self.last = Some((moment, time));
         time
     }

@@ -53,11 +53,8 @@ impl Columns {
             while let Some(block_rows) = tier.first_block_rows(start..run.end) {
                 start = block_rows.rows.end;
                 columns.close_before(block_rows.block, tier);
-                columns.head.push_constant(
-                    block_rows.block,
-                    run.to_block_run(&block_rows),
-                    class.scalar(value),
-                );
+                let block_run = run.to_block_run(&block_rows);
+                columns.head.push_constant(block_rows.block, block_run, class.scalar(value));
             }
         }
         columns
@@ -96,7 +93,7 @@ impl Columns {
         while let Some(block_rows) = tier.first_block_rows(self.end..end) {
             self.close_before(block_rows.block, tier);
             let mut head = std::mem::replace(&mut self.head, Head::EMPTY);
-            self.value = self.extend(&mut head, tier, &block_rows, (class, state), false);
+            self.value = self.extend(&mut head, tier, &block_rows, class, state, false);
             head.compact();
             self.head = head;
             self.end = block_rows.rows.end;
@@ -120,23 +117,23 @@ impl Columns {
         head: &mut Head,
         tier: &Tier,
         block_rows: &BlockRows,
-        (class, state): (Class, State),
+        class: Class,
+        state: State,
         is_read_only: bool,
     ) -> u64 {
-        let (start, is_float) = ((block_rows.block, block_rows.index), class.is_float());
+        let is_float = class.is_float();
         match (class, state) {
             (Class::Histogram, _) => {
-                head.repeat_histogram(start, block_rows.len(), || {
-                    Base::of(self.last_histogram.clone())
-                });
+                head.repeat_histogram(block_rows, || Base::of(self.last_histogram.clone()));
             }
             (_, State::Slot(slot)) => {
                 let buffer = &mut [0; HISTORY_STAGED_ROWS];
                 let values = tier.staged.values(slot, block_rows.rows.clone(), buffer);
-                head.extend_scalars(start, values, is_float, is_read_only);
+                let BlockRows { block, index, .. } = *block_rows;
+                head.extend_scalars(block, index, values, is_float, is_read_only);
                 return values[values.len() - 1];
             }
-            _ => head.repeat_scalar(start, block_rows.len(), self.value, is_float),
+            _ => head.repeat_scalar(block_rows, self.value, is_float),
         }
         self.value
     }
@@ -170,7 +167,7 @@ impl Columns {
         self.close_before(last.block, tier);
         let rows = (start as u16..).step_by(HISTORY_STAGED_ROWS);
         for (piece, row) in values[start..end].chunks(HISTORY_STAGED_ROWS).zip(rows) {
-            self.head.extend_scalars((last.block, row), piece, class.is_float(), false);
+            self.head.extend_scalars(last.block, row, piece, class.is_float(), false);
         }
         self.end = block_start + end as u64;
     }
@@ -199,7 +196,7 @@ impl Columns {
         }
     }
 
-    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the row's actual
+    /// Sets `gain` to a histogram's increase in a row with this origin. Returns the row's actual
     /// origin. That is [`Origin::New`] if the histogram was reset, and [`Origin::Unknown`] if only
     /// the HDR buckets of a float histogram decreased.
     ///
@@ -241,7 +238,7 @@ impl Columns {
     /// finest tier it is the current value, which the engine keeps alive anyway.
     #[inline]
     pub(super) fn bytes(&self, is_coarse: bool) -> usize {
-        let histogram = self.last_histogram.as_deref().filter(|_| is_coarse);
+        let histogram = if is_coarse { self.last_histogram.as_deref() } else { None };
         let chunks = self.chunks.capacity() * size_of::<Chunk>() + self.chunk_bytes;
         chunks + self.head.heap_bytes() + histogram.map_or(0, histogram_bytes)
     }

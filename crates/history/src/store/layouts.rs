@@ -13,21 +13,19 @@ use tachometer_engine::Definition;
 use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout, is_histogram};
 
 /// A series of a layout, with its shared definition.
-type Entry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
+type LayoutEntry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
 
-fn entries(layout: &Layout) -> impl Iterator<Item = Entry<'_>> {
+fn entries(layout: &Layout) -> impl Iterator<Item = LayoutEntry<'_>> {
     let families = layout.families.iter();
-    families.flat_map(|family| {
-        family.series.iter().map(move |layout_series| (&family.definition, layout_series))
-    })
+    families.flat_map(|family| family.series.iter().map(|series| (&family.definition, series)))
 }
 
-fn entry(layout: &Layout, family: usize, index: usize) -> Entry<'_> {
+fn entry(layout: &Layout, family: usize, index: usize) -> LayoutEntry<'_> {
     let family = &layout.families[family];
     (&family.definition, &family.series[index])
 }
 
-fn key((definition, series): Entry<'_>) -> Key {
+fn key((definition, series): LayoutEntry<'_>) -> Key {
     let is_summary_sum = series.is_summary_sum();
     Key { definition: definition.clone(), labels: series.labels.clone(), is_summary_sum }
 }
@@ -41,12 +39,12 @@ pub(super) struct Ids {
 }
 
 impl Ids {
-    fn get(&self, (definition, series): Entry<'_>) -> u32 {
+    fn get(&self, (definition, series): LayoutEntry<'_>) -> u32 {
         let ids = if is_histogram(definition.kind) { &self.histograms } else { &self.scalars };
         ids[series.value_index]
     }
 
-    fn set(&mut self, (definition, series): Entry<'_>, id: u32) {
+    fn set(&mut self, (definition, series): LayoutEntry<'_>, id: u32) {
         let ids =
             if is_histogram(definition.kind) { &mut self.histograms } else { &mut self.scalars };
         ids[series.value_index] = id;
@@ -66,7 +64,7 @@ pub(super) struct Relayout<'a> {
     pub(super) ids: Ids,
     /// Each added series with its ID: `None` if the store does not know the series, and [`REFUSED`]
     /// if it was refused before.
-    added: Vec<(Entry<'a>, Option<u32>)>,
+    added: Vec<(LayoutEntry<'a>, Option<u32>)>,
     /// The IDs of the removed series.
     removed: Vec<u32>,
 }
@@ -87,10 +85,11 @@ impl Store {
         // The list of changes omits refused series, which may fit once other series are removed. If
         // any series is refused, all series are therefore looked up.
         let can_apply_changes = !readmits && self.admission.refused == 0;
-        let changes = layout.changes.as_ref().filter(|changes| changes.since == self.layout.id);
-        let mut relayout = match changes.filter(|_| can_apply_changes) {
-            Some(changes) => self.find_changed(layout, changes),
-            None => self.find_all(layout),
+        let mut relayout = match &layout.changes {
+            Some(changes) if can_apply_changes && changes.since == self.layout.id => {
+                self.find_changed(layout, changes)
+            }
+            _ => self.find_all(layout),
         };
         relayout.ids.resize(layout);
         for &(entry, id) in &relayout.added {
@@ -102,27 +101,23 @@ impl Store {
     /// Looks up only the series that `changes` lists.
     fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> Relayout<'a> {
         let mut ids = self.ids.clone();
-        let removed = changes
-            .removed
-            .iter()
-            .map(|position| entry(&self.layout, position.family, position.at));
-        for entry in removed.clone() {
+        let mut removed = Vec::with_capacity(changes.removed.len());
+        for position in changes.removed.iter() {
+            let entry = entry(&self.layout, position.family, position.at);
+            removed.push(self.ids.get(entry));
             ids.set(entry, REFUSED);
         }
         let added =
             changes.added.iter().map(|position| entry(layout, position.family, position.at));
-        Relayout {
-            ids,
-            added: added.map(|entry| (entry, self.find(&key(entry)))).collect(),
-            removed: removed.map(|entry| self.ids.get(entry)).collect(),
-        }
+        let added = added.map(|entry| (entry, self.find(&key(entry)))).collect();
+        Relayout { ids, added, removed }
     }
 
     /// Looks up every series of `layout`.
     fn find_all<'a>(&self, layout: &'a Layout) -> Relayout<'a> {
         // Both layouts are sorted and mostly equal, so walking them together avoids most hashing.
         let mut previous = entries(&self.layout).peekable();
-        let mut find = |(definition, series): Entry<'_>| {
+        let mut find = |(definition, series): LayoutEntry<'_>| {
             while let Some(&(old_definition, old)) = previous.peek() {
                 let is_shared = Arc::ptr_eq(old_definition, definition);
                 let name_order = if is_shared {
@@ -162,11 +157,9 @@ impl Store {
     /// Returns `true` if the new layout restarts a series whose last value has not yet been written
     /// to every coarser tier.
     pub(super) fn has_restart(&self, relayout: &Relayout<'_>) -> bool {
-        let coarser = self.tiers.get(1..).unwrap_or_default();
-        let stored_generation =
-            coarser.iter().map(|tier| tier.stored_generation).min().unwrap_or(u64::MAX);
-        relayout.added.iter().any(|((_, series), found)| {
-            found.and_then(|id| self.get(id)).is_some_and(|stored| {
+        let stored_generation = self.stored_generation();
+        relayout.added.iter().any(|((_, series), stored_id)| {
+            stored_id.and_then(|id| self.get(id)).is_some_and(|stored| {
                 let last_seen =
                     if stored.in_layout { self.counts.generations } else { stored.last_seen };
                 (!stored.is_live || stored.identity != series.identity())
@@ -231,10 +224,10 @@ impl Store {
         let (previous_time, had_refused) = (self.last_unix, self.admission.refused > 0);
         // The first value of an admitted series is not an increase from zero if the series moved
         // here with earlier values, existed while it was refused, or does not start at zero.
-        let origin_of = |layout_series: &SeriesLayout, found: Option<u32>| {
+        let origin_of = |layout_series: &SeriesLayout, stored_id: Option<u32>| {
             let had_values = had_values.get(&layout_series.identity()).copied();
             let was_refused =
-                found.is_some() || had_refused && layout_series.created() < previous_time;
+                stored_id.is_some() || had_refused && layout_series.created() < previous_time;
             if had_values.unwrap_or(was_refused) || !layout_series.starts_at_zero() {
                 Origin::Unknown
             } else {
@@ -244,7 +237,7 @@ impl Store {
         let refused_before = self.counts.refused;
         self.admit_all(&added, origin_of);
         let refused = added.iter().filter(|(entry, _)| self.ids.get(*entry) == REFUSED);
-        self.counts.refused += refused.filter(|(_, found)| found.is_none()).count() as u64;
+        self.counts.refused += refused.filter(|(_, stored_id)| stored_id.is_none()).count() as u64;
         if had_refused || self.counts.refused > refused_before {
             self.recount_refused();
         }
@@ -265,7 +258,7 @@ impl Store {
 
     /// Links a stored series to its entry in the new layout. If `has_moved` is set, its values so
     /// far were counted under another key.
-    fn resume(&mut self, id: u32, (definition, layout_series): Entry<'_>, has_moved: bool) {
+    fn resume(&mut self, id: u32, (definition, layout_series): LayoutEntry<'_>, has_moved: bool) {
         let continues = self.continues(id, layout_series);
         self.set_owns_labels(id, false);
         let Some(series) = &mut self.series[id as usize] else { return };
@@ -320,15 +313,17 @@ impl Store {
     /// read are admitted first.
     fn admit_all(
         &mut self,
-        added: &[(Entry<'_>, Option<u32>)],
+        added: &[(LayoutEntry<'_>, Option<u32>)],
         origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
     ) {
         let cost = self.constant_series_bytes();
         for is_read_by_rules in [true, false] {
-            let is_candidate = |&&(entry @ (definition, layout_series), _): &&(Entry<'_>, _)| {
-                self.ids.get(entry) == REFUSED
-                    && (self.lookback_ms(definition, &layout_series.labels) > 0) == is_read_by_rules
-            };
+            let is_candidate =
+                |&&(entry @ (definition, layout_series), _): &&(LayoutEntry<'_>, _)| {
+                    self.ids.get(entry) == REFUSED
+                        && (self.lookback_ms(definition, &layout_series.labels) > 0)
+                            == is_read_by_rules
+                };
             let limit = self.series_limit(is_read_by_rules);
             let candidates: Vec<_> = added.iter().filter(is_candidate).take(limit / cost).collect();
             let eviction =
@@ -336,9 +331,9 @@ impl Store {
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
-            let room = limit.saturating_sub(self.fixed_bytes()) / cost;
-            self.by_key.reserve(candidates.len().min(room), &self.series);
-            for &(entry @ (_, layout_series), found) in candidates {
+            let capacity = limit.saturating_sub(self.fixed_bytes()) / cost;
+            self.by_key.reserve(candidates.len().min(capacity), &self.series);
+            for &(entry @ (_, layout_series), stored_id) in candidates {
                 if self.fixed_bytes() + cost > limit {
                     break;
                 }
@@ -348,7 +343,7 @@ impl Store {
                     self.notify_queries(id);
                     id
                 } else {
-                    self.insert(key, layout_series.identity(), origin_of(layout_series, found))
+                    self.insert(key, layout_series.identity(), origin_of(layout_series, stored_id))
                 };
                 self.ids.set(entry, id);
                 self.mark_in_layout(id, layout_series);

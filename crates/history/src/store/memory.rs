@@ -15,7 +15,8 @@
 
 use crate::column::chunk::{Chunk, DensePacking};
 use crate::limits::{
-    HISTORY_EXPIRY_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK,
+    HISTORY_EXPIRY_GENERATIONS, HISTORY_PACKING_WORK, MAX_COMPRESSION_SNAPSHOTS,
+    MIN_COMPRESSION_SNAPSHOTS,
 };
 use crate::log::Log;
 use crate::store::admission::Eviction;
@@ -65,7 +66,7 @@ impl Store {
             self.counts.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
         for index in 0..self.packing.len() {
-            while self.packing[index].next < self.series.len() {
+            while self.packing[index].next_id < self.series.len() {
                 self.pack_next(index, usize::MAX);
             }
         }
@@ -100,8 +101,10 @@ impl Store {
         if self.try_fit_losslessly() {
             return false;
         }
-        while self.eviction_target().is_some_and(|target| self.evict_toward(target, Eviction::All))
-        {
+        while let Some(target) = self.eviction_target() {
+            if !self.evict_toward(target, Eviction::All) {
+                break;
+            }
         }
         self.drop_rows(now);
         true
@@ -237,8 +240,8 @@ impl Store {
         let mut dropped = 0;
         for _ in 0..max_series.min(remaining) {
             let sweep = &mut self.tiers[tier].expiry;
-            let id = (sweep.next % self.series.len()) as u32;
-            sweep.next = id as usize + 1;
+            let id = (sweep.next_id % self.series.len()) as u32;
+            sweep.next_id = id as usize + 1;
             sweep.remaining -= 1;
             if self.tiers[tier].tracks.columns(id).is_none() {
                 continue;
@@ -257,8 +260,9 @@ impl Store {
             });
             self.tiers[tier].drop_unneeded_columns(id, self.classes[id as usize]);
         }
-        // Check whether this call finished the sweep over all series.
-        if (1..=max_series).contains(&remaining) {
+
+        let has_finished_sweep = remaining > 0 && remaining <= max_series;
+        if has_finished_sweep {
             self.remove_expired_series();
         }
         dropped
@@ -268,18 +272,18 @@ impl Store {
     pub(crate) fn pack(&mut self) {
         for index in 0..self.packing.len() {
             let mut remaining = self.packing[index].quota;
-            while remaining > 0 && self.packing[index].next < self.series.len() {
+            while remaining > 0 && self.packing[index].next_id < self.series.len() {
                 remaining = remaining.saturating_sub(self.pack_next(index, remaining));
             }
         }
-        self.packing.retain(|packing| packing.next < self.series.len());
+        self.packing.retain(|packing| packing.next_id < self.series.len());
     }
 
     /// Does about `max_work` units of work on the next column of `self.packing[index]`. Returns the
     /// work done. See [`Packing::quota`] for the unit.
     fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
-        let Packing { tier, block, next, .. } = self.packing[index];
-        let (id, is_float) = (next as u32, self.classes[next].is_float());
+        let Packing { tier, block, next_id, .. } = self.packing[index];
+        let (id, is_float) = (next_id as u32, self.classes[next_id].is_float());
         let mut work = None;
         if self.tiers[tier].tracks.columns(id).is_some() {
             self.catch_up(tier, id);
@@ -287,16 +291,18 @@ impl Store {
             self.tiers[tier].edit_columns(id, |columns, tier| {
                 columns.close_before(block + 1, tier);
                 columns.head.compact();
-                let Some(at) = columns.chunks.iter().position(Chunk::needs_packing) else { return };
-                let series = if tier.is_dense { self.series[next].as_ref() } else { None };
+                let Some(position) = columns.chunks.iter().position(Chunk::needs_packing) else {
+                    return;
+                };
+                let series = if tier.is_dense { self.series[next_id].as_ref() } else { None };
                 let dense = series.map(|series| series.key.definition.precision);
                 let pack = |chunk: &mut Chunk| chunk.pack(is_float, dense, progress, max_work);
-                work = Some(columns.edit_chunk(at, pack));
+                work = Some(columns.edit_chunk(position, pack));
             });
         }
         // Move to the next series once this one has nothing left to compress.
         if work.is_none() {
-            self.packing[index].next += 1;
+            self.packing[index].next_id += 1;
             self.packing[index].dense = None;
         }
         Packing::VISIT + work.unwrap_or(0)
@@ -363,7 +369,7 @@ pub(crate) struct Packing {
     pub(crate) tier: usize,
     block: u32,
     /// The ID of the next series to compress. All series with lower IDs are done.
-    next: usize,
+    next_id: usize,
     /// The partly compressed column of the next series.
     dense: Option<DensePacking>,
     /// The work per snapshot. One unit is about the time to compress one byte.
@@ -377,10 +383,10 @@ impl Packing {
     /// Schedules `work` for a block that took `generations` snapshots to fill. The work is spread
     /// over about five sixths of that number, so that it is done before the next block closes.
     pub(crate) fn new(tier: usize, block: u32, work: usize, generations: u64) -> Self {
-        let (min, max) = HISTORY_PACKING_GENERATIONS;
-        let spread_over = (generations * 5 / 6).clamp(min, max);
+        let spread_over =
+            (generations * 5 / 6).clamp(MIN_COMPRESSION_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS);
         let quota = (work / spread_over as usize).max(HISTORY_PACKING_WORK);
-        Packing { tier, block, next: 0, dense: None, quota }
+        Packing { tier, block, next_id: 0, dense: None, quota }
     }
 
     /// Whether a column is partly compressed.
@@ -397,7 +403,7 @@ impl Packing {
     /// Raises the quota. Called if the next block has already closed, because snapshots have become
     /// less frequent.
     pub(crate) fn raise_quota(&mut self) {
-        let (min, max) = HISTORY_PACKING_GENERATIONS;
-        self.quota = self.quota.saturating_mul(max.div_ceil(min) as usize);
+        let factor = MAX_COMPRESSION_SNAPSHOTS.div_ceil(MIN_COMPRESSION_SNAPSHOTS);
+        self.quota = self.quota.saturating_mul(factor as usize);
     }
 }

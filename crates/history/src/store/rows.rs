@@ -10,7 +10,7 @@
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
 use crate::explicit;
-use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
+use crate::limits::HISTORY_STAGED_ROWS;
 use crate::log::Value;
 use crate::store::columns::staged_end;
 use crate::store::memory::Packing;
@@ -20,15 +20,6 @@ use crate::store::tier::Tier;
 use crate::store::track::Class;
 use crate::store::{PREFETCH_BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
-
-/// If the rows of a coarser tier are at least this many snapshots apart, the tier
-/// [holds](super::staged) its histograms, which spreads the work of a row over later snapshots. If
-/// such a tier has to do all of the work at once, compression is skipped for that snapshot to
-/// compensate.
-pub(super) const MIN_SNAPSHOTS_TO_HOLD: u64 = 8;
-
-// Held histograms must reach their columns before the next row.
-const _: () = assert!(MIN_SNAPSHOTS_TO_HOLD >= HISTORY_HELD_GENERATIONS.0 as u64);
 
 /// Staged rows take at most the memory limit divided by this number, but [`MIN_STAGED_ROWS`] rows
 /// are always allowed.
@@ -48,13 +39,13 @@ impl Store {
             }
         }
         self.begin_row(tier, time);
-        // The number of snapshots since the tier's previous row.
-        let snapshots_per_row = self.counts.generations.saturating_sub(stored_generation).max(1);
+        self.tiers[tier].snapshots_per_row =
+            self.counts.generations.saturating_sub(stored_generation).max(1);
         // Logging a row and closing a block both need the row to be complete, so histograms cannot
         // be held in those cases.
         let closes_block = self.tiers[tier].is_full(self.max_bytes);
         let holds_histograms =
-            snapshots_per_row >= MIN_SNAPSHOTS_TO_HOLD && self.log.is_none() && !closes_block;
+            self.tiers[tier].should_defer_histograms() && self.log.is_none() && !closes_block;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
@@ -65,7 +56,7 @@ impl Store {
                 unstaged_ids.push(id);
             } else if let Some(log) = &mut self.log {
                 let key = || Some(&self.series[id as usize].as_ref()?.key);
-                let value = Value::Scalar(value, class.is_float());
+                let value = Value::Scalar { bits: value, is_float: class.is_float() };
                 log.encoders[tier].add_series(id, key, value, Some(Origin::Continues));
             }
         }
@@ -88,7 +79,6 @@ impl Store {
         }
         self.keep_slowest(tier, time, slowest);
         self.end_row(tier);
-        self.tiers[tier].snapshots_per_row = snapshots_per_row;
         self.tiers[tier].stored_generation = self.counts.generations;
         if closes_block {
             self.close_block(tier);
@@ -155,7 +145,7 @@ impl Store {
             Value::Histogram(now, gain)
         } else {
             tier.push_scalar(id, class, origin, self.values[id as usize]);
-            Value::Scalar(self.values[id as usize], class.is_float())
+            Value::Scalar { bits: self.values[id as usize], is_float: class.is_float() }
         };
         if let Some(log) = log {
             let logged_origin = should_log_origin.then_some(origin);
@@ -173,7 +163,10 @@ impl Store {
             if self.tiers[tier].staged.state(id) != State::Stopped && !encoder.has(id) {
                 let value = match &series.histogram {
                     Some(now) => Value::Histogram(now, &self.gain),
-                    None => Value::Scalar(self.values[id as usize], series.class.is_float()),
+                    None => Value::Scalar {
+                        bits: self.values[id as usize],
+                        is_float: series.class.is_float(),
+                    },
                 };
                 encoder.add_series(id, || Some(&series.key), value, Some(Origin::Continues));
             }
@@ -198,16 +191,17 @@ impl Store {
         staged.complete_row();
         if staged.is_sparse() {
             self.release_slots(tier);
-        } else if std::mem::replace(&mut staged.flush_period, flush_period) != flush_period {
+        } else if staged.flush_period != flush_period {
+            staged.flush_period = flush_period;
             for slot in 0..staged.slot_count() {
-                self.flush(tier, slot);
+                self.flush_slot(tier, slot);
             }
         } else {
             for slots in Vec::from_iter(staged.due_slots()).chunks(PREFETCH_BATCH) {
                 let staged = &self.tiers[tier].staged;
                 self.prefetch(tier, slots.iter().filter_map(|&slot| staged.owner(slot)), false);
                 for &slot in slots {
-                    self.flush(tier, slot);
+                    self.flush_slot(tier, slot);
                 }
             }
         }
@@ -246,14 +240,16 @@ impl Store {
                 histogram.counts().prefetch();
             }
         }
-        for histogram in histograms.filter(|_| with_buckets) {
-            histogram.counts().prefetch_buckets();
+        if with_buckets {
+            for histogram in histograms {
+                histogram.counts().prefetch_buckets();
+            }
         }
     }
 
     /// Adds the rows of a slot to its series' column, and releases the slot if the value did not
     /// change in those rows.
-    fn flush(&mut self, tier: usize, slot: usize) {
+    fn flush_slot(&mut self, tier: usize, slot: usize) {
         let Tier { staged, tracks, .. } = &self.tiers[tier];
         let Some(id) = staged.owner(slot) else { return };
         let is_idle = tracks.columns(id).is_some_and(|columns| {
@@ -365,7 +361,9 @@ impl Store {
         let mut work = Packing::VISIT * self.series.len();
         for (id, &class) in (0..).zip(&self.classes) {
             work += match tier.tracks.columns(id) {
-                Some(columns) if class == Class::Histogram => columns.head.work(tier.is_dense),
+                Some(columns) if class == Class::Histogram => {
+                    columns.head.histogram_work(tier.is_dense)
+                }
                 Some(_) => scalar_work,
                 None => 0,
             };

@@ -140,6 +140,6 @@ impl Series {
             }
             (State::Stopped, _) => None,
         };
-        latest.filter(|_| self.in_layout).cloned()
+        if self.in_layout { latest.cloned() } else { None }
     }
 }

@@ -3,6 +3,7 @@
 //! times of the rows.
 
 use crate::column::ALLOCATION_OVERHEAD;
+use crate::limits::{HISTORY_STAGED_ROWS, MIN_DEFERRAL_SNAPSHOTS};
 use crate::packing::numbers;
 use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
@@ -17,7 +18,7 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 const MIN_BLOCK_ROWS: usize = 60;
 /// The minimum size of a block that closes early.
 const MIN_BLOCK_BYTES: isize = 1 << 20;
-const _: () = assert!(MIN_BLOCK_ROWS > crate::limits::HISTORY_STAGED_ROWS);
+const _: () = assert!(MIN_BLOCK_ROWS > HISTORY_STAGED_ROWS);
 
 /// The rows of one resolution. Each series has one *column* of values per block.
 #[derive(Debug, Default)]
@@ -39,7 +40,7 @@ pub(crate) struct Tier {
     /// The number of the oldest closed block.
     pub(crate) first_block: u32,
     /// Times of the open block's rows.
-    open: Vec<i64>,
+    open_times: Vec<i64>,
     /// About how many bytes the columns of the open block take.
     pub(crate) open_bytes: isize,
     /// The total number of rows ever appended.
@@ -62,7 +63,7 @@ pub(crate) struct Tier {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ExpirySweep {
     /// The ID of the next series to visit.
-    pub(crate) next: usize,
+    pub(crate) next_id: usize,
     /// The number of series that are still to be visited.
     pub(crate) remaining: usize,
 }
@@ -70,10 +71,8 @@ pub(crate) struct ExpirySweep {
 /// The compressed times of a closed block. Evenly spaced times need almost no space.
 #[derive(Debug)]
 struct ClosedBlock {
-    /// The time of the first row.
-    first: i64,
-    /// The time of the last row.
-    last: i64,
+    first_ms: i64,
+    last_ms: i64,
     /// The number of the block's first row, counted over all rows of the tier.
     start: u64,
     rows: usize,
@@ -130,10 +129,19 @@ pub(crate) struct Part {
 }
 
 impl Part {
+    /// The time of the last selected row.
+    pub(crate) fn last_time(&self) -> i64 {
+        self.times[self.hi - 1]
+    }
+
     /// Returns the selected rows that are later than `after`, up to and including `to`.
     pub(crate) fn within(&self, after: i64, to: i64) -> Range<usize> {
-        let lo = self.times.partition_point(|&time| time <= after);
-        lo..self.hi.min(self.times.partition_point(|&time| time <= to))
+        self.times.partition_point(|&time| time <= after)..self.end_at(to)
+    }
+
+    /// Returns the exclusive end of the selected rows whose time is at most `to`.
+    pub(crate) fn end_at(&self, to: i64) -> usize {
+        self.hi.min(self.times.partition_point(|&time| time <= to))
     }
 }
 
@@ -144,6 +152,12 @@ impl Tier {
         tier
     }
 
+    /// Whether the rows are far enough apart to spread the work on a row's histograms over the
+    /// snapshots until the next row.
+    pub(crate) fn should_defer_histograms(&self) -> bool {
+        self.snapshots_per_row >= MIN_DEFERRAL_SNAPSHOTS as u64
+    }
+
     /// The number of the open block.
     pub(crate) fn open_block(&self) -> u32 {
         self.first_block + self.blocks.len() as u32
@@ -151,19 +165,19 @@ impl Tier {
 
     /// Adds a row to the open block.
     pub(crate) fn push(&mut self, time: i64) {
-        self.open.push(time);
+        self.open_times.push(time);
         self.rows += 1;
     }
 
     /// The position of the last row, which must be in the open block.
     pub(crate) fn last_row(&self) -> RowPosition {
-        let index = self.open.len() as u16 - 1;
+        let index = self.open_times.len() as u16 - 1;
         RowPosition { number: self.rows - 1, block: self.open_block(), index }
     }
 
     /// The number of the oldest retained row, or of the next row if there is none.
     pub(crate) fn first_row(&self) -> u64 {
-        self.blocks.front().map_or(self.rows - self.open.len() as u64, |closed| closed.start)
+        self.blocks.front().map_or(self.rows - self.open_times.len() as u64, |closed| closed.start)
     }
 
     /// The part of `rows` that is in `block`.
@@ -171,15 +185,16 @@ impl Tier {
     pub(crate) fn rows_in_block(&self, block: u32, rows: Range<u64>) -> Option<BlockRows> {
         let all = match self.blocks.get(block.checked_sub(self.first_block)? as usize) {
             Some(closed) => closed.start..closed.start + closed.rows as u64,
-            None if block == self.open_block() => self.rows - self.open.len() as u64..self.rows,
+            None if block == self.open_block() => {
+                self.rows - self.open_times.len() as u64..self.rows
+            }
             None => return None,
         };
         let rows = rows.start.max(all.start)..rows.end.min(all.end);
-        (!rows.is_empty()).then(|| BlockRows {
-            block,
-            index: (rows.start - all.start) as u16,
-            rows,
-        })
+        if rows.is_empty() {
+            return None;
+        }
+        Some(BlockRows { block, index: (rows.start - all.start) as u16, rows })
     }
 
     /// Finds the oldest retained block that overlaps `rows`, and returns the overlap.
@@ -196,7 +211,7 @@ impl Tier {
     /// Returns `true` if the open block should be closed, given the store's memory limit.
     pub(crate) fn is_full(&self, max_bytes: usize) -> bool {
         let is_large = self.open_bytes >= MIN_BLOCK_BYTES.max((max_bytes / 8) as isize);
-        self.open.len() >= if is_large { MIN_BLOCK_ROWS } else { HISTORY_BLOCK_ROWS }
+        self.open_times.len() >= if is_large { MIN_BLOCK_ROWS } else { HISTORY_BLOCK_ROWS }
     }
 
     /// Returns the number of rows in `block` if it is closed, and otherwise the maximum for a
@@ -209,20 +224,23 @@ impl Tier {
 
     /// The first block that has a row at or after `time`, and the time of its first row.
     pub(crate) fn block_from(&self, time: i64) -> (u32, Option<i64>) {
-        let index = self.blocks.partition_point(|closed| closed.last < time);
-        let first =
-            self.blocks.get(index).map(|closed| closed.first).or(self.open.first().copied());
+        let index = self.blocks.partition_point(|closed| closed.last_ms < time);
+        let first = self
+            .blocks
+            .get(index)
+            .map(|closed| closed.first_ms)
+            .or(self.open_times.first().copied());
         (self.first_block + index as u32, first)
     }
 
     /// Closes the open block, which must have rows, and returns its number.
     pub(crate) fn close(&mut self) -> u32 {
-        let (number, times) = (self.open_block(), std::mem::take(&mut self.open));
+        let (number, times) = (self.open_block(), std::mem::take(&mut self.open_times));
         let is_float = false;
         let integers: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let closed = ClosedBlock {
-            first: times[0],
-            last: times[times.len() - 1],
+            first_ms: times[0],
+            last_ms: times[times.len() - 1],
             start: self.rows - times.len() as u64,
             rows: times.len(),
             times: numbers::pack(&integers, is_float).into(),
@@ -235,7 +253,7 @@ impl Tier {
 
     /// The time of the last row of the oldest closed block.
     pub(crate) fn oldest_block_end(&self) -> Option<i64> {
-        self.blocks.front().map(|closed| closed.last)
+        self.blocks.front().map(|closed| closed.last_ms)
     }
 
     /// Drops the oldest closed block, and schedules a sweep over all `id_count` series IDs to drop
@@ -254,7 +272,7 @@ impl Tier {
         self.blocks.clear();
         self.closed_bytes = 0;
         self.open_bytes = 0;
-        self.open = Vec::new();
+        self.open_times = Vec::new();
         self.staged.clear();
         self.slowest.drop_while(|_, _| true);
         self.expiry = ExpirySweep::default();
@@ -265,7 +283,7 @@ impl Tier {
     pub(crate) fn heap_bytes(&self) -> usize {
         let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
         self.closed_bytes
-            + size_of::<i64>() * self.open.capacity()
+            + size_of::<i64>() * self.open_times.capacity()
             + spare_bytes
             + self.staged.heap_bytes()
             + self.tracks.bytes
@@ -280,30 +298,35 @@ impl Tier {
 
     /// The time of the oldest retained row.
     pub(crate) fn oldest_time(&self) -> Option<i64> {
-        self.blocks.front().map(|closed| closed.first).or_else(|| self.open.first().copied())
+        self.blocks
+            .front()
+            .map(|closed| closed.first_ms)
+            .or_else(|| self.open_times.first().copied())
     }
 
     /// The time of the newest row.
     pub(crate) fn newest_time(&self) -> Option<i64> {
-        self.open.last().copied().or_else(|| self.blocks.back().map(|closed| closed.last))
+        self.open_times.last().copied().or_else(|| self.blocks.back().map(|closed| closed.last_ms))
     }
 
     /// The time of the first row at or after `time`.
     pub(crate) fn first_time_from(&self, time: i64) -> Option<i64> {
         let from = |times: &[i64]| times.get(times.partition_point(|&row| row < time)).copied();
-        let index = self.blocks.partition_point(|closed| closed.last < time);
-        self.blocks.get(index).map_or_else(|| from(&self.open), |closed| from(&closed.times()))
+        let index = self.blocks.partition_point(|closed| closed.last_ms < time);
+        self.blocks
+            .get(index)
+            .map_or_else(|| from(&self.open_times), |closed| from(&closed.times()))
     }
 
     /// The earliest time, at or after `time`, at which both tiers have a row.
     pub(crate) fn first_common_time(&self, coarser: &Tier, time: i64) -> Option<i64> {
-        let mut row = coarser.first_time_from(time)?;
+        let mut coarse_time = coarser.first_time_from(time)?;
         loop {
-            let own_row = self.first_time_from(row)?;
-            if own_row == row {
-                return Some(row);
+            let fine_time = self.first_time_from(coarse_time)?;
+            if fine_time == coarse_time {
+                return Some(fine_time);
             }
-            row = coarser.first_time_from(own_row)?;
+            coarse_time = coarser.first_time_from(fine_time)?;
         }
     }
 
@@ -321,12 +344,13 @@ impl Tier {
         // The index after the closed blocks stands for the open block.
         for index in (0..=self.blocks.len()).rev() {
             let block = self.blocks.get(index);
-            let first = block.map(|closed| closed.first).or_else(|| self.open.first().copied());
+            let first =
+                block.map(|closed| closed.first_ms).or_else(|| self.open_times.first().copied());
             if first.is_none_or(|first| first > to) {
                 continue;
             }
             let times: Arc<[i64]> =
-                block.map_or_else(|| self.open.as_slice().into(), ClosedBlock::times);
+                block.map_or_else(|| self.open_times.as_slice().into(), ClosedBlock::times);
             let earlier_rows = times.partition_point(|&time| time <= after);
             let lo = earlier_rows.saturating_sub(usize::from(with_preceding));
             let hi = times.partition_point(|&time| time <= to);

@@ -177,7 +177,8 @@ impl Tracks {
     pub(crate) fn take_logged_origin(&mut self, id: u32, origin: Origin) -> Origin {
         let next = self.all[id as usize].next_origin_mut();
         next.is_due_to_clearing = false;
-        next.origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
+        let restart = next.origin.take();
+        if origin == Origin::Continues { restart.unwrap_or(origin) } else { origin }
     }
 
     /// Replaces the track of a series, and returns the old track. This subtracts the old track from
@@ -218,10 +219,10 @@ impl Tracks {
     pub(super) fn clear(&mut self) -> u64 {
         let mut chunks = 0;
         for id in 0..self.all.len() as u32 {
-            let NextOrigin { origin, is_due_to_clearing } =
-                *self.all[id as usize].next_origin_mut();
-            let is_due_to_clearing = is_due_to_clearing || origin.is_none();
-            let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), is_due_to_clearing };
+            let mut next = *self.all[id as usize].next_origin_mut();
+            if next.origin.is_none() {
+                next = NextOrigin { origin: Some(Origin::Unknown), is_due_to_clearing: true };
+            }
             chunks += self.replace(id, Track::without_rows(next)).chunks();
         }
         self.presences = Presences::default();
@@ -237,10 +238,8 @@ impl Tracks {
             match track {
                 Track::Constant { presence, .. } => users += usize::from(*presence != ABSENT),
                 Track::Columns { columns, .. } => {
-                    assert_eq!(
-                        columns.chunk_bytes,
-                        columns.chunks.iter().map(Chunk::heap_bytes).sum::<usize>()
-                    );
+                    let chunk_bytes: usize = columns.chunks.iter().map(Chunk::heap_bytes).sum();
+                    assert_eq!(columns.chunk_bytes, chunk_bytes);
                     recount.add(columns);
                 }
             }
@@ -384,15 +383,16 @@ impl Tier {
         if let Some(open) = columns.open(block) {
             head = open.clone();
         }
-        if let Some(block_rows) =
-            self.rows_in_block(block, columns.end..staged_end(self, class, state))
-        {
+        let staged_rows = columns.end..staged_end(self, class, state);
+        if let Some(block_rows) = self.rows_in_block(block, staged_rows) {
             let is_read_only = true;
-            columns.extend(&mut head, self, &block_rows, (class, state), is_read_only);
+            columns.extend(&mut head, self, &block_rows, class, state, is_read_only);
         }
         // A *held* histogram has a cumulative value for the last row, but its increase in that row
         // has not been computed yet. Compute the increase for this copy.
-        if let Some(held) = self.staged.held(id).filter(|_| block == self.open_block()) {
+        if let Some(held) = self.staged.held(id)
+            && block == self.open_block()
+        {
             let mut gain = Gain::default();
             let origin = columns.compute_gain(Origin::Continues, held, &mut gain, None);
             let base = || Base::of(columns.last_histogram.clone());

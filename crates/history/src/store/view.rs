@@ -8,7 +8,6 @@
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Origin, Run};
-use crate::reading::Column;
 use crate::store::columns::staged_end;
 use crate::store::constant::Presence;
 use crate::store::series::Series;
@@ -23,7 +22,7 @@ pub(crate) enum View<'a> {
     Closed(&'a Chunk),
     /// A growing column, and the staged rows that have not been written to it. The column is `None`
     /// if all of the series' rows in the block are staged.
-    Open(Option<&'a Head>, PendingRows<'a>),
+    Open(Option<&'a Head>, StagedRows<'a>),
     /// The column of a [constant](super::constant) series.
     Constant {
         value: u64,
@@ -37,7 +36,7 @@ pub(crate) enum View<'a> {
 
 /// The rows of one block that have not yet been written to a series' column.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PendingRows<'a> {
+pub(crate) struct StagedRows<'a> {
     values: Values<'a>,
     /// The index of the first row in the block.
     start: u16,
@@ -45,7 +44,7 @@ pub(crate) struct PendingRows<'a> {
     rows: u16,
 }
 
-/// The source of the values of [`PendingRows`].
+/// The source of the values of [`StagedRows`].
 #[derive(Clone, Copy, Debug)]
 enum Values<'a> {
     /// All rows repeat this value.
@@ -84,39 +83,38 @@ impl Series {
         let (start, rows) =
             block_rows.map_or((0, 0), |block_rows| (block_rows.index, block_rows.len()));
         let head = columns.open(block);
-        (head.is_some() || rows > 0)
-            .then_some(View::Open(head, PendingRows { values, start, rows }))
+        let has_rows = head.is_some() || rows > 0;
+        has_rows.then_some(View::Open(head, StagedRows { values, start, rows }))
     }
 }
 
-impl Column for View<'_> {
-    fn runs(self, block: u32, rows: usize, mut each: impl FnMut(Run)) {
+impl View<'_> {
+    /// Calls `each` with every run of the series in `block`, which has `rows` rows.
+    pub(crate) fn for_each_run(self, block: u32, rows: usize, mut each: impl FnMut(Run)) {
         match self {
             View::Closed(chunk) => chunk.runs(block, rows).for_each(each),
             View::Constant { presence, tier, follows, .. } => {
                 presence.in_block(tier, block, follows).for_each(each);
             }
-            View::Open(head, pending) => {
+            View::Open(head, staged_rows) => {
                 for run in head.iter().flat_map(|head| head.runs.iter()) {
                     each(run);
                 }
-                if pending.rows > 0 {
-                    each(Run {
-                        start: pending.start,
-                        len: pending.rows,
-                        origin: Origin::Continues,
-                    });
+                let StagedRows { start, rows: len, .. } = staged_rows;
+                if len > 0 {
+                    each(Run { start, len, origin: Origin::Continues });
                 }
             }
         }
     }
 
-    fn value(self, index: usize) -> u64 {
+    /// Returns the value at `index`, counting only the rows in which the series is present.
+    pub(crate) fn value(self, index: usize) -> u64 {
         match self {
             View::Closed(chunk) => chunk.value(index),
             View::Constant { value, .. } => value,
             View::Open(Some(head), _) if index < head.runs.row_count() => head.value(index),
-            View::Open(head, pending) => match pending.values {
+            View::Open(head, staged_rows) => match staged_rows.values {
                 Values::Same(value) => value,
                 Values::Staged { staged, slot, first_row } => {
                     let written_rows = head.map_or(0, |head| head.runs.row_count());

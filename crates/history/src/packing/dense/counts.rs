@@ -9,6 +9,7 @@
 
 use crate::packing::bits::{unzigzag, zigzag};
 use crate::packing::dense::range::{Coder, Numbers, Probability, code_length, code_mantissa};
+use std::ops::RangeInclusive;
 
 /// The smallest expected count is 2 to this power, in units of 2⁻¹⁶. That is a count of 2⁻¹⁰, and
 /// lower expectations are rounded up to it.
@@ -58,9 +59,11 @@ const fn probability(fraction: f64, observations: u32) -> Probability {
     Probability::of((fraction * 65_536.0) as u32, observations)
 }
 
-/// The number of *phases*. A row takes some fraction of its segment's remaining values, so its
-/// count in each bucket follows a binomial distribution. The phase is a coarse measure of that
-/// fraction; see [`phase`]. In phase 0, the fraction is small enough for the Poisson approximation.
+/// The number of coding phases, each of which has its own probabilities.
+///
+/// A row takes some fraction of its segment's remaining values, so its count in each bucket follows
+/// a binomial distribution. That fraction selects the [`phase`]. In phase 0, the fraction is small
+/// enough for the Poisson approximation.
 pub(crate) const PHASES: usize = 3;
 /// An extra phase for buckets that have always been empty. It starts from Poisson probabilities and
 /// adapts separately.
@@ -69,12 +72,12 @@ pub(crate) const ALWAYS_EMPTY: usize = PHASES;
 const PHASE_FRACTIONS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
 
-/// The phase of a row that takes `wanted` of its segment's `rest` remaining values: 0 below an
+/// The phase of a row that takes `taken` of its segment's `rest` remaining values: 0 below an
 /// eighth, 1 below three eighths, and otherwise 2.
-pub(crate) fn phase(wanted: u64, rest: u64) -> usize {
-    match (8 * u128::from(wanted), u128::from(rest)) {
-        (wanted, rest) if wanted < rest => 0,
-        (wanted, rest) if wanted < 3 * rest => 1,
+pub(crate) fn phase(taken: u64, rest: u64) -> usize {
+    match (8 * u128::from(taken), u128::from(rest)) {
+        (taken, rest) if taken < rest => 0,
+        (taken, rest) if taken < 3 * rest => 1,
         _ => 2,
     }
 }
@@ -85,24 +88,24 @@ const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL_CLASSES]; PHASES
     let mut index = 0;
     while index < all.len() * SMALL_CLASSES {
         let (phase, class) = (index / SMALL_CLASSES, index % SMALL_CLASSES);
-        all[phase][class] = probabilities_of(class_middle(class), PHASE_FRACTIONS[phase]);
+        all[phase][class] = probabilities_of(class, phase);
         index += 1;
     }
     all
 };
 
-/// The entry of [`SMALL_PROBABILITIES`] for one expectation and phase. The second argument is the
-/// phase's entry in [`PHASE_FRACTIONS`].
-const fn probabilities_of(
-    expected: f64,
-    (fraction, neg_log): (f64, f64),
-) -> [Probability; UNARY_COUNTS] {
+/// The entry of [`SMALL_PROBABILITIES`] for one class and phase.
+const fn probabilities_of(class: usize, phase: usize) -> [Probability; UNARY_COUNTS] {
+    let expected = class_middle(class);
+    let (fraction, neg_log) = PHASE_FRACTIONS[phase];
     let mut all = [Probability::EVEN; UNARY_COUNTS];
     let is_poisson = fraction == 0.0;
-    // The probability of a count of zero. The binomial case has `expected / fraction` trials.
-    let exactly = exp_neg(if is_poisson { expected } else { expected / fraction * neg_log });
-    // The probabilities that the count is exactly `index`, and that it is at least `index`.
-    let (mut index, mut exactly, mut at_least) = (0, exactly, 1.0);
+
+    // The probabilities that the count is exactly `index`, and that it is at least `index`. The
+    // binomial case has `expected / fraction` trials.
+    let mut exactly = exp_neg(if is_poisson { expected } else { expected / fraction * neg_log });
+    let mut at_least = 1.0;
+    let mut index = 0;
     while index < UNARY_COUNTS {
         let more = 1.0 - exactly / at_least;
         all[index] = probability(if more > 0.0 { more } else { 0.0 }, 12);
@@ -131,9 +134,8 @@ pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHAS
     let mut all = [[Probability::EVEN; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES];
     let mut index = 0;
     while index < PHASES * all[0].len() {
-        let class = index % all[0].len();
-        all[index / all[0].len()][class] =
-            probabilities_of(class_middle(class), PHASE_FRACTIONS[index / all[0].len()])[0];
+        let (phase, class) = (index / all[0].len(), index % all[0].len());
+        all[phase][class] = probabilities_of(class, phase)[0];
         index += 1;
     }
     all
@@ -177,16 +179,17 @@ impl Counts {
         }
     }
 
-    /// Codes a count in `least..=most`. `expected` is in units of 2⁻¹⁶. `phase` is a result of
+    /// Codes a count that lies in `range`. `expected` is in units of 2⁻¹⁶. `phase` is a result of
     /// [`phase`], or [`ALWAYS_EMPTY`].
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
         phase: usize,
         expected: u64,
-        (least, most): (u64, u64),
+        range: RangeInclusive<u64>,
         count: u64,
     ) -> u64 {
+        let (least, most) = range.into_inner();
         let class = class(expected);
         if class >= SMALL_CLASSES {
             let predicted = (expected >> 16) as i64;

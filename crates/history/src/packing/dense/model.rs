@@ -28,8 +28,8 @@ const MAX_BASE_WEIGHT: u64 = 2;
 /// The adaptive model for the segment totals of one block.
 #[derive(Debug)]
 pub(super) struct Model {
-    precision: Precision,
-    stretches: Stretches,
+    pub(super) precision: Precision,
+    pub(super) stretches: Stretches,
     /// The observed weight of each bucket.
     observed: Vec<u64>,
     /// The predicted weights per bucket, per stretch and in total.
@@ -103,20 +103,20 @@ impl Model {
         let observed = &self.observed;
         let mut window_sum: u64 = observed.iter().take(NEIGHBOUR_RADIUS).sum();
         let (mut total, mut estimates) = (0u64, Vec::with_capacity(observed.len()));
-        for (bucket, &own_weight) in observed.iter().enumerate() {
+        for (bucket, &weight) in observed.iter().enumerate() {
             window_sum += observed.get(bucket + NEIGHBOUR_RADIUS).copied().unwrap_or(0);
             window_sum -=
-                bucket.checked_sub(NEIGHBOUR_RADIUS + 1).map_or(0, |outside| observed[outside]);
+                bucket.checked_sub(NEIGHBOUR_RADIUS + 1).map_or(0, |index| observed[index]);
             let mean = window_sum / (2 * NEIGHBOUR_RADIUS as u64 + 1) + 1;
             // A bucket with few observations is predicted mostly from the mean of its neighbours.
             // The factor 64 preserves fractional digits. Both branches compute the same formula,
             // but the second uses 128 bits to avoid an overflow.
             let strength = NEIGHBOUR_WEIGHT * VALUE_WEIGHT;
-            let estimate = if mean.max(own_weight) < 1 << 28 {
-                mean * (strength + own_weight) * 64 / (strength + mean) + 1
+            let estimate = if mean.max(weight) < 1 << 28 {
+                mean * (strength + weight) * 64 / (strength + mean) + 1
             } else {
-                let [mean, own_weight, strength] = [mean, own_weight, strength].map(u128::from);
-                (mean * (strength + own_weight) * 64 / (strength + mean)) as u64 + 1
+                let [mean, weight, strength] = [mean, weight, strength].map(u128::from);
+                (mean * (strength + weight) * 64 / (strength + mean)) as u64 + 1
             };
             total = total.saturating_add(estimate);
             estimates.push(estimate);
@@ -139,7 +139,7 @@ impl Model {
     pub(super) fn code(&mut self, coder: &mut impl Coder, gain: &mut Gain) {
         let total = self.cells.add(&self.stretches, &gain.buckets);
         let most = if self.observed.is_empty() { 0 } else { MAX_BLOCK_VALUES };
-        let total = self.totals.code(coder, 0, self.expected_total, (0, most), total);
+        let total = self.totals.code(coder, 0, self.expected_total, 0..=most, total);
         self.expected_total = total << 16;
         self.code_cells(coder, total);
         self.cells.drain(&self.stretches, &mut gain.buckets, |index, count| {
@@ -154,12 +154,9 @@ impl Model {
         // The values that are not placed yet, and the weight of the stretches that remain.
         let (mut values_left, mut weight_left) = (total, self.total_weight);
         let last_stretch = self.stretches.0.len().saturating_sub(1);
-        let cells = self
-            .cells
-            .counts
-            .chunks_exact_mut(STRETCH_BUCKETS)
-            .zip(self.weights.chunks_exact(STRETCH_BUCKETS));
-        for (stretch, (cells, weights)) in cells.enumerate() {
+        let cells = self.cells.counts.chunks_exact_mut(STRETCH_BUCKETS);
+        let weights = self.weights.chunks_exact(STRETCH_BUCKETS);
+        for (stretch, (cells, weights)) in cells.zip(weights).enumerate() {
             if values_left == 0 {
                 break;
             }
@@ -196,7 +193,7 @@ impl Model {
                     let probability =
                         &mut self.first_non_empty[density_class][ratio.min(RATIOS - 1)];
                     if is_last_bucket || coder.bit(probability, *cell > 0) {
-                        let count = self.counts.code(coder, 0, predicted, (1, values_left), *cell);
+                        let count = self.counts.code(coder, 0, predicted, 1..=values_left, *cell);
                         is_empty_so_far = false;
                         let values_after = values_left - count.min(values_left);
                         share = Share::new(values_after, weight_left - stretch_weight / 2);
@@ -206,7 +203,7 @@ impl Model {
                     }
                 } else {
                     let phase = if observed[index] == 0 { ALWAYS_EMPTY } else { 0 };
-                    self.counts.code(coder, phase, predicted, (0, values_left), *cell)
+                    self.counts.code(coder, phase, predicted, 0..=values_left, *cell)
                 };
                 *cell = count.min(values_left);
                 values_left -= *cell;

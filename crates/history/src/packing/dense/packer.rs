@@ -21,13 +21,11 @@ pub(crate) const ROW_WORK: usize = 100;
 /// *base*, which is its cumulative value before the block.
 #[derive(Debug)]
 pub(crate) struct Packer {
-    precision: Precision,
     /// Encodes the segment totals.
     coder: RangeWriter,
     model: Model,
     /// The probability that a segment has no empty rows.
     is_full: Probability,
-    stretches: Stretches,
     /// The number of rows per segment.
     segment_rows: u32,
     /// The first row of the next segment.
@@ -68,16 +66,12 @@ impl Packer {
             code_base(&mut coder, precision, &mut base.clone());
         }
         header.code(&mut coder, precision, base);
-        let segment_rows = rows_per_segment(header.values);
-        let stretches = header.stretches.clone();
-        let model = Model::new(precision, header, base);
+
         Some(Packer {
-            precision,
             coder,
-            model,
+            segment_rows: rows_per_segment(header.values),
+            model: Model::new(precision, header, base),
             is_full: FULL_SEGMENT,
-            stretches,
-            segment_rows,
             next_segment_start: 0,
             consumed_bytes: 0,
             last_row: 0,
@@ -122,14 +116,18 @@ impl Packer {
         if row_count == 0 {
             return work;
         }
-        let (mut cells, mut total) = (Cells::new(&self.stretches), Gain::default());
+
+        let mut cells = Cells::new(&self.model.stretches);
+        let mut total = Gain::default();
         for (_, gain) in &rows {
-            cells.add(&self.stretches, &gain.buckets);
+            cells.add(&self.model.stretches, &gain.buckets);
             total.sum = total.sum.wrapping_add(gain.sum);
         }
-        cells.drain(&self.stretches, &mut total.buckets, |_, _| {});
-        let mut segment = Segment::new(self.precision, &self.stretches, row_count, &total);
+        cells.drain(&self.model.stretches, &mut total.buckets, |_, _| {});
         self.model.code(&mut self.coder, &mut total);
+
+        let mut segment =
+            Segment::new(self.model.precision, &self.model.stretches, row_count, &total);
         let mut coder = RangeWriter::new();
         for (row, gain) in &mut rows {
             segment.code(&mut coder, next_row, row, u32::MAX, gain);
@@ -157,7 +155,6 @@ impl Packer {
     pub(crate) fn heap_bytes(&self) -> usize {
         let pieces: usize = self.pieces.iter().map(|(_, piece)| piece.capacity()).sum();
         size_of::<Packer>()
-            + self.stretches.heap_bytes()
             + self.model.heap_bytes()
             + size_of::<(u32, Vec<u8>)>() * self.pieces.capacity()
             + pieces

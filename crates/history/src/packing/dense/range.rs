@@ -283,14 +283,13 @@ pub(crate) fn code_length(
     value: u64,
 ) -> u32 {
     let length = 64 - value.leading_zeros();
-    let mut index = 0;
-    while index < 64
-        && coder
-            .bit(&mut probabilities[(index as usize).min(probabilities.len() - 1)], length > index)
-    {
-        index += 1;
+    for index in 0..64 {
+        let probability = &mut probabilities[(index as usize).min(probabilities.len() - 1)];
+        if !coder.bit(probability, length > index) {
+            return index;
+        }
     }
-    index
+    64
 }
 
 /// Codes a number that is known to have `length` bits. `top_bits` holds the probabilities of the

@@ -25,9 +25,9 @@ pub(crate) struct Segment<'a> {
     rows_left: u64,
     sum_left: u128,
     /// The remaining counts per bucket, per stretch and in total.
-    bucket_left: Vec<u64>,
-    stretch_left: Vec<u64>,
-    all_left: u64,
+    bucket_remainders: Vec<u64>,
+    group_remainders: Vec<u64>,
+    values_left: u64,
     /// The row's counts. Empty between rows.
     cells: Cells,
     /// Codes the number of empty rows before a row.
@@ -52,18 +52,20 @@ impl<'a> Segment<'a> {
         rows: u64,
         total: &Gain,
     ) -> Segment<'a> {
-        let bucket_left = stretches.spread(&total.buckets);
-        let stretch_left: Vec<u64> =
-            bucket_left.chunks_exact(STRETCH_BUCKETS).map(|cells| cells.iter().sum()).collect();
+        let bucket_remainders = stretches.spread(&total.buckets);
+        let group_remainders: Vec<u64> = bucket_remainders
+            .chunks_exact(STRETCH_BUCKETS)
+            .map(|cells| cells.iter().sum())
+            .collect();
         Segment {
             precision,
             stretches,
             rows_left: rows,
             sum_left: total.sum,
-            all_left: stretch_left.iter().sum(),
+            values_left: group_remainders.iter().sum(),
             cells: Cells::new(stretches),
-            bucket_left,
-            stretch_left,
+            bucket_remainders,
+            group_remainders,
             gaps: Numbers::NEW,
             totals: Counts::new(),
             counts: Counts::new(),
@@ -95,16 +97,16 @@ impl<'a> Segment<'a> {
         let mut total = self.cells.add(self.stretches, &gain.buckets);
         let is_last_row = self.rows_left == 1;
         if is_last_row {
-            total = self.all_left;
+            total = self.values_left;
         } else {
-            let predicted = (u128::from(self.all_left) << 16) / u128::from(self.rows_left);
-            total = self.totals.code(coder, 0, predicted as u64, (0, self.all_left), total);
+            let predicted = (u128::from(self.values_left) << 16) / u128::from(self.rows_left);
+            total = self.totals.code(coder, 0, predicted as u64, 0..=self.values_left, total);
         }
         self.code_cells(coder, total);
         self.cells.drain(self.stretches, &mut gain.buckets, |index, count| {
-            self.bucket_left[index] -= count;
-            self.stretch_left[index / STRETCH_BUCKETS] -= count;
-            self.all_left -= count;
+            self.bucket_remainders[index] -= count;
+            self.group_remainders[index / STRETCH_BUCKETS] -= count;
+            self.values_left -= count;
         });
         if is_last_row {
             gain.sum = self.sum_left;
@@ -122,12 +124,12 @@ impl<'a> Segment<'a> {
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
         // `unplaced` counts the row's values that are not placed yet. `available` counts the
         // segment's remaining values in the buckets that are not visited yet.
-        let (mut unplaced, mut available) = (total, self.all_left);
+        let (mut unplaced, mut available) = (total, self.values_left);
         for index in 0..self.stretches.0.len() {
             if unplaced == 0 {
                 break;
             }
-            let stretch_total = self.stretch_left[index];
+            let stretch_total = self.group_remainders[index];
             if stretch_total == 0 {
                 continue;
             }
@@ -148,15 +150,15 @@ impl<'a> Segment<'a> {
             let mut left_in_stretch = stretch_total;
             let mut is_empty_so_far = has_flag;
             let cells = self.cells.counts[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS].iter_mut();
-            for (cell, &left) in
-                cells.zip(&self.bucket_left[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS])
-            {
-                if left == 0 {
+            let bucket_remainders =
+                &self.bucket_remainders[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS];
+            for (cell, &remainder) in cells.zip(bucket_remainders) {
+                if remainder == 0 {
                     continue;
                 }
-                let least = unplaced.saturating_sub(available - left);
-                let most = left.min(unplaced);
-                let predicted = share.of(left);
+                let least = unplaced.saturating_sub(available - remainder);
+                let most = remainder.min(unplaced);
+                let predicted = share.of(remainder);
                 let count = if least == most {
                     least
                 } else if is_empty_so_far && least == 0 {
@@ -165,18 +167,18 @@ impl<'a> Segment<'a> {
                     let ratio = class(share.of(left_in_stretch)).saturating_sub(class(predicted));
                     let probability =
                         &mut self.first_non_empty[density_class][ratio.min(RATIOS - 1)];
-                    if left_in_stretch == left || coder.bit(probability, *cell > 0) {
-                        self.counts.code(coder, phase, predicted, (1, most), *cell)
+                    if left_in_stretch == remainder || coder.bit(probability, *cell > 0) {
+                        self.counts.code(coder, phase, predicted, 1..=most, *cell)
                     } else {
                         0
                     }
                 } else {
-                    self.counts.code(coder, phase, predicted, (least, most), *cell)
+                    self.counts.code(coder, phase, predicted, least..=most, *cell)
                 };
                 *cell = count;
                 unplaced -= count;
-                available -= left;
-                left_in_stretch -= left;
+                available -= remainder;
+                left_in_stretch -= remainder;
                 if is_empty_so_far && count > 0 {
                     is_empty_so_far = false;
                     share = Share::new(unplaced, available);
