@@ -82,11 +82,12 @@ impl Workload {
             };
             let (low, high) = bucket_range_of(measured, exact);
             let error = (actual as f64 - exact as f64).abs() / (exact as f64).max(1.0);
+            let comparison = QuantileError { q, exact, measured: actual, error };
             if accuracy.worst.is_none_or(|worst| worst.error < error) {
-                accuracy.worst = Some(QuantileError { q, exact, measured: actual, error });
+                accuracy.worst = Some(comparison);
             }
             if !(low..=high).contains(&actual) {
-                accuracy.outside.push(QuantileError { q, exact, measured: actual, error });
+                accuracy.outside.push(comparison);
             }
         }
         accuracy

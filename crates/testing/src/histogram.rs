@@ -1,7 +1,7 @@
 //! Assertions on what a histogram recorded.
 
 use super::accuracy::Workload;
-use super::differ::sum_text;
+use super::diff::sum_text;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
@@ -19,15 +19,11 @@ use tachometer_engine::columns::{HistogramExt as _, bucket_bounds, shape_of};
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
     /// The name and labels of the series, for failure messages.
-    series: String,
-    histogram: HistogramSnapshot,
+    pub(super) series: String,
+    pub(super) histogram: HistogramSnapshot,
 }
 
 impl RecordedHistogram {
-    pub(super) fn new(series: String, histogram: HistogramSnapshot) -> RecordedHistogram {
-        RecordedHistogram { series, histogram }
-    }
-
     /// Returns the recorded values.
     pub fn snapshot(&self) -> &HistogramSnapshot {
         &self.histogram
@@ -120,8 +116,8 @@ impl RecordedHistogram {
     /// computed. Only a float histogram can have values outside those buckets.
     #[track_caller]
     fn require_hdr_buckets(&self) {
-        if let Some(buckets) =
-            self.histogram.explicit().filter(|_| !self.histogram.is_detail_complete())
+        if let Some(buckets) = self.histogram.explicit()
+            && !self.histogram.is_detail_complete()
         {
             panic!(
                 "{} has no extremes or quantiles, because some of its {} values are known only by \
@@ -180,9 +176,9 @@ impl RecordedHistogram {
 /// Returns the smallest and the largest value of the histogram's bucket that contains `value`.
 pub(super) fn bucket_range_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
-    // Buckets are grouped in octaves, and each bucket of an octave is `1 << octave` wide. So
+    // Each power-of-two range of values (`octave`) has buckets that are `1 << octave` wide. So
     // `value >> octave` is the value's position in bucket widths, counted from zero. Subtracting
-    // the position of the octave's first bucket gives the bucket's index within the octave.
+    // the position of the range's first bucket gives the bucket's index within the range.
     let octave = shape.octave(value);
     let first_position = if octave == 0 { 0 } else { 1 << shape.half_bits() };
     bucket_bounds(shape, octave as usize, (value >> octave) as usize - first_position)

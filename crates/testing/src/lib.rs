@@ -37,7 +37,7 @@ mod accuracy;
 #[cfg(feature = "json")]
 pub mod artifact;
 mod collector;
-mod differ;
+mod diff;
 mod histogram;
 mod load;
 mod memory;

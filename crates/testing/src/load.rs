@@ -30,7 +30,7 @@ enum Distribution {
     Uniform { low: u64, count: u64 },
     Exponential { mean: f64 },
     LogNormal { log_median: f64, sigma: f64 },
-    Known(Arc<[u64]>),
+    Replay(Arc<[u64]>),
 }
 
 /// Returns `value` if it is a positive, normal number, which excludes NaN and infinity. `what`
@@ -53,13 +53,11 @@ impl Values {
     /// # Errors
     /// Returns an error if `low` is greater than `high`, or if the range has 2⁶⁴ values.
     pub fn uniform(low: u64, high: u64) -> Result<Values, Error> {
-        match high.checked_sub(low).and_then(|span| span.checked_add(1)) {
-            Some(count) => Ok(Values(Distribution::Uniform { low, count })),
-            None => invalid(
-                "values",
-                format!("{low} to {high} must span between 1 and 2^64-1 integers"),
-            ),
-        }
+        let Some(count) = high.checked_sub(low).and_then(|span| span.checked_add(1)) else {
+            let reason = format!("{low} to {high} must span between 1 and 2^64-1 integers");
+            return invalid("values", reason);
+        };
+        Ok(Values(Distribution::Uniform { low, count }))
     }
 
     /// Creates an exponential distribution, which models the gaps between independent events. The
@@ -91,7 +89,7 @@ impl Values {
         if values.is_empty() {
             return invalid("values", "a known workload needs at least one value".to_owned());
         }
-        Ok(Values(Distribution::Known(values)))
+        Ok(Values(Distribution::Replay(values)))
     }
 
     /// Draws the next value using `random`. Values that do not fit in 64 bits saturate.
@@ -107,7 +105,7 @@ impl Values {
             Distribution::LogNormal { log_median, sigma } => {
                 exp(log_median + sigma * random.normal()).round() as u64
             }
-            Distribution::Known(values) => values[(number % values.len() as u64) as usize],
+            Distribution::Replay(values) => values[(number % values.len() as u64) as usize],
         }
     }
 }
@@ -120,9 +118,9 @@ pub struct Arrivals(Pattern);
 enum Pattern {
     Constant { gap_ns: f64 },
     Poisson { gap_ns: f64 },
-    Bursts { size: u64, every_ns: u64 },
+    Bursts { size: u64, interval_ns: u64 },
     // `from` and `to` are in operations per second.
-    Ramp { from: f64, to: f64, over_ns: f64 },
+    Ramp { from: f64, to: f64, duration_ns: f64 },
 }
 
 const NS_PER_SECOND: f64 = 1e9;
@@ -131,21 +129,17 @@ fn checked_rate(per_second: f64) -> Result<f64, Error> {
     if (MIN_LOAD_RATE..=MAX_LOAD_RATE).contains(&per_second) {
         return Ok(per_second);
     }
-    invalid(
-        "rate",
-        format!("{per_second} per second is not between {MIN_LOAD_RATE} and {MAX_LOAD_RATE}"),
-    )
+    let reason =
+        format!("{per_second} per second is not between {MIN_LOAD_RATE} and {MAX_LOAD_RATE}");
+    invalid("rate", reason)
 }
 
 /// Converts `span` to nanoseconds. Returns an error if it is zero or does not fit in 64 bits.
 fn checked_span(what: &str, span: Duration) -> Result<u64, Error> {
-    match u64::try_from(span.as_nanos()) {
-        Ok(ns @ 1..) => Ok(ns),
-        _ => invalid(
-            "arrivals",
-            format!("{what} is {span:?}, but must be between 1 ns and 584 years"),
-        ),
+    if let Ok(ns @ 1..) = u64::try_from(span.as_nanos()) {
+        return Ok(ns);
     }
+    invalid("arrivals", format!("{what} is {span:?}, but must be between 1 ns and 584 years"))
 }
 
 impl Arrivals {
@@ -170,11 +164,11 @@ impl Arrivals {
     /// # Errors
     /// Returns an error if `size` or `every` is zero.
     pub fn bursts(size: u64, every: Duration) -> Result<Arrivals, Error> {
-        let every_ns = checked_span("the time between bursts", every)?;
+        let interval_ns = checked_span("the time between bursts", every)?;
         if size == 0 {
             return invalid("arrivals", "a burst needs at least one operation".to_owned());
         }
-        Ok(Arrivals(Pattern::Bursts { size, every_ns }))
+        Ok(Arrivals(Pattern::Bursts { size, interval_ns }))
     }
 
     /// Creates arrivals whose rate changes linearly from `from` to `to` operations per second
@@ -186,30 +180,32 @@ impl Arrivals {
     pub fn ramp(from: f64, to: f64, over: Duration) -> Result<Arrivals, Error> {
         let rate = |rate: f64| if rate == 0.0 { Ok(0.0) } else { checked_rate(rate) };
         let (from, to) = (rate(from)?, rate(to)?);
-        let over_ns = checked_span("the ramp", over)? as f64;
+        let duration_ns = checked_span("the ramp", over)? as f64;
         if from == 0.0 && to == 0.0 {
             // Zero is out of range, so this returns the usual error for an invalid rate.
             checked_rate(0.0)?;
         }
-        Ok(Arrivals(Pattern::Ramp { from, to, over_ns }))
+        Ok(Arrivals(Pattern::Ramp { from, to, duration_ns }))
     }
 
     /// Returns the arrival time of the zero-based operation `number`, or `None` if it never
     /// arrives. `last_ns` is the arrival time of the previous operation.
-    fn at_ns(&self, random: &mut Random, number: u64, last_ns: f64) -> Option<f64> {
+    fn arrival_ns(&self, random: &mut Random, number: u64, last_ns: f64) -> Option<f64> {
         let nth = number as f64 + 1.0;
         Some(match self.0 {
             Pattern::Constant { gap_ns } => nth * gap_ns,
             Pattern::Poisson { gap_ns } => last_ns + gap_ns * random.exponential(),
-            Pattern::Bursts { size, every_ns } => (number / size + 1) as f64 * every_ns as f64,
-            Pattern::Ramp { from, to, over_ns } => {
-                let seconds = over_ns / NS_PER_SECOND;
+            Pattern::Bursts { size, interval_ns } => {
+                (number / size + 1) as f64 * interval_ns as f64
+            }
+            Pattern::Ramp { from, to, duration_ns } => {
+                let seconds = duration_ns / NS_PER_SECOND;
                 let ramp_operations = (from + to) / 2.0 * seconds;
                 if nth > ramp_operations {
                     if to == 0.0 {
                         return None;
                     }
-                    over_ns + (nth - ramp_operations) / to * NS_PER_SECOND
+                    duration_ns + (nth - ramp_operations) / to * NS_PER_SECOND
                 } else {
                     // After t seconds, `from * t + slope * t² / 2` operations have arrived. Solve
                     // for the t at which that count is `nth`. This form of the quadratic formula
@@ -268,13 +264,11 @@ impl OpenLoop {
     /// Creates a generator from `seed`. Times and values are drawn independently, so changing
     /// `arrivals` does not change the values.
     pub fn new(seed: u64, arrivals: Arrivals, values: Values) -> OpenLoop {
-        let [arrival_random, value_random] =
-            ["arrivals", "values"].map(|purpose| Random::stream(seed, purpose, 0));
         OpenLoop {
             arrivals,
             values,
-            arrival_random,
-            value_random,
+            arrival_random: Random::stream(seed, "arrivals", 0),
+            value_random: Random::stream(seed, "values", 0),
             number: 0,
             last_ns: 0.0,
             next: None,
@@ -302,11 +296,12 @@ impl Iterator for OpenLoop {
             return Some(next);
         }
         let number = self.number;
-        let at_ns = self.arrivals.at_ns(&mut self.arrival_random, number, self.last_ns)?;
+        let arrival_ns =
+            self.arrivals.arrival_ns(&mut self.arrival_random, number, self.last_ns)?;
         let value = self.values.draw(&mut self.value_random, number);
         self.number += 1;
-        self.last_ns = at_ns;
-        Some(Operation { number, at: Duration::from_nanos(at_ns.round() as u64), value })
+        self.last_ns = arrival_ns;
+        Some(Operation { number, at: Duration::from_nanos(arrival_ns.round() as u64), value })
     }
 }
 

@@ -126,21 +126,13 @@ impl Network {
     pub fn link(&self, from: usize, to: usize) -> Result<Link, Error> {
         let nodes = self.0.nodes;
         if from >= nodes || to >= nodes {
-            return invalid(
-                "link",
-                format!("cannot link {from} to {to}: the nodes are 0 to {}", nodes - 1),
-            );
+            let reason = format!("cannot link {from} to {to}: the nodes are 0 to {}", nodes - 1);
+            return invalid("link", reason);
         }
         let link_number = (from * nodes + to) as u64;
         let random = Random::stream(self.0.seed, "link", link_number);
-        Ok(Link {
-            network: self.clone(),
-            from,
-            to,
-            random,
-            sent_count: 0,
-            last_arrival: Duration::ZERO,
-        })
+        let network = self.clone();
+        Ok(Link { network, from, to, random, sent_count: 0, last_arrival: Duration::ZERO })
     }
 
     /// Returns `true` if a partition separates nodes `a` and `b` at time `at`.
@@ -186,27 +178,26 @@ impl Link {
             let ns = latency_ns.draw(random, self.sent_count);
             Duration::from_nanos(ns.saturating_add(jitter_ns.draw(random, self.sent_count)))
         };
-        let (lost, duplicated) = (random.chance(*loss), random.chance(*duplication));
-        let reordered = random.chance(*reordering);
+        let is_lost = random.chance(*loss);
+        let is_duplicated = random.chance(*duplication);
+        let is_reordered = random.chance(*reordering);
         let (delay, extra_delay) = (draw_delay(&mut random), draw_delay(&mut random));
         self.sent_count += 1;
         if self.network.is_partitioned(self.from, self.to, at) {
             return Fate::Partitioned;
         }
-        if lost {
+        if is_lost {
             return Fate::Lost;
         }
         // A reordered message takes longer, and later messages do not wait for it.
-        let arrival = if reordered {
+        let arrival = if is_reordered {
             at.saturating_add(delay).saturating_add(delay).saturating_add(extra_delay)
         } else {
             self.last_arrival = self.last_arrival.max(at.saturating_add(delay));
             self.last_arrival
         };
-        Fate::Delivered {
-            at: arrival,
-            again: duplicated.then(|| arrival.saturating_add(extra_delay)),
-        }
+        let again = is_duplicated.then(|| arrival.saturating_add(extra_delay));
+        Fate::Delivered { at: arrival, again }
     }
 }
 
@@ -258,8 +249,10 @@ impl NetworkBuilder {
         }
         let Conditions { loss, duplication, reordering, .. } = conditions;
         let shares = [("loss", loss), ("duplication", duplication), ("reordering", reordering)];
-        if let Some((setting, share)) = shares.into_iter().find(|s| !(0.0..=1.0).contains(&s.1)) {
-            return invalid(setting, format!("{share} is not between 0 and 1"));
+        for (setting, share) in shares {
+            if !(0.0..=1.0).contains(&share) {
+                return invalid(setting, format!("{share} is not between 0 and 1"));
+            }
         }
         if let Some(settings) = random_partitions {
             add_random_partitions(&mut conditions, settings)?;
@@ -305,8 +298,8 @@ fn add_random_partitions(
     }
     let mut earliest = Duration::ZERO;
     loop {
-        let gap = every.as_nanos() as f64 * random.exponential();
-        let start = earliest.saturating_add(Duration::from_nanos(gap as u64));
+        let gap_ns = every.as_nanos() as f64 * random.exponential();
+        let start = earliest.saturating_add(Duration::from_nanos(gap_ns as u64));
         if start >= until {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! Assertions on what was recorded between two snapshots.
 
-use super::differ::{self, Increase, SeriesChange, format_list, series_text};
+use super::diff::{self, Increase, SeriesChange, format_list, series_text};
 use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
@@ -64,7 +64,7 @@ impl Recorded {
     /// Panics if the counter increased by a different amount or does not exist.
     #[track_caller]
     pub fn assert_counter(&self, name: &str, labels: Labels<'_>, expected: u64) {
-        let increase = or_panic(self.increase(name, labels));
+        let increase = self.increase(name, labels);
         if !increase.equals(expected) {
             let selector = series_text(name, labels);
             let family = self.describe_family(name);
@@ -78,9 +78,9 @@ impl Recorded {
     /// Panics if the counter has a different value or does not exist.
     #[track_caller]
     pub fn assert_up_down_counter(&self, name: &str, labels: Labels<'_>, expected: i64) {
-        let actual = self.later.up_down_counter_with(name, labels);
-        let actual =
-            or_panic(actual.map_err(|_| self.lookup_error(name, labels, Kind::UpDownCounter)));
+        let Ok(actual) = self.later.up_down_counter_with(name, labels) else {
+            self.fail_lookup(name, labels, Kind::UpDownCounter)
+        };
         if actual != expected {
             self.panic_with_mismatch(name, labels, &actual, &expected);
         }
@@ -92,12 +92,12 @@ impl Recorded {
     /// Panics if the metric has a different value or does not exist.
     #[track_caller]
     pub fn assert_gauge(&self, name: &str, labels: Labels<'_>, expected: f64) {
-        let found = self.later.select(name, labels).filter_map(|series| match series.value {
+        let values = self.later.select(name, labels).filter_map(|series| match series.value {
             Value::Gauge(value) => Some(value),
             _ => None,
         });
-        let sum = found.reduce(|sum, value| sum + value);
-        let actual = or_panic(sum.ok_or_else(|| self.lookup_error(name, labels, Kind::Gauge)));
+        let sum = values.reduce(|sum, value| sum + value);
+        let Some(actual) = sum else { self.fail_lookup(name, labels, Kind::Gauge) };
         if actual != expected && !(actual.is_nan() && expected.is_nan()) {
             self.panic_with_mismatch(name, labels, &actual, &expected);
         }
@@ -131,9 +131,10 @@ impl Recorded {
     /// Panics if the histogram does not exist.
     #[track_caller]
     pub fn assert_histogram(&self, name: &str, labels: Labels<'_>) -> RecordedHistogram {
-        let found = self.since().histogram_with(name, labels);
-        let found = or_panic(found.map_err(|_| self.lookup_error(name, labels, Kind::Histogram)));
-        RecordedHistogram::new(series_text(name, labels), found)
+        let Ok(histogram) = self.since().histogram_with(name, labels) else {
+            self.fail_lookup(name, labels, Kind::Histogram)
+        };
+        RecordedHistogram { series: series_text(name, labels), histogram }
     }
 
     /// Asserts that a counter's increase per second, measured by the engine's clock, is in a range.
@@ -148,7 +149,7 @@ impl Recorded {
         labels: Labels<'_>,
         per_second: impl RangeBounds<f64> + Debug,
     ) {
-        let increase = or_panic(self.increase(name, labels));
+        let increase = self.increase(name, labels);
         let selector = series_text(name, labels);
         let span = self.since().span();
         if span.is_zero() {
@@ -189,7 +190,7 @@ impl Recorded {
         share: impl RangeBounds<f64> + Debug,
     ) {
         let [part_increase, whole_increase] =
-            [part, whole].map(|(name, labels)| or_panic(self.increase(name, labels)));
+            [part, whole].map(|(name, labels)| self.increase(name, labels));
         let [part, whole] = [part, whole].map(|(name, labels)| series_text(name, labels));
         if whole_increase.equals(0) {
             panic!(
@@ -214,7 +215,7 @@ impl Recorded {
     /// Panics if an unlisted series changed or a listed one did not.
     #[track_caller]
     pub fn assert_only_changed(&self, expected: &[(&str, Labels<'_>)]) {
-        let changed = differ::changed_series(&self.earlier, &self.later);
+        let changed = diff::changed_series(&self.earlier, &self.later);
         let selects = |series: &SeriesChange, (name, labels): &(&str, Labels<'_>)| {
             series.name == *name && has_labels(&series.labels, labels)
         };
@@ -246,16 +247,18 @@ impl Recorded {
         }
     }
 
-    /// Returns the increase of an integer or float counter, or a message if there is no such
-    /// counter.
-    fn increase(&self, name: &str, labels: Labels<'_>) -> Result<Increase, String> {
-        let found = match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
+    /// Returns the increase of an integer or float counter. Panics if there is no such counter.
+    #[track_caller]
+    fn increase(&self, name: &str, labels: Labels<'_>) -> Increase {
+        let result = match self.later.select(name, &[]).next().map(|series| series.definition.kind)
+        {
             Some(Kind::FloatCounter) => {
                 self.since().float_counter_with(name, labels).map(Increase::Float)
             }
             _ => self.since().counter_with(name, labels).map(Increase::Integer),
         };
-        found.map_err(|_| self.lookup_error(name, labels, Kind::Counter))
+        let Ok(increase) = result else { self.fail_lookup(name, labels, Kind::Counter) };
+        increase
     }
 
     /// Describes the change of each series of a metric, for the end of a message.
@@ -265,24 +268,22 @@ impl Recorded {
         format!(":{}", format_list(self.later.select(name, &[]).map(describe)))
     }
 
-    /// Returns the message for a failed lookup of a series of `kind`: either the metric has another
-    /// kind, or no series matches.
-    fn lookup_error(&self, name: &str, labels: Labels<'_>, kind: Kind) -> String {
+    /// Panics after a failed lookup of a series of `kind`: either the metric has another kind, or
+    /// no series matches.
+    #[track_caller]
+    fn fail_lookup(&self, name: &str, labels: Labels<'_>, kind: Kind) -> ! {
         let selector = series_text(name, labels);
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
             Some(actual) if !has_same_assertions(actual, kind) => {
-                format!(
-                    "{selector} was requested as type {}, but it is of type {}",
-                    kind.name(),
-                    actual.name()
-                )
+                let (requested, actual) = (kind.name(), actual.name());
+                panic!("{selector} was requested as type {requested}, but it is of type {actual}")
             }
-            _ => self.no_such_series(name, labels),
+            _ => panic!("{}", self.no_such_series(name, labels)),
         }
     }
 
     fn no_such_series(&self, name: &str, labels: Labels<'_>) -> String {
-        differ::missing_series_message(&self.earlier, &self.later, name, labels)
+        diff::missing_series_message(&self.earlier, &self.later, name, labels)
     }
 }
 
@@ -290,13 +291,4 @@ impl Recorded {
 fn has_same_assertions(left: Kind, right: Kind) -> bool {
     left == right
         || [is_counter, is_gauge, is_histogram].iter().any(|test| test(left) && test(right))
-}
-
-/// Returns the value, or panics with the error message at the caller's location.
-#[track_caller]
-fn or_panic<T>(checked: Result<T, String>) -> T {
-    match checked {
-        Ok(value) => value,
-        Err(message) => panic!("{message}"),
-    }
 }

@@ -57,7 +57,7 @@ pub fn try_wait_until<T: Debug>(
     let started = Instant::now();
     let mut waited = Waited::new(what, limit);
     let mut matching_value = None;
-    let found = engine.wait_for(limit, |snapshot| {
+    let result = engine.wait_for(limit, |snapshot| {
         let value = read(snapshot);
         if is_met(&value) {
             matching_value = Some(value);
@@ -66,7 +66,7 @@ pub fn try_wait_until<T: Debug>(
         waited.add(started.elapsed(), &value);
         false
     });
-    match (found, matching_value) {
+    match (result, matching_value) {
         (Ok(_), Some(value)) => Ok(value),
         _ => Err(waited),
     }
@@ -103,11 +103,11 @@ impl fmt::Display for Waited {
         if self.values.is_empty() {
             return write!(f, "\n  none: no snapshot was taken");
         }
-        for (index, (at, value)) in self.values.iter().enumerate() {
+        for (index, (elapsed, value)) in self.values.iter().enumerate() {
             if self.left_out > 0 && index == EARLIEST_VALUES_KEPT {
                 write!(f, "\n  … {} other values …", self.left_out)?;
             }
-            write!(f, "\n  {:>9.3} s  {value}", at.as_secs_f64())?;
+            write!(f, "\n  {:>9.3} s  {value}", elapsed.as_secs_f64())?;
         }
         write!(f, "\n  (unchanged after that)")
     }
@@ -122,7 +122,7 @@ impl Waited {
     }
 
     /// Counts a snapshot, and records `value` if it differs from the previous value.
-    pub(super) fn add(&mut self, at: Duration, value: &impl Debug) {
+    pub(super) fn add(&mut self, elapsed: Duration, value: &impl Debug) {
         self.snapshots += 1;
         let text = format!("{value:?}");
         if self.values.last().is_some_and(|(_, last)| *last == text) {
@@ -132,6 +132,6 @@ impl Waited {
             self.values.remove(EARLIEST_VALUES_KEPT);
             self.left_out += 1;
         }
-        self.values.push((at, text));
+        self.values.push((elapsed, text));
     }
 }

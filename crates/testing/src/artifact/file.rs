@@ -1,6 +1,6 @@
 //! Atomically replaces the file of an artifact (the JSON report of a test run).
 
-use super::state::HEADER;
+use super::contents::HEADER;
 use crate::invalid;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};

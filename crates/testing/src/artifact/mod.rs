@@ -50,12 +50,12 @@
 //! If the status is `running`, the run is either still in progress or was killed. `written_unix_ns`
 //! is the time of the last write.
 
+mod contents;
 mod file;
 mod panics;
 mod read;
 mod run;
-mod state;
 
+pub use contents::{Fact, Status};
 pub use read::{Event, Reading, Run};
 pub use run::{Artifact, ArtifactBuilder};
-pub use state::{Fact, Status};

@@ -13,7 +13,7 @@ use tachometer_support::sync::{Mutex, MutexGuard};
 /// How long the hook waits for a lock, which another thread may hold while it writes a file.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The runs that are told about panics.
+/// The runs that are notified of panics.
 static RUNS: Mutex<Vec<Weak<LiveRun>>> = Mutex::new(Vec::new());
 static HOOK: Once = Once::new();
 

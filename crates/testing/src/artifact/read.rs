@@ -1,8 +1,8 @@
 //! Parses artifact files, the JSON reports of test runs. No input causes a panic, and errors
 //! include the position in the file.
 
+use super::contents::{FORMAT, Fact, Status};
 use super::file::io_error;
-use super::state::{FORMAT, Fact, Status};
 use crate::ProcessMemory;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -85,9 +85,8 @@ impl Run {
     /// path.
     pub fn read(path: impl AsRef<Path>) -> Result<Run, Error> {
         let path = path.as_ref();
-        let file = File::open(path).map_err(|error| io_error("read", path, &error))?;
-        let bytes =
-            read_at_most(file, MAX_JSON_BYTES).map_err(|error| io_error("read", path, &error))?;
+        let bytes = File::open(path).and_then(|file| read_at_most(file, MAX_JSON_BYTES));
+        let bytes = bytes.map_err(|error| io_error("read", path, &error))?;
         let bytes = bytes.ok_or_else(|| Error::Unreadable {
             what: FILE_KIND,
             at: format!("{}, its end", path.display()),
@@ -112,11 +111,8 @@ impl Run {
     pub fn parse(bytes: &[u8]) -> Result<Run, Error> {
         if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
             let reason = "it is empty".to_owned();
-            return Err(Error::Unreadable {
-                what: FILE_KIND,
-                at: "its beginning".to_owned(),
-                reason,
-            });
+            let at = "its beginning".to_owned();
+            return Err(Error::Unreadable { what: FILE_KIND, at, reason });
         }
         let value = node::parse(bytes, FILE_KIND)?;
         let root = Node::root(&value, FILE_KIND);

@@ -8,7 +8,7 @@
 //! `write_lock` is acquired before the contents are rendered, so that older contents never replace
 //! newer ones.
 
-use super::state::{Contents, Fact, Status};
+use super::contents::{Contents, Fact, Status};
 use super::{file, panics};
 use crate::ProcessMemory;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
@@ -72,7 +72,7 @@ pub(super) struct LiveRun {
     watches_process: bool,
     contents: Mutex<Contents>,
     /// Wakes the writer thread. The channel holds a message while there are unwritten changes.
-    changed: Sender<()>,
+    write_requests: Sender<()>,
     write_lock: Mutex<()>,
     last_error: Mutex<Option<Error>>,
     /// Logs when writes start to fail and when they recover.
@@ -133,7 +133,7 @@ impl ArtifactBuilder {
         // logged.
         let write_status =
             WriteStatus::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
-        let (changed, changes) = bounded(1);
+        let (write_requests, requests) = bounded(1);
         let shared = Arc::new(LiveRun {
             path,
             clock,
@@ -141,7 +141,7 @@ impl ArtifactBuilder {
             owner_thread: std::thread::current().id(),
             watches_process: self.watches_process,
             contents: Mutex::new(contents),
-            changed,
+            write_requests,
             write_lock: Mutex::default(),
             last_error: Mutex::default(),
             write_status,
@@ -153,7 +153,7 @@ impl ArtifactBuilder {
         panics::register(&shared);
         let writer_shared = shared.clone();
         let (stop, stopped) = bounded(0);
-        let run = move |_: &Mailbox| writer_shared.run_writer(&changes, &stopped);
+        let run = move |_: &Mailbox| writer_shared.run_writer(&requests, &stopped);
         let attempt = "start the artifact writer thread";
         let writer = Worker::spawn("tachometer-artifact", attempt, Mailbox::default(), run)
             .map_err(spawn_error)?;
@@ -315,28 +315,27 @@ impl LiveRun {
     /// Updates the contents and wakes the writer. `apply` receives the time since the run started.
     fn update(&self, apply: impl FnOnce(&mut Contents, Duration)) {
         let now = self.clock.now();
-        {
-            let mut contents = self.contents.lock();
-            let at = now.elapsed.saturating_sub(contents.started.elapsed);
-            apply(&mut contents, at);
-        }
+        let mut contents = self.contents.lock();
+        let elapsed = now.elapsed.saturating_sub(contents.started.elapsed);
+        apply(&mut contents, elapsed);
+        drop(contents);
         self.request_write();
     }
 
     fn request_write(&self) {
         // A full channel already holds a request.
-        let _ = self.changed.try_send(());
+        let _ = self.write_requests.try_send(());
     }
 
     /// The writer thread's loop, which writes changes at most once per `ARTIFACT_PERIOD`.
-    fn run_writer(&self, changes: &Receiver<()>, stop: &Receiver<()>) {
+    fn run_writer(&self, requests: &Receiver<()>, stop: &Receiver<()>) {
         let mut next_write = Instant::now();
         // Both closures block, and return `false` if the writer must stop.
-        let wait_for_change = || select! { recv(changes) -> _ => true, recv(stop) -> _ => false };
+        let wait_for_change = || select! { recv(requests) -> _ => true, recv(stop) -> _ => false };
         let wait_until = |time: Instant| stop.recv_deadline(time).is_err_and(|e| e.is_timeout());
         while wait_for_change() && wait_until(next_write) {
             // This write includes the changes made while waiting, so discard their request.
-            let _ = changes.try_recv();
+            let _ = requests.try_recv();
             if self.write().is_err() {
                 self.request_write();
             }
@@ -373,9 +372,9 @@ impl LiveRun {
         let write_lock = panics::lock_with_timeout(&self.write_lock);
         let Some(mut contents) = panics::lock_with_timeout(&self.contents) else { return };
         let now = self.clock.now();
-        let at = now.elapsed.saturating_sub(contents.started.elapsed);
+        let elapsed = now.elapsed.saturating_sub(contents.started.elapsed);
         contents.panics += 1;
-        contents.add_event(at, "panic".to_owned(), text.to_owned());
+        contents.add_event(elapsed, "panic".to_owned(), text.to_owned());
         if thread == self.owner_thread && contents.status == Status::Running {
             contents.fail(text.to_owned());
         }

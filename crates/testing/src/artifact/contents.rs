@@ -1,6 +1,6 @@
 //! The contents of an artifact (the report of a test run), and their rendering as JSON.
 
-use super::read::Event;
+use super::read::{Event, Reading};
 use crate::ProcessMemory;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
@@ -110,8 +110,7 @@ pub(super) struct Contents {
     pub(super) failed_writes: u64,
     facts: BTreeMap<String, Fact>,
     dropped_facts: u64,
-    /// The memory readings, each with the time since the run started.
-    memory: Vec<(Duration, ProcessMemory)>,
+    memory: Vec<Reading>,
     /// The earliest events, up to half of `MAX_ARTIFACT_EVENTS`. They are never dropped.
     first_events: Vec<Event>,
     /// The events after `first_events`. Once the limit is reached, each new event replaces the
@@ -186,7 +185,7 @@ impl Contents {
                 number % 2 == 1
             });
         }
-        self.memory.push((at, memory));
+        self.memory.push(Reading { at, memory });
     }
 
     pub(super) fn fail(&mut self, error: String) {
@@ -199,9 +198,9 @@ impl Contents {
         self.render_within(now, MAX_JSON_BYTES)
     }
 
-    /// Renders the file. The metrics are omitted if the file would exceed `limit` bytes with them,
-    /// or if they are too large to be read back.
-    fn render_within(&mut self, now: Moment, limit: usize) -> Vec<u8> {
+    /// Renders the file. The metrics are omitted if the file would exceed `max_bytes` bytes with
+    /// them, or if they are too large to be read back.
+    fn render_within(&mut self, now: Moment, max_bytes: usize) -> Vec<u8> {
         let mut bytes = HEADER.to_vec();
         // Only the metrics differ between format versions, so they determine the artifact's
         // version.
@@ -215,7 +214,7 @@ impl Contents {
                 "text": text,
             })
         };
-        let reading = |(at, memory): &(Duration, ProcessMemory)| {
+        let reading = |Reading { at, memory }: &Reading| {
             json!({
                 "at_ns": nanos_json(*at),
                 "resident_bytes": integer_json(memory.resident_bytes),
@@ -254,12 +253,12 @@ impl Contents {
         // Allow 64 bytes for the remaining field names and punctuation.
         let remaining_bytes = metrics.as_ref().map_or(0, Vec::len) + 64;
         let is_too_large = |snapshot| decoded_bytes(snapshot) > MAX_DECODED_BYTES;
-        let left_out = bytes.len() + remaining_bytes > limit
+        let omits_metrics = bytes.len() + remaining_bytes > max_bytes
             || self.metrics.as_deref().is_some_and(is_too_large);
-        bytes.extend_from_slice(
-            format!(",\n\"metrics_left_out\":{left_out},\n\"metrics\":").as_bytes(),
-        );
-        bytes.extend_from_slice(metrics.as_deref().filter(|_| !left_out).unwrap_or(b"null"));
+        let flag = format!(",\n\"metrics_left_out\":{omits_metrics},\n\"metrics\":");
+        bytes.extend_from_slice(flag.as_bytes());
+        let metrics = if omits_metrics { None } else { metrics.as_deref() };
+        bytes.extend_from_slice(metrics.unwrap_or(b"null"));
         bytes.extend_from_slice(b"}\n");
         bytes
     }
@@ -290,31 +289,31 @@ mod tests {
     use crate::artifact::Run;
     use tachometer_engine::columns::SnapshotExt as _;
 
-    fn state() -> Contents {
+    fn contents() -> Contents {
         Contents::new("n".into(), "id".into(), Some(u64::MAX), Moment::default())
     }
 
-    fn round_trip(state: &mut Contents) -> Run {
-        Run::parse(&state.render(Moment::default())).unwrap()
+    fn round_trip(contents: &mut Contents) -> Run {
+        Run::parse(&contents.render(Moment::default())).unwrap()
     }
 
     #[test]
     fn limits_are_enforced_and_drops_are_counted() {
-        let mut state = state();
+        let mut contents = contents();
         for second in 0..MAX_ARTIFACT_EVENTS as u64 + 7 {
-            state.add_event(Duration::from_secs(second), "e".into(), String::new());
+            contents.add_event(Duration::from_secs(second), "e".into(), String::new());
         }
         // Each of the three excess facts is set twice, which counts as six dropped facts.
         for number in 0..MAX_ARTIFACT_FACTS + 3 {
-            state.set_fact(number.to_string(), Fact::Flag(true));
-            state.set_fact(number.to_string(), Fact::Number(f64::NAN));
+            contents.set_fact(number.to_string(), Fact::Flag(true));
+            contents.set_fact(number.to_string(), Fact::Number(f64::NAN));
         }
         // The thread count identifies each reading.
         for second in 0..=MAX_ARTIFACT_READINGS as u64 {
             let memory = ProcessMemory { threads: second, ..ProcessMemory::default() };
-            state.add_reading(Duration::from_secs(second), memory);
+            contents.add_reading(Duration::from_secs(second), memory);
         }
-        let run = round_trip(&mut state);
+        let run = round_trip(&mut contents);
         assert_eq!((run.events.len(), run.dropped_events), (MAX_ARTIFACT_EVENTS, 7));
         let half = MAX_ARTIFACT_EVENTS / 2;
         let seconds = |index: usize| run.events[index].at.as_secs() as usize;
@@ -330,21 +329,21 @@ mod tests {
 
     #[test]
     fn oversized_metrics_are_omitted_and_flagged() {
-        let mut state = state();
-        state.metrics = Some(Arc::new(Snapshot::none(Moment::default())));
-        let full = state.render(Moment::default());
+        let mut contents = contents();
+        contents.metrics = Some(Arc::new(Snapshot::none(Moment::default())));
+        let full = contents.render(Moment::default());
         let run = Run::parse(&full).unwrap();
         assert!(run.metrics.is_some() && !run.metrics_left_out);
-        let run = Run::parse(&state.render_within(Moment::default(), full.len() - 1)).unwrap();
+        let run = Run::parse(&contents.render_within(Moment::default(), full.len() - 1)).unwrap();
         assert!(run.metrics.is_none() && run.metrics_left_out);
     }
 
     #[test]
     fn long_text_is_truncated_at_a_character_boundary() {
-        let mut state = state();
-        state.fail("ä".repeat(MAX_ARTIFACT_TEXT_BYTES));
-        state.fail("another".into());
-        let error = round_trip(&mut state).error.unwrap();
+        let mut contents = contents();
+        contents.fail("ä".repeat(MAX_ARTIFACT_TEXT_BYTES));
+        contents.fail("another".into());
+        let error = round_trip(&mut contents).error.unwrap();
         assert!(error.len() <= MAX_ARTIFACT_TEXT_BYTES && error.ends_with("ä…"), "{error}");
     }
 }
