@@ -183,6 +183,7 @@ impl Link {
         let is_reordered = random.chance(*reordering);
         let (delay, extra_delay) = (draw_delay(&mut random), draw_delay(&mut random));
         self.sent_count += 1;
+
         if self.network.is_partitioned(self.from, self.to, at) {
             return Fate::Partitioned;
         }
@@ -254,6 +255,7 @@ impl NetworkBuilder {
                 return invalid(setting, format!("{share} is not between 0 and 1"));
             }
         }
+
         if let Some(settings) = random_partitions {
             add_random_partitions(&mut conditions, settings)?;
         }
@@ -296,6 +298,7 @@ fn add_random_partitions(
         let reason = "partitions need at least two nodes and a nonzero interval".to_owned();
         return invalid("random_partitions", reason);
     }
+
     let mut earliest = Duration::ZERO;
     loop {
         let gap_ns = every.as_nanos() as f64 * random.exponential();
@@ -303,6 +306,7 @@ fn add_random_partitions(
         if start >= until {
             return Ok(());
         }
+
         // Choose a random subset that contains some, but not all, of the nodes: shuffle the first
         // `size` positions (Fisher-Yates), and keep only those.
         let size = 1 + random.below(conditions.nodes as u64 - 1) as usize;

@@ -219,6 +219,7 @@ impl Recorded {
         let selects = |series: &SeriesChange, (name, labels): &(&str, Labels<'_>)| {
             series.name == *name && has_labels(&series.labels, labels)
         };
+
         let mut unchanged = Vec::new();
         for entry @ (name, labels) in expected {
             if changed.iter().any(|series| selects(series, entry)) {
@@ -229,10 +230,12 @@ impl Recorded {
             }
             unchanged.push(series_text(name, labels));
         }
+
         let is_unexpected =
             |series: &&SeriesChange| !expected.iter().any(|entry| selects(series, entry));
         let unexpected: Vec<String> =
             changed.iter().filter(is_unexpected).map(ToString::to_string).collect();
+
         let mut problems = Vec::new();
         for (text, series) in [
             ("these series changed unexpectedly:", unexpected),

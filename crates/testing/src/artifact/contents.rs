@@ -206,6 +206,7 @@ impl Contents {
         // version.
         let version = self.metrics.as_deref().map_or(1, version_of);
         bytes.extend_from_slice(version.to_string().as_bytes());
+
         let duration = now.elapsed.saturating_sub(self.started.elapsed);
         let event = |Event { at, name, text }: &Event| {
             json!({
@@ -230,6 +231,7 @@ impl Contents {
         let facts: serde_json::Map<String, Value> =
             self.facts.iter().map(|(name, value)| (name.clone(), fact(value))).collect();
         let metrics = self.metrics.as_ref().map(|snapshot| self.encoder.to_vec(snapshot));
+
         let fields = [
             ("name", json!(self.name)),
             ("run_id", json!(self.run_id)),
@@ -250,6 +252,7 @@ impl Contents {
         for (name, value) in fields {
             bytes.extend_from_slice(format!(",\n\"{name}\":{value}").as_bytes());
         }
+
         // Allow 64 bytes for the remaining field names and punctuation.
         let remaining_bytes = metrics.as_ref().map_or(0, Vec::len) + 64;
         let is_too_large = |snapshot| decoded_bytes(snapshot) > MAX_DECODED_BYTES;

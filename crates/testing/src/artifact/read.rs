@@ -114,6 +114,7 @@ impl Run {
             let at = "its beginning".to_owned();
             return Err(Error::Unreadable { what: FILE_KIND, at, reason });
         }
+
         let value = node::parse(bytes, FILE_KIND)?;
         let root = Node::root(&value, FILE_KIND);
         if root.field("format")?.text()? != FORMAT {
@@ -125,6 +126,7 @@ impl Run {
                 "expected version 1 to {LATEST_VERSION}; upgrade this program to read the file"
             )));
         }
+
         let count = |name: &str| root.field(name)?.unsigned();
         Ok(Run {
             name: root.field("name")?.text()?.to_owned(),

@@ -123,12 +123,14 @@ impl ArtifactBuilder {
     pub fn create(self, path: impl AsRef<Path>) -> Result<Artifact, Error> {
         let path = path.as_ref().to_owned();
         file::check_replaceable(&path)?;
+
         let clock = self.clock.unwrap_or_else(|| Arc::new(SystemClock::new()));
         let run_id = self.run_id.unwrap_or_else(random_id);
         let mut contents = Contents::new(self.name, run_id, self.seed, clock.now());
         for (name, fact) in self.facts {
             contents.set_fact(name, fact);
         }
+
         // A run belongs to no engine. With the default `EngineHandle`, failed writes are only
         // logged.
         let write_status =
@@ -146,11 +148,13 @@ impl ArtifactBuilder {
             last_error: Mutex::default(),
             write_status,
         });
+
         match shared.write() {
             Err(Error::Io { kind, .. }) if is_transient(kind) => shared.request_write(),
             result => result?,
         }
         panics::register(&shared);
+
         let writer_shared = shared.clone();
         let (stop, stopped) = bounded(0);
         let run = move |_: &Mailbox| writer_shared.run_writer(&requests, &stopped);
@@ -378,6 +382,7 @@ impl LiveRun {
         if thread == self.owner_thread && contents.status == Status::Running {
             contents.fail(text.to_owned());
         }
+
         // If the write lock was not acquired, the panic reaches the file with the writer's next
         // write, or in `drop`.
         let Some(write_lock) = write_lock else { return };
