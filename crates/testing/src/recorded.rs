@@ -189,8 +189,9 @@ impl Recorded {
         whole: (&str, Labels<'_>),
         share: impl RangeBounds<f64> + Debug,
     ) {
-        let [part_increase, whole_increase] =
-            [part, whole].map(|(name, labels)| self.increase(name, labels));
+        // No closure here, because a panic in a closure would not report the caller's location.
+        let part_increase = self.increase(part.0, part.1);
+        let whole_increase = self.increase(whole.0, whole.1);
         let [part, whole] = [part, whole].map(|(name, labels)| series_text(name, labels));
         if whole_increase.equals(0) {
             panic!(

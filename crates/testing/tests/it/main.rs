@@ -8,6 +8,7 @@ mod assertions;
 mod damage;
 mod killed;
 mod loads;
+mod locations;
 mod networks;
 mod overhead;
 mod random;
