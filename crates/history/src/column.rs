@@ -1,17 +1,14 @@
 //! The column of one series in one block: the rows that contain the series, and its values in them.
 //!
-//! A *row* is one stored snapshot, and a *block* is a group of consecutive rows. A histogram's
-//! column stores a *gain* per row: the increase of its buckets and sum since the previous row.
-//!
-//! Row timestamps belong to the block and are shared by all series. In the newest block, which is
-//! still *open*, a column is a growable [`Head`](head::Head). When the block closes, the column
-//! becomes an immutable [`Chunk`](chunk::Chunk).
+//! Timestamps belong to the block and are shared by all series. While the block is open, a column
+//! is a growable [`Head`](head::Head). When the block closes, the column becomes an immutable
+//! [`Chunk`](chunk::Chunk).
 
 pub(crate) mod chunk;
 pub(crate) mod head;
 
-use crate::explicit;
-use crate::packing::plain;
+use crate::encoding::plain;
+use crate::float_histogram;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::Gain;
@@ -68,7 +65,7 @@ pub(crate) struct Runs {
 struct ExtraRuns {
     runs: Vec<Run>,
     /// For each run of unknown origin, its first row and the histogram's value in that row. The
-    /// value is stored because it cannot be derived from the gains of earlier rows.
+    /// value is stored because it cannot be derived from the deltas of earlier rows.
     bases: Vec<(u16, Base)>,
 }
 
@@ -102,7 +99,7 @@ impl Runs {
     /// Stores the value of a histogram at `row`, which must be the first row of the second or a
     /// later run.
     fn push_base(&mut self, row: u16, base: Base) {
-        self.extra.get_or_insert_default().bases.push((row, base.packed()));
+        self.extra.get_or_insert_default().bases.push((row, base.compressed()));
     }
 
     /// The value that [`Runs::push_base`] has set for `row`.
@@ -158,39 +155,41 @@ pub(crate) enum Base {
     #[default]
     None,
     /// The histogram as a snapshot holds it, uncompressed.
-    Live(Arc<HistogramSnapshot>),
-    /// The histogram as encoded by [`Base::pack`].
-    Packed(Arc<[u8]>),
+    Uncompressed(Arc<HistogramSnapshot>),
+    /// The histogram as encoded by [`Base::compress`].
+    Compressed(Arc<[u8]>),
 }
 
 impl Base {
     pub(crate) fn of(histogram: Option<Arc<HistogramSnapshot>>) -> Base {
-        histogram.map_or(Base::None, Base::Live)
+        histogram.map_or(Base::None, Base::Uncompressed)
     }
 
-    /// Compresses the cumulative value of a histogram, given as one gain from zero.
-    pub(crate) fn pack(cumulative: &Gain) -> Base {
-        Base::Packed(plain::encode_cumulative(cumulative).into())
+    /// Compresses the cumulative value of a histogram, given as one delta from zero.
+    pub(crate) fn compress(cumulative: &Gain) -> Base {
+        Base::Compressed(plain::encode_cumulative(cumulative).into())
     }
 
-    /// Returns the cumulative value as one gain from zero, or `None` for [`Base::None`].
-    pub(crate) fn gain(&self) -> Option<Gain> {
+    /// Returns the cumulative value as one delta from zero, or `None` for [`Base::None`].
+    pub(crate) fn delta(&self) -> Option<Gain> {
         match self {
             Base::None => None,
-            Base::Live(histogram) => Some(explicit::cumulative_gain(histogram)),
-            Base::Packed(bytes) => Some(plain::decode_cumulative(bytes)),
+            Base::Uncompressed(histogram) => Some(float_histogram::cumulative_delta(histogram)),
+            Base::Compressed(bytes) => Some(plain::decode_cumulative(bytes)),
         }
     }
 
     /// Returns `true` if the histogram has no values.
     pub(crate) fn is_empty(&self) -> bool {
-        self.gain().is_none_or(|gain| gain.is_empty())
+        self.delta().is_none_or(|delta| delta.is_empty())
     }
 
     /// Returns the same value in a compact encoding that is fast to decode.
-    pub(crate) fn packed(&self) -> Base {
+    pub(crate) fn compressed(&self) -> Base {
         match self {
-            Base::Live(histogram) => Base::pack(&explicit::cumulative_gain(histogram)),
+            Base::Uncompressed(histogram) => {
+                Base::compress(&float_histogram::cumulative_delta(histogram))
+            }
             _ => self.clone(),
         }
     }
@@ -199,8 +198,8 @@ impl Base {
     pub(crate) fn heap_bytes(&self) -> usize {
         match self {
             Base::None => 0,
-            Base::Live(histogram) => histogram_bytes(histogram),
-            Base::Packed(bytes) => bytes.len() + ARC_OVERHEAD,
+            Base::Uncompressed(histogram) => histogram_bytes(histogram),
+            Base::Compressed(bytes) => bytes.len() + ARC_OVERHEAD,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Reports lost data to the engine, which logs it and shows it in health reports.
 
 use crate::log;
-use crate::store::axis::millis;
+use crate::store::timeline::millis;
 use crate::store::{MIN_RETENTION_MS, Store};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::EngineHandle;
@@ -63,7 +63,7 @@ pub(crate) struct Status {
     /// Whether some of the refused series are read by rules.
     refuses_rule_inputs: bool,
     /// The number of times that the memory limit has shortened the retention.
-    displaced: u64,
+    truncations: u64,
     max_bytes: usize,
     /// Whether the tiers and the memory limit are the defaults, which mean "retain as much as
     /// fits".
@@ -81,18 +81,18 @@ pub(crate) struct Status {
 impl Status {
     pub(crate) fn of(store: &Store) -> Status {
         let coarsest = &store.tiers[store.tiers.len() - 1];
-        let two_blocks_ms = coarsest.step.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64);
-        let tiers = store.tiers.iter().map(|tier| (tier.step, tier.span));
+        let two_blocks_ms = coarsest.step_ms.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64);
+        let tiers = store.tiers.iter().map(|tier| (tier.step_ms, tier.span_ms));
         let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
             is_default: store.max_bytes == DEFAULT_HISTORY_BYTES && tiers.eq(default_tiers),
             retention_ms: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
             refused: store.refused_count(),
             refuses_rule_inputs: store.admission.refuses_rule_inputs,
-            displaced: store.counts.displaced,
+            truncations: store.stats.truncations,
             max_bytes: store.max_bytes,
-            now_ms: store.axis.last().unwrap_or_default(),
-            report_period_ms: two_blocks_ms.min(coarsest.span),
+            now_ms: store.timeline.last().unwrap_or_default(),
+            report_period_ms: two_blocks_ms.min(coarsest.span_ms),
         }
     }
 }
@@ -114,7 +114,7 @@ impl Conditions {
     }
 
     /// Raises or clears each condition. `log` is `None` if the history is not stored on disk.
-    pub(crate) fn report(&self, status: Status, log: Option<&log::Counts>) {
+    pub(crate) fn report(&self, status: Status, log: Option<&log::LogStats>) {
         let Status { refused, max_bytes, now_ms, report_period_ms, .. } = status;
         let mut last = self.last_report.lock();
         let advice = "raise the history's max_bytes or the memory budget";
@@ -128,7 +128,8 @@ impl Conditions {
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"
             )
         });
-        let is_memory_full = last.memory.record(status.displaced, now_ms, report_period_ms);
+
+        let is_memory_full = last.memory.record(status.truncations, now_ms, report_period_ms);
         // With the default settings, reaching the limit is normal as long as the retention is not
         // too short. It is then logged once, and raises no condition.
         let is_expected = status.is_default && status.retention_ms >= MIN_RETENTION_MS;
@@ -146,13 +147,15 @@ impl Conditions {
                  {advice}, or shorten its tiers"
             )
         });
+
         let Some(log) = log else { return };
-        let is_disk_full = last.disk.record(log.displaced_segments, now_ms, report_period_ms);
+        let is_disk_full = last.disk.record(log.evicted_segments, now_ms, report_period_ms);
         set_condition(&self.disk, is_disk_full, || {
             "the history's directory has reached its size limit, so its retention on disk is shorter than configured; \
              raise disk_bytes, or shorten its tiers"
                 .to_owned()
         });
+
         let is_behind = log.dropped_queue_full > last.unwritten_rows;
         last.unwritten_rows = log.dropped_queue_full;
         set_condition(&self.unwritten, log.failing.is_some() || is_behind, || {
@@ -190,13 +193,14 @@ mod tests {
             (&defaults[..], DEFAULT_HISTORY_BYTES / 2, 60_000, false),
             (&defaults[..1], DEFAULT_HISTORY_BYTES, 60_000, false),
         ] {
-            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+            let registry = Registry::new();
+            let clock = ManualClock::at(Duration::ZERO);
             let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
             let conditions = Conditions::new(&engine.handle());
             let mut store = Store::new(tiers, max_bytes);
             store.tiers[0].push(0);
             store.tiers[0].push(retention_ms);
-            store.counts.displaced = 1;
+            store.stats.truncations = 1;
             conditions.report(Status::of(&store), None);
             assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
             assert_eq!(conditions.last_report.lock().has_logged_limit, is_healthy);

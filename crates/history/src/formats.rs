@@ -1,17 +1,14 @@
 //! The encodings of columns and of the log, for tests and fuzz targets.
 //!
-//! A *gain* is the increase of a histogram in one row, and an *ordinal* is the index of a bucket. A
-//! *segment* is one file of the log. See the [crate documentation](crate) for the other terms.
-//!
 //! A `precision_index` selects the precision of a histogram: 0, 1 and 2 stand for one, two and
 //! three significant figures. Larger values wrap around, so that any byte is valid.
 
-pub use crate::packing::numbers::{compress as pack_numbers, decompress as unpack_numbers};
+pub use crate::encoding::numbers::{compress as pack_numbers, decompress as unpack_numbers};
 
-use crate::explicit::ordinal_limit;
+use crate::encoding::dense::{Compressor, DenseReader};
+use crate::encoding::plain;
+use crate::float_histogram::max_bucket_count;
 use crate::log::{Header, SegmentReader, load_segments};
-use crate::packing::dense::{Dense, Packer};
-use crate::packing::plain;
 use crate::{History, Store};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -22,8 +19,8 @@ use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_records::{Checksum, FRAME, seal};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// A histogram's value or increase: its non-empty buckets as ascending `(ordinal, count)` pairs,
-/// and the sum.
+/// A histogram's value or increase: its non-empty buckets as ascending `(bucket_index, count)`
+/// pairs, and the sum.
 pub type Part = (Vec<(u32, u64)>, u128);
 
 fn precision(precision_index: u8) -> Precision {
@@ -32,11 +29,11 @@ fn precision(precision_index: u8) -> Precision {
 
 /// The maximum number of buckets, including the explicit ones of a float histogram.
 pub fn buckets(precision_index: u8) -> u32 {
-    ordinal_limit(precision(precision_index)) as u32
+    max_bucket_count(precision(precision_index)) as u32
 }
 
 /// Encodes a histogram's column. `base` is the cumulative value before the first row, and `rows`
-/// holds the index and the gain of each row.
+/// holds the index and the delta of each row.
 ///
 /// `dense` selects the smallest encoding, and the result is `None` if the counts are too large for
 /// that encoding. Otherwise the plain encoding is used, which ignores `base`.
@@ -46,29 +43,32 @@ pub fn pack(
     rows: &[(u32, Part)],
     dense: bool,
 ) -> Option<Vec<u8>> {
-    let gain = |part: &Part| Gain { buckets: part.0.clone(), sum: part.1 };
-    let (base, mut plain_rows, mut previous_row) = (base.map(gain), Vec::new(), 0);
+    let delta = |part: &Part| Gain { buckets: part.0.clone(), sum: part.1 };
+    let base = base.map(delta);
+    let mut plain_rows = Vec::new();
+    let mut previous_row = 0;
     for (row, part) in rows {
-        plain::push(&mut plain_rows, row - previous_row, &gain(part));
+        plain::push(&mut plain_rows, row - previous_row, &delta(part));
         previous_row = *row;
     }
     if !dense {
         return Some(plain_rows);
     }
-    let mut packer = Packer::new(precision(precision_index), base.as_ref(), &plain_rows)?;
-    packer.advance(&plain_rows, usize::MAX);
-    Some(packer.finish())
+    let mut compressor = Compressor::new(precision(precision_index), base.as_ref(), &plain_rows)?;
+    compressor.advance(&plain_rows, usize::MAX);
+    Some(compressor.finish())
 }
 
 /// Reads the base value and the rows that [`pack`] wrote.
 pub fn unpack(precision_index: u8, bytes: &[u8], dense: bool) -> (Option<Part>, Vec<(u32, Part)>) {
-    let part = |gain: &Gain| (gain.buckets.clone(), gain.sum);
-    let (mut rows, end_row) = (Vec::new(), HISTORY_BLOCK_ROWS as u32);
-    let mut each = |row: u32, gain: &Gain| rows.push((row, part(gain)));
+    let part = |delta: &Gain| (delta.buckets.clone(), delta.sum);
+    let mut rows = Vec::new();
+    let end_row = HISTORY_BLOCK_ROWS as u32;
+    let mut each = |row: u32, delta: &Gain| rows.push((row, part(delta)));
     let base = if dense {
-        let packed = Dense::open(bytes, precision(precision_index));
-        let base = packed.base.as_ref().map(part);
-        packed.rows(0..end_row, false, &mut each);
+        let compressed = DenseReader::open(bytes, precision(precision_index));
+        let base = compressed.base.as_ref().map(part);
+        compressed.rows(0..end_row, false, &mut each);
         base
     } else {
         plain::rows(bytes, 0..end_row, &mut each);
@@ -77,15 +77,16 @@ pub fn unpack(precision_index: u8, bytes: &[u8], dense: bool) -> (Option<Part>, 
     (base, rows)
 }
 
-/// Returns the total gain of `rows` in a densely encoded result of [`pack`].
+/// Returns the total delta of `rows` in a densely encoded result of [`pack`].
 pub fn gained(precision_index: u8, bytes: &[u8], rows: Range<u32>) -> Part {
-    let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
-    Dense::open(bytes, precision(precision_index)).rows(rows, true, |_, gain| {
-        for &(ordinal, count) in &gain.buckets {
-            let total = buckets.entry(ordinal).or_insert(0u64);
+    let mut buckets = BTreeMap::new();
+    let mut sum = 0u128;
+    DenseReader::open(bytes, precision(precision_index)).rows(rows, true, |_, delta| {
+        for &(bucket_index, count) in &delta.buckets {
+            let total = buckets.entry(bucket_index).or_insert(0u64);
             *total = total.wrapping_add(count);
         }
-        sum = sum.wrapping_add(gain.sum);
+        sum = sum.wrapping_add(delta.sum);
     });
     (buckets.into_iter().collect(), sum)
 }
@@ -101,11 +102,11 @@ pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (H
     (History::detached(store, Claim::new(MemoryPart::History, max_bytes)), damaged)
 }
 
-/// Builds a segment with valid checksums from arbitrary row payloads. `step` is its tier's step in
-/// milliseconds, `finest` is whether that tier is the finest, and `number` is the segment's
+/// Builds a segment with valid checksums from arbitrary row payloads. `step_ms` is its tier's step
+/// in milliseconds, `is_finest` is whether that tier is the finest, and `number` is the segment's
 /// sequence number.
-pub fn segment(step: i64, finest: bool, number: u64, payloads: &[Vec<u8>]) -> Vec<u8> {
-    let mut bytes = Header { step, span: step, finest, number, registry_id: 0 }.write();
+pub fn segment(step_ms: i64, is_finest: bool, number: u64, payloads: &[Vec<u8>]) -> Vec<u8> {
+    let mut bytes = Header { step_ms, span_ms: step_ms, is_finest, number, registry_id: 0 }.write();
     let mut checksum = Checksum::chained(&bytes);
     for payload in payloads {
         let mut record = [&[0; FRAME], &payload[..]].concat();

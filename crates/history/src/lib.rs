@@ -5,28 +5,26 @@
 //! [`check`] is for `tachometer-config`, [`self_monitoring_declarations`] is for generating the
 //! documentation of the built-in metrics, and [`formats`] is for tests and fuzz targets.
 //!
-//! # Terms
+//! # Data model
 //!
-//! - A *tier* stores all series at one resolution, its *step*, and retains them for its *span*.
-//! - A *row* is one stored snapshot. A *block* is up to 240 consecutive rows of a tier.
-//! - A *column* holds the values of one series in one block.
-//! - A *gain* is the increase of a histogram's buckets and sum between two rows. It identifies each
-//!   bucket by an *ordinal*, which is the bucket's index among all buckets.
-//! - A *generation* is the sequence number of a snapshot.
-//! - *Packing* is compression.
-//! - The *log* is the copy of the history on disk, and a *segment* is one of its files.
+//! The history has one tier for each resolution. A tier is a table with a row for each stored
+//! snapshot and a column for each series, and is divided into blocks of up to 240 rows. A scalar's
+//! column holds its value in each row. A histogram's column holds its cumulative value before the
+//! block (the base), and a delta for each row.
+//!
+//! Rows are also appended to a log on disk, which is replayed at startup. The log consists of
+//! segment files.
 //!
 //! # Data flow
 //!
 //! ```text
-//! snapshot ─▶ store         a row of the finest tier; at the end of a step also one of a coarser tier
-//!               ├─▶ staged  the values that changed; each snapshot moves a part of them to their series
+//! snapshot ─▶ store         adds a row to the finest tier, and to each tier whose step has ended
+//!               ├─▶ staged  buffers the values that changed
 //!               │     ▼
-//!               │   head    one series in the open block of 240 rows; its column grows
-//!               │     ▼     (packing: pieces for numbers, plain for histograms)
-//!               │   chunk   the column of a closed block, in coarser tiers in the fewest bytes
-//!               │           (packing: numbers, dense)
-//!               └─▶ log     the row as a record of a segment on disk
+//!               │   head    the growing column of one series in the open block
+//!               │     ▼
+//!               │   chunk   the immutable, compressed column of a closed block
+//!               └─▶ log     writes the row to disk
 //! ```
 //!
 //! A series that has not changed has neither a head nor chunks, only its value and the rows that
@@ -38,42 +36,42 @@
 #![warn(missing_docs)]
 #![cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries use some readers"))]
 
+mod builder;
 mod column;
 mod conditions;
-mod explicit;
+mod encoding;
+mod float_histogram;
 pub mod formats;
 mod limits;
 mod log;
 mod metrics;
 mod owner;
-mod packing;
 mod panic_hook;
 #[cfg(feature = "promql")]
 mod promql;
 mod reading;
 #[cfg(feature = "promql")]
 pub mod rules;
-mod settings;
 mod store;
 #[cfg(test)]
 mod tests;
 mod total;
 mod window;
 
+pub use builder::{HistoryBuilder, check};
 pub use log::{Damage, Persistence};
 pub use metrics::self_monitoring_declarations;
-pub use settings::{HistoryBuilder, check};
 pub use window::{Window, WindowSeries};
 
 use conditions::{Conditions, Status};
 use log::LogThread;
-use metrics::OwnMetrics;
+use metrics::SelfMetrics;
 use owner::StoreOwner;
 use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
-use store::axis::{duration_from_millis, millis};
 use store::series::Series;
+use store::timeline::{duration_from_millis, millis};
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
@@ -94,7 +92,7 @@ pub struct History {
 #[derive(Debug)]
 struct SharedStore {
     owner: Arc<StoreOwner>,
-    metrics: OwnMetrics,
+    metrics: SelfMetrics,
     /// `None` if the history is not attached to an engine.
     conditions: Option<Conditions>,
     log: OnceLock<LogThread>,
@@ -116,7 +114,7 @@ impl Subscriber for SharedStore {
         if !self.pace.time_until_next_run().is_zero() {
             let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {
-                return store.offer_slowest(snapshot.slowest());
+                return store.add_slowest(snapshot.slowest());
             }
         }
 
@@ -125,28 +123,31 @@ impl Subscriber for SharedStore {
         {
             log.queue.wait_for_capacity(HISTORY_PATIENCE);
         }
-        let (start, _working) = (Instant::now(), self.pace.begin());
+        let start = Instant::now();
+        let _working = self.pace.begin();
         let (mut store, dropped_snapshots) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
-        let counts_before = store.counts;
+        let stats_before = store.stats;
         store.append(snapshot);
 
-        let log_counts = self.log.get().map(|log| {
+        let log_stats = self.log.get().map(|log| {
             // The row reaches the disk either through the open log or, during loading, through the
             // backlog. If the store has neither, count the row as dropped.
             let is_unwritten = store.log.is_none() && store.backlog.is_none();
             log.queue.count_dropped(dropped_snapshots, is_unwritten.into());
-            log.queue.counts()
+            log.queue.stats()
         });
+
         self.claim.set_used(store.bytes());
-        self.metrics.record_append(&store, counts_before, start.elapsed());
-        if let Some(counts) = &log_counts {
-            self.metrics.record_log_counts(counts, self.owner.load_report.get());
+        self.metrics.record_append(&store, stats_before, start.elapsed());
+        if let Some(stats) = &log_stats {
+            self.metrics.record_log_stats(stats, self.owner.load_report.get());
         }
+
         let status = Status::of(&store);
         drop(store);
         if let Some(conditions) = &self.conditions {
-            conditions.report(status, log_counts.as_ref());
+            conditions.report(status, log_stats.as_ref());
         }
     }
 
@@ -164,7 +165,7 @@ impl History {
     /// Creates a history that is not attached to an engine.
     fn detached(store: Store, claim: Claim) -> History {
         let owner = Arc::new(StoreOwner::new(store));
-        let metrics = OwnMetrics::default();
+        let metrics = SelfMetrics::default();
         let log = OnceLock::new();
         let pace = Pace::new(Work::History);
         let shared =
@@ -189,7 +190,7 @@ impl History {
         labels: &[(&str, &str)],
         span: Duration,
     ) -> Result<Window, Error> {
-        let now = self.shared.owner.lock().axis.now().unwrap_or_default();
+        let now = self.shared.owner.lock().timeline.now().unwrap_or_default();
         self.read(name, labels, now.saturating_sub(millis(span)), now)
     }
 
@@ -255,6 +256,7 @@ impl History {
         let has_wanted_labels = |series: &&Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
         let found: Vec<_> = same_name().filter(has_wanted_labels).filter_map(read).collect();
+
         // An upgrade may have changed the metric's definition. Use the most recent one.
         let recency =
             |(series, _): &&(&Series, _)| (series.is_live, series.in_layout, series.last_seen);
@@ -263,6 +265,7 @@ impl History {
             let series = found.into_iter().map(|(_, data)| data).collect();
             return Ok(Window::new(definition, rows, series));
         }
+
         let label_pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (same_name().next(), same_name().find(has_wanted_labels)) {
             (_, Some(_)) => "the series has no samples in this window; use a longer window",
@@ -282,11 +285,11 @@ impl History {
     /// the Unix epoch. Returns `None` before the first snapshot.
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
-        let reader_time = |time| duration_from_millis(store.axis.to_reader_time(time));
+        let engine_time = |time| duration_from_millis(store.timeline.to_engine_time(time));
         let (from, to) = store.retained_times()?;
         // If some series have lost their oldest rows, start at the time from which all are
         // complete.
-        Some((reader_time(from.max(store.trimmed_before_ms.unwrap_or(from))), reader_time(to)))
+        Some((engine_time(from.max(store.trimmed_before_ms.unwrap_or(from))), engine_time(to)))
     }
 
     /// Waits until all snapshots taken so far are written and synced to disk, so that they survive
@@ -320,7 +323,7 @@ impl History {
         if !log.queue.wait_until_written(sync, limit.saturating_sub(start.elapsed())) {
             return Err(Error::TimedOut(limit));
         }
-        let Some(reason) = log.queue.counts().failing else { return Ok(()) };
+        let Some(reason) = log.queue.stats().failing else { return Ok(()) };
         let attempt = "write the history to disk".to_owned();
         Err(Error::Io { attempt, kind: std::io::ErrorKind::Other, reason })
     }
@@ -331,17 +334,17 @@ impl History {
         let log = self.shared.log.get()?;
         // Wait until loading has finished.
         drop(self.store());
-        let counts = log.queue.counts();
+        let stats = log.queue.stats();
         let load_report = self.shared.owner.load_report.get();
         Some(Persistence {
-            bytes: counts.bytes,
-            segments: counts.segments,
-            written_bytes: counts.written_bytes,
-            written_rows: counts.rows,
-            dropped_rows: counts.dropped_queue_full + counts.dropped_failed,
-            deleted_segments: counts.expired_segments + counts.displaced_segments,
-            errors: counts.errors,
-            failing: counts.failing,
+            bytes: stats.bytes,
+            segments: stats.segments,
+            written_bytes: stats.written_bytes,
+            written_rows: stats.rows,
+            dropped_rows: stats.dropped_queue_full + stats.dropped_failed,
+            deleted_segments: stats.expired_segments + stats.evicted_segments,
+            errors: stats.errors,
+            failing: stats.failing,
             replayed_rows: load_report.map_or(0, |load_report| load_report.rows),
             replay_time: load_report.map_or(Duration::ZERO, |load_report| load_report.time),
         })

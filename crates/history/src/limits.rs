@@ -4,7 +4,7 @@ use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
 /// The number of segments (files of the log) into which the disk space limit is divided.
-pub(crate) const HISTORY_SEGMENTS: u64 = 32;
+pub(crate) const SEGMENTS_PER_LOG: u64 = 32;
 /// The lower and upper bounds on the size at which a segment is closed. A segment may always grow
 /// to four times the size of its first row.
 pub(crate) const MIN_SEGMENT_BYTES: usize = 16 << 10;
@@ -16,7 +16,7 @@ pub(crate) const MIN_COMPRESSION_SNAPSHOTS: u64 = 200;
 pub(crate) const MAX_COMPRESSION_SNAPSHOTS: u64 = 3_000;
 /// The maximum number of rows of scalars that are buffered before they are appended to their
 /// columns.
-pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
+pub(crate) const MAX_STAGED_ROWS: usize = 32;
 /// When a coarser tier adds a row, each histogram must be compared with its previous value. This is
 /// the minimum and maximum number of snapshots over which that work is spread. Within these bounds,
 /// the work ends one snapshot before the next row.
@@ -25,11 +25,11 @@ pub(crate) const MAX_DEFERRAL_SNAPSHOTS: usize = 16;
 /// A block stores the value that each histogram had at its start. Compressing those values is
 /// spread over this many rows of the finest tier. Until a value is compressed, it keeps a whole
 /// `HistogramSnapshot` alive.
-pub(crate) const HISTORY_COMPACTION_ROWS: usize = 48;
+pub(crate) const BASE_COMPRESSION_ROWS: usize = 48;
 /// The number of snapshots over which the columns of an expired block are freed.
-pub(crate) const HISTORY_EXPIRY_GENERATIONS: usize = 32;
+pub(crate) const EXPIRY_SNAPSHOTS: usize = 32;
 /// The minimum number of bytes compressed per snapshot, so that a small history finishes quickly.
-pub(crate) const HISTORY_PACKING_WORK: usize = 4 << 10;
+pub(crate) const MIN_COMPRESSION_WORK: usize = 4 << 10;
 /// The maximum number of label sets that are remembered while a log is loaded, so that series can
 /// share them. The cache is cleared when it reaches this limit.
 pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
@@ -42,7 +42,7 @@ pub(crate) const SLOWEST_DIVISOR: usize = 8;
 pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(
-    MIN_SEGMENT_BYTES as u64 * HISTORY_SEGMENTS / 2 <= MIN_HISTORY_DISK_BYTES,
+    MIN_SEGMENT_BYTES as u64 * SEGMENTS_PER_LOG / 2 <= MIN_HISTORY_DISK_BYTES,
     "the lowest disk limit must fit sixteen of the smallest segments"
 );
 const _: () =

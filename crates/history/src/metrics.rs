@@ -2,7 +2,7 @@
 //! enabled.
 
 use super::log;
-use super::store::{Counts, Store};
+use super::store::{Store, StoreStats};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::register_own_metrics;
@@ -75,51 +75,51 @@ pub fn self_monitoring_declarations() -> Vec<Bundle> {
 
 /// The metrics of a history and of its log, if any. Records nothing if self-monitoring is off.
 #[derive(Debug, Default)]
-pub(super) struct OwnMetrics {
+pub(super) struct SelfMetrics {
     in_memory: Option<InMemory>,
     on_disk: Option<OnDisk>,
     /// The log's counts at the last update.
-    last_log_counts: Mutex<log::Counts>,
+    last_log_stats: Mutex<log::LogStats>,
 }
 
-impl OwnMetrics {
-    pub(super) fn register(registry: &Registry, has_log: bool) -> Result<OwnMetrics, Error> {
+impl SelfMetrics {
+    pub(super) fn register(registry: &Registry, has_log: bool) -> Result<SelfMetrics, Error> {
         let metrics = register_own_metrics(registry, |registry| {
             let on_disk = if has_log { Some(OnDisk::register(registry)?) } else { None };
             let in_memory = Some(InMemory::register(registry)?);
-            Ok(OwnMetrics { in_memory, on_disk, last_log_counts: Mutex::default() })
+            Ok(SelfMetrics { in_memory, on_disk, last_log_stats: Mutex::default() })
         });
         Ok(metrics?.unwrap_or_default())
     }
 
     /// Updates the metrics after a snapshot, which took `elapsed` to append.
-    pub(super) fn record_append(&self, store: &Store, before: Counts, elapsed: Duration) {
+    pub(super) fn record_append(&self, store: &Store, before: StoreStats, elapsed: Duration) {
         let Some(metrics) = &self.in_memory else { return };
         metrics.bytes.set(store.bytes() as f64);
         metrics.series.set(store.by_key.len() as f64);
         metrics.chunks.set(store.chunks() as f64);
-        metrics.clock_steps.add(store.counts.clock_steps - before.clock_steps);
+        metrics.clock_steps.add(store.stats.clock_steps - before.clock_steps);
         metrics.append.record_duration(elapsed);
-        self.record_counts(store.counts, before);
+        self.record_stats(store.stats, before);
     }
 
     /// Adds the increase of the store's counts to the counters.
-    pub(super) fn record_counts(&self, now: Counts, before: Counts) {
+    pub(super) fn record_stats(&self, now: StoreStats, before: StoreStats) {
         let Some(metrics) = &self.in_memory else { return };
         metrics.dropped.at(Deleted::Age).add(now.expired_chunks - before.expired_chunks);
-        metrics.dropped.at(Deleted::Bytes).add(now.displaced_chunks - before.displaced_chunks);
+        metrics.dropped.at(Deleted::Bytes).add(now.evicted_chunks - before.evicted_chunks);
         metrics.refused.add(now.refused - before.refused);
         metrics.early.add(now.early_rows - before.early_rows);
     }
 
     /// Updates the metrics of the log.
-    pub(super) fn record_log_counts(
+    pub(super) fn record_log_stats(
         &self,
-        now: &log::Counts,
+        now: &log::LogStats,
         load_report: Option<&log::LoadReport>,
     ) {
         let Some(metrics) = &self.on_disk else { return };
-        let last = std::mem::replace(&mut *self.last_log_counts.lock(), now.clone());
+        let last = std::mem::replace(&mut *self.last_log_stats.lock(), now.clone());
         metrics.bytes.set(now.bytes as f64);
         metrics.segments.set(now.segments as f64);
         metrics.written.add(now.written_bytes - last.written_bytes);
@@ -127,7 +127,7 @@ impl OwnMetrics {
         metrics.dropped.at(Unwritten::Waiting).add(queue_full);
         metrics.dropped.at(Unwritten::Failed).add(now.dropped_failed - last.dropped_failed);
         metrics.deleted.at(Deleted::Age).add(now.expired_segments - last.expired_segments);
-        metrics.deleted.at(Deleted::Bytes).add(now.displaced_segments - last.displaced_segments);
+        metrics.deleted.at(Deleted::Bytes).add(now.evicted_segments - last.evicted_segments);
         metrics.errors.add(now.errors - last.errors);
         if let Some(load_report) = load_report {
             metrics.damaged_segments.set(load_report.damaged as f64);

@@ -3,9 +3,6 @@
 //! The application keeps running during loading. Its snapshots are appended to a temporary store
 //! and also kept in a backlog. When loading finishes, the backlog is appended to the loaded store,
 //! which then replaces the temporary one. Readers wait for this replacement.
-//!
-//! The *log* is the copy of the history on disk. See the [crate documentation](crate) for the other
-//! terms.
 
 use crate::column::Origin;
 use crate::log::{LoadReport, Log};
@@ -116,12 +113,14 @@ impl StoreOwner {
             backlog.engine.is_manual()
                 && (backlog.snapshot_count() == MAX_MANUAL_BACKLOG || is_full(backlog))
         };
+
         if store.backlog.as_ref().is_some_and(must_wait) {
             // An engine with a manual clock can take snapshots arbitrarily fast, so make it wait
             // for loading instead of dropping its snapshots.
             drop(store);
             store = self.lock_loaded(HISTORY_PATIENCE);
         }
+
         let Some(backlog) = &mut store.backlog else { return (store, 0) };
         backlog.items.push(BacklogItem::Snapshot(backlog.engine.latest()));
         let count_before = backlog.snapshot_count();
@@ -150,9 +149,10 @@ impl StoreOwner {
             return;
         };
         #[cfg(feature = "promql")]
-        (loaded.admission.interests = self.lock().admission.interests.for_another_store());
+        (loaded.admission.rule_inputs = self.lock().admission.rule_inputs.for_another_store());
         loaded.attach_to_engine(&start);
         loaded.enforce_memory_limit();
+
         loop {
             let mut store = self.lock();
             let backlog = store.backlog.as_mut();
@@ -168,11 +168,12 @@ impl StoreOwner {
                     BacklogItem::Recorded(samples) => loaded.record_all(&samples),
                 }
             }
+
             let Some(mut store) = final_guard else { continue };
             #[cfg(feature = "promql")]
             {
                 *self.series_cache() = Default::default();
-                loaded.admission.interests = store.admission.interests.for_another_store();
+                loaded.admission.rule_inputs = store.admission.rule_inputs.for_another_store();
             }
             let temporary_store = std::mem::replace(&mut *store, loaded);
             drop(store);
@@ -195,16 +196,19 @@ impl Store {
     pub(crate) fn attach_to_engine(&mut self, start: &StartState) {
         let StartState { now, latest, is_first_engine, start_time, is_same_registry } = start;
         if let Some(last) = self.last_replayed_ms {
-            self.axis.resume(*now, last);
+            self.timeline.resume(*now, last);
             for pair in self.tiers.windows(2) {
-                // A coarser tier (`pair[1]`) has no row for its last step yet. Each tier was loaded on its own, so a gap between that tier's newest row and the next row of the finer tier is not recorded yet.
+                // A coarser tier (`pair[1]`) has no row for its last step yet. Each tier was loaded
+                // on its own, so a gap between that tier's newest row and the next row of the finer
+                // tier is not recorded yet.
                 if let Some(from) = pair[1].newest_time()
                     && let Some(to) = pair[0].first_time_from(from + 1)
                 {
-                    self.axis.record_gap(from, to);
+                    self.timeline.record_gap(from, to);
                 }
             }
         }
+
         let follows_other_process = self.last_replayed_ms.is_some() && !is_same_registry;
         // The series of an earlier process end before those of this process start.
         self.resumed_origin = if *is_same_registry { Origin::Unknown } else { Origin::New };

@@ -35,13 +35,14 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
             previous_hook(info);
         }));
     });
+
     let mut registrations = REGISTRATIONS.lock();
     registrations.retain(|(_, history)| history.strong_count() > 0);
     registrations.push((engine, Arc::downgrade(history)));
 }
 
-/// Takes a snapshot of each registered engine on another thread, and waits briefly until the snapshots
-/// are written.
+/// Takes a snapshot of each registered engine on another thread, and waits briefly until the
+/// snapshots are written.
 fn write_final_snapshots() {
     static LAST_WRITE: Mutex<Option<Instant>> = Mutex::new(None);
     let Some(registrations) = REGISTRATIONS.try_lock().map(|registrations| registrations.clone())
@@ -55,6 +56,7 @@ fn write_final_snapshots() {
     }
     *last = Some(Instant::now());
     drop(last);
+
     // Nothing is sent. The wait below ends when the writer drops the sender.
     let (done_sender, done_receiver) = mpsc::channel::<()>();
     let writer = move || {

@@ -1,36 +1,37 @@
 //! The history as a source of PromQL queries: series with names and labels, in exported units.
 //!
-//! The history stores snapshots as *rows* in several *tiers*, each with its own resolution. A query
+//! The history stores snapshots as rows in several tiers, each with its own resolution. A query
 //! reads only the finest tier that reaches back to the query's start. Tiers are not mixed because
 //! PromQL extrapolates by the average interval between samples, which is meaningless if some are
-//! 1 s and others 15 s apart. A query that reads a coarser tier does not see data newer than that
-//! tier's last row. Instant queries at the time of the latest snapshot read only that snapshot.
+//! one second and others 15 seconds apart. A query that reads a coarser tier does not see data
+//! newer than that tier's last row. Instant queries at the time of the latest snapshot read only
+//! that snapshot.
 
 mod changes;
 mod classic;
 mod distribution;
-mod ends;
 mod entries;
-pub(crate) mod interest;
 mod merged;
 mod narrow;
 pub(crate) mod recorded;
+pub(crate) mod rule_inputs;
 pub(crate) mod scrapes;
 mod selection;
 pub(crate) mod series_cache;
 mod sliding;
-pub(crate) mod windows;
+pub(crate) mod window_cache;
+mod window_reader;
 mod zeros;
 
 use crate::History;
 use crate::reading::SeriesData;
 use crate::store::Store;
-use crate::store::axis::duration_from_millis;
 use crate::store::series::Series as StoredSeries;
-use crate::total::Total;
+use crate::store::timeline::duration_from_millis;
+use crate::total::HistogramTotal;
 use classic::ClassicSelector;
 use distribution::distribution;
-use entries::Entry;
+use entries::SelectedEntry;
 use merged::MergedSeries;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +44,7 @@ use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
     STALE, Sample, Series, Source,
 };
-use windows::WindowCache;
+use window_cache::WindowCache;
 
 /// Limits the memory that a query spends on the histograms of one series before their total size is
 /// known. A first pass keeps this many bytes of histograms, and only measures the rest. If the
@@ -93,6 +94,7 @@ impl Source for History {
         let store = self.store();
         let rows = store.single_tier_rows(from_ms, to_ms);
         let windows = self.shared.owner.series_cache().windows(&store);
+
         let mut scrape_reader: Option<scrapes::Reader<'_>> = None;
         let mut read = |series: &StoredSeries, labels| -> Result<Option<QuerySeries>, QueryError> {
             if store.may_be_scraped(series) {
@@ -114,10 +116,12 @@ impl Source for History {
             charge(data.heap_bytes())?;
             Ok(Some(QuerySeries::new(series, labels, data, None, &windows)))
         };
+
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (series, labels) in self.select_stored(&store, matchers)? {
             found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
         }
+
         // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
         if let Some(selector) = self.classic_selector(&store, matchers, found.is_empty())? {
             for (series, labels) in self.select_stored(&store, &selector.matchers)? {
@@ -142,7 +146,7 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         let store = self.store();
-        let (entries, labels) = Entry::all(self.select_stored(&store, matchers)?);
+        let (entries, labels) = SelectedEntry::all(self.select_stored(&store, matchers)?);
         let mut found = Vec::with_capacity(entries.len());
         let push = |index: u32, ends: &Ends| found.push((labels[index as usize].clone(), *ends));
         if store.for_each_ends(&entries, from_ms, to_ms, push).is_none() {
@@ -160,10 +164,11 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
         let store = self.store_for_latest(from_ms, to_ms);
-        let (entries, labels) = Entry::all(self.select_stored(&store, matchers)?);
+        let (entries, labels) = SelectedEntry::all(self.select_stored(&store, matchers)?);
         let mut samples = Vec::with_capacity(entries.len());
         let push = |index: u32, time_ms, value| {
-            let (labels, value) = (labels[index as usize].clone(), Sample::Float(value));
+            let labels = labels[index as usize].clone();
+            let value = Sample::Float(value);
             samples.push(InstantSample { labels, time_ms, value });
         };
         if store.for_each_latest(&entries, from_ms, to_ms, push).is_none() {
@@ -222,6 +227,7 @@ impl Source for History {
                 }
             }
         }
+
         let describe = |series: &StoredSeries| {
             let definition = &series.key.definition;
             let kind = match definition.kind {
@@ -279,9 +285,9 @@ impl History {
         Ok((is_otherwise_empty || latest.is_some()).then_some(selector))
     }
 
-    /// Locks the store to read the last values in `from_ms..=to_ms`. If that
-    /// range contains the latest snapshot, no older rows are needed, so this does not wait for the
-    /// history to load from disk.
+    /// Locks the store to read the last values in `from_ms..=to_ms`. If that range contains the
+    /// latest snapshot, no older rows are needed, so this does not wait for the history to load
+    /// from disk.
     fn store_for_latest(&self, from_ms: i64, to_ms: i64) -> MutexGuard<'_, Store> {
         let store = self.shared.owner.lock();
         if store.current_time(from_ms, to_ms).is_some() {
@@ -294,7 +300,7 @@ impl History {
 
 impl QuerySeries {
     /// Calls `each` with the time and the cumulative value of each sample of a histogram. `add`
-    /// must add a gain to a cumulative value.
+    /// must add a delta to a cumulative value.
     fn for_each_cumulative<T: Default>(
         &self,
         from_ms: i64,
@@ -305,21 +311,21 @@ impl QuerySeries {
         if !self.data.key.is_histogram() {
             return;
         }
-        let parts = &self.data.rows.parts;
+        let slices = &self.data.rows.slices;
         if let Some(scrapes) = &self.scrapes {
-            let points = scrapes.within(from_ms, to_ms);
-            let Some(first) = points.first() else { return };
-            let first_part = parts.partition_point(|part| part.last_time() < first.row_ms);
-            let mut time_of = times_of(points);
-            return self.data.for_each_cumulative(first_part, add, |row, total| {
+            let samples = scrapes.within(from_ms, to_ms);
+            let Some(first) = samples.first() else { return };
+            let first_slice = slices.partition_point(|slice| slice.last_time() < first.row_ms);
+            let mut time_of = times_of(samples);
+            return self.data.for_each_cumulative(first_slice, add, |row, total| {
                 if let Some(time) = time_of(row) {
                     each(time, total);
                 }
             });
         }
-        let first_part = parts.partition_point(|part| part.last_time() < from_ms);
+        let first_slice = slices.partition_point(|slice| slice.last_time() < from_ms);
         let mut zeros = self.zeros(from_ms, to_ms).peekable();
-        self.data.for_each_cumulative(first_part, add, |time, total| {
+        self.data.for_each_cumulative(first_slice, add, |time, total| {
             if (from_ms..=to_ms).contains(&time) {
                 if let Some(zero) = zeros.next_if(|zero| *zero < time) {
                     each(zero, &T::default());
@@ -337,7 +343,8 @@ impl QuerySeries {
         to_ms: i64,
         out: &mut Vec<(i64, f64)>,
     ) {
-        let (key, start) = (&self.data.key, out.len());
+        let key = &self.data.key;
+        let start = out.len();
         if !key.is_histogram() {
             let mut time_of = times_of(scrapes.within(from_ms, to_ms));
             self.data.for_each_scalar(|row, value| {
@@ -350,18 +357,18 @@ impl QuerySeries {
 
     /// [`Series::increase`] of a scraped histogram.
     fn scraped_increase(&self, scrapes: &Scrapes, from_ms: i64, to_ms: i64) -> Option<Increase> {
-        let points = scrapes.within(from_ms, to_ms);
-        let [first, .., last] = points else { return None };
-        if self.data.stretches(first.row_ms - 1, last.row_ms).len() > 1 {
+        let samples = scrapes.within(from_ms, to_ms);
+        let [first, .., last] = samples else { return None };
+        if self.data.continuous_ranges(first.row_ms - 1, last.row_ms).len() > 1 {
             // The series was interrupted, for example by a failed scrape. Only the values show
             // whether the target restarted meanwhile, so compare all samples.
             let mut all = Vec::new();
             self.histograms(from_ms, to_ms, &mut all);
             return Increase::of(&all);
         }
-        let span = to_ms.saturating_sub(from_ms);
-        let delta = self.windows.increase(&self.data, span, first.row_ms, last.row_ms);
-        let samples = points.len() as u64;
+        let span_ms = to_ms.saturating_sub(from_ms);
+        let delta = self.windows.increase(&self.data, span_ms, first.row_ms, last.row_ms);
+        let samples = samples.len() as u64;
         Some(Increase { first_ms: first.time, last_ms: last.time, samples, delta })
     }
 }
@@ -380,7 +387,8 @@ impl Series for QuerySeries {
             return self.scraped_floats(scrapes, from_ms, to_ms, out);
         }
         let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
-        let (key, mut was_present) = (&self.data.key, false);
+        let key = &self.data.key;
+        let mut was_present = false;
         let mut zeros = self.zeros(from_ms, to_ms).peekable();
         self.data.for_each_scalar(|time, value| {
             if is_in_range(time) {
@@ -405,10 +413,13 @@ impl Series for QuerySeries {
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         // Stop building histograms once the request exceeds its memory limit. No error is returned
         // here, because the evaluator reports the error when it charges for the result.
-        let (mut has_capacity, mut bytes, mut first_dropped_ms) = (true, 0, None);
+        let mut has_capacity = true;
+        let mut bytes = 0;
+        let mut first_dropped_ms = None;
         let definition = &self.data.key.definition;
-        let convert = |total: &Total| distribution(total.populated(), total.sum, definition);
-        self.for_each_cumulative(from_ms, to_ms, Total::add, |time, total| {
+        let convert =
+            |total: &HistogramTotal| distribution(total.populated(), total.sum, definition);
+        self.for_each_cumulative(from_ms, to_ms, HistogramTotal::add, |time, total| {
             if has_capacity {
                 let histogram = convert(total);
                 has_capacity = charge(histogram.bytes()).is_ok();
@@ -420,10 +431,16 @@ impl Series for QuerySeries {
                 }
             }
         });
+
         if has_capacity && let Some(first_dropped_ms) = first_dropped_ms {
-            self.for_each_cumulative(first_dropped_ms, to_ms, Total::add, |time, total| {
-                out.push((time, Arc::new(convert(total))));
-            });
+            self.for_each_cumulative(
+                first_dropped_ms,
+                to_ms,
+                HistogramTotal::add,
+                |time, total| {
+                    out.push((time, Arc::new(convert(total))));
+                },
+            );
         }
     }
 
@@ -434,7 +451,8 @@ impl Series for QuerySeries {
                 (last.time, last.row_ms)
             }
             None => {
-                let last = self.data.stretches(from_ms.saturating_sub(1), to_ms).pop()?.last;
+                let last =
+                    self.data.continuous_ranges(from_ms.saturating_sub(1), to_ms).pop()?.last;
                 (last.time, last.time)
             }
         };
@@ -454,7 +472,7 @@ impl Series for QuerySeries {
             return self.scraped_increase(scrapes, from_ms, to_ms);
         }
 
-        let ranges = self.data.stretches(from_ms.saturating_sub(1), to_ms);
+        let ranges = self.data.continuous_ranges(from_ms.saturating_sub(1), to_ms);
         let (first_ms, last_ms) = (ranges.first()?.first.time, ranges.last()?.last.time);
         let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
         let rows: usize = ranges.iter().map(|range| range.rows).sum();
@@ -462,8 +480,8 @@ impl Series for QuerySeries {
         if samples < 2 {
             return None;
         }
-        let span = to_ms.saturating_sub(from_ms);
-        let delta = self.windows.increase(&self.data, span, first_ms, to_ms);
+        let span_ms = to_ms.saturating_sub(from_ms);
+        let delta = self.windows.increase(&self.data, span_ms, first_ms, to_ms);
         Some(Increase { first_ms, last_ms, samples, delta })
     }
 
@@ -482,7 +500,8 @@ impl Series for QuerySeries {
         if self.zeros.contains(&time_ms) {
             return 0.0;
         }
-        let point = self.scrapes.as_ref().and_then(|all| all.within(time_ms, time_ms).first());
-        self.data.count_at(point.map_or(time_ms, |point| point.row_ms), enough.ceil() as u64) as f64
+        let sample = self.scrapes.as_ref().and_then(|all| all.within(time_ms, time_ms).first());
+        self.data.count_at(sample.map_or(time_ms, |sample| sample.row_ms), enough.ceil() as u64)
+            as f64
     }
 }

@@ -1,7 +1,7 @@
 //! The interface that a rule manager uses, apart from queries.
 
-pub use crate::promql::interest::{Interest, Priority};
 pub use crate::promql::recorded::Record;
+pub use crate::promql::rule_inputs::{Interest, Priority};
 
 use crate::History;
 use crate::owner::BacklogItem;
@@ -19,20 +19,19 @@ pub fn stores_snapshots_of(history: &History, engine: &Engine) -> bool {
 ///
 /// Unlike [`History::kept`], it does not wait for the history to load.
 pub fn now_ms(history: &History) -> Option<i64> {
-    history.shared.owner.lock().axis.now()
+    history.shared.owner.lock().timeline.now()
 }
 
 /// Returns how far back the history reaches once it is full, in milliseconds. This is the retention
 /// of its coarsest tier.
 pub fn retention_ms(history: &History) -> i64 {
-    history.shared.owner.lock().tiers.last().map_or(0, |tier| tier.span)
+    history.shared.owner.lock().tiers.last().map_or(0, |tier| tier.span_ms)
 }
 
-/// Gives priority to the series that `selectors` match: if memory is short, the history admits
-/// them first and retains them longest. This applies from the next snapshot until the result is
-/// dropped.
+/// Gives priority to the series that `selectors` match: if memory is short, the history admits them
+/// first and retains them longest. This applies from the next snapshot until the result is dropped.
 pub fn prioritize(history: &History, selectors: Interest) -> Priority {
-    history.shared.owner.lock().admission.interests.add(selectors)
+    history.shared.owner.lock().admission.rule_inputs.add(selectors)
 }
 
 /// Stores the output of the recording rules that were evaluated for the latest snapshot.
@@ -43,9 +42,9 @@ pub fn record(history: &History, samples: &[Record]) {
         return;
     }
     let mut store = history.shared.owner.lock();
-    let counts_before = store.counts;
+    let stats_before = store.stats;
     store.record_all(samples);
-    history.shared.metrics.record_counts(store.counts, counts_before);
+    history.shared.metrics.record_stats(store.stats, stats_before);
     // While the history is loading from disk, also keep the samples for the loaded store.
     if let Some(backlog) = &mut store.backlog {
         backlog.items.push(BacklogItem::Recorded(samples.to_vec()));

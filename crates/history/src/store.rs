@@ -1,5 +1,4 @@
-//! The stored values of all series, protected by the history's lock. The
-//! [crate documentation](crate) defines *tier*, *row*, *block*, *column* and *generation*.
+//! The in-memory store of all series. See the [data model](crate#data-model).
 //!
 //! Each snapshot is a row of the finest tier. A coarser tier stores the last snapshot of each step,
 //! once the first snapshot of the next step arrives. If a series is reset within a step (it expired
@@ -7,7 +6,6 @@
 //! every tier has the series' final value.
 
 pub(crate) mod admission;
-pub(crate) mod axis;
 pub(crate) mod columns;
 mod constant;
 mod index;
@@ -18,8 +16,9 @@ mod rows;
 pub(crate) mod series;
 pub(crate) mod slowest;
 pub(crate) mod staged;
+pub(crate) mod storage;
 pub(crate) mod tier;
-pub(crate) mod track;
+pub(crate) mod timeline;
 pub(crate) mod view;
 
 use crate::column::Origin;
@@ -29,14 +28,14 @@ use crate::owner::Backlog;
 #[cfg(feature = "promql")]
 use crate::promql::recorded::RecordedSeries;
 use crate::store::admission::Admission;
-use crate::store::axis::{Axis, millis};
 use crate::store::index::Index;
 use crate::store::labels::OwnedLabels;
-use crate::store::layouts::Ids;
-use crate::store::memory::Packing;
+use crate::store::layouts::LayoutIds;
+use crate::store::memory::CompressionJob;
 use crate::store::series::Series;
-use crate::store::tier::{Part, Tier};
-use crate::store::track::Class;
+use crate::store::storage::ValueType;
+use crate::store::tier::{BlockSlice, Tier};
+use crate::store::timeline::{Timeline, millis};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,9 +55,9 @@ pub(crate) const REFUSED: u32 = u32::MAX;
 
 /// Running totals of what the store has appended and dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
-    /// The number of snapshots appended, which is also the generation of the last one.
-    pub(crate) generations: u64,
+pub(crate) struct StoreStats {
+    /// The number of snapshots appended, which is also the sequence number of the last one.
+    pub(crate) snapshots: u64,
     /// Rows of coarser tiers added before the end of their step, because of a reset or the memory
     /// limit.
     pub(crate) early_rows: u64,
@@ -66,10 +65,10 @@ pub(crate) struct Counts {
     pub(crate) expired_chunks: u64,
     /// Chunks dropped because of the memory limit. A growing column counts as one chunk, and so do
     /// the rows of a constant series in one tier.
-    pub(crate) displaced_chunks: u64,
+    pub(crate) evicted_chunks: u64,
     /// Times that the memory limit shortened the retention. Removing ended series that no rule
     /// reads does not count, because it does not degrade monitoring.
-    pub(crate) displaced: u64,
+    pub(crate) truncations: u64,
     /// Series refused because of the memory limit.
     pub(crate) refused: u64,
     /// Times that the engine's clock fell behind the last snapshot.
@@ -93,11 +92,11 @@ pub(crate) struct Store {
     /// The IDs that can be reused.
     pub(crate) free_ids: Vec<u32>,
     pub(crate) by_key: Index,
-    /// The *layout* of the last snapshot: the engine's list of series. Its ID is 0 before the first
+    /// The layout of the last snapshot: the engine's list of series. Its ID is 0 before the first
     /// snapshot.
     pub(crate) layout: Arc<Layout>,
     /// The store's ID for each series of `layout`.
-    ids: Ids,
+    ids: LayoutIds,
     /// The time of the last snapshot, since the Unix epoch.
     last_unix: Duration,
     pub(crate) admission: Admission,
@@ -109,8 +108,8 @@ pub(crate) struct Store {
     /// The current value of each series, by ID. For a histogram, it is the address of
     /// [`Series::histogram`].
     pub(crate) values: Vec<u64>,
-    /// The [`Series::class`] of each series, by ID.
-    pub(crate) classes: Vec<Class>,
+    /// The [`Series::value_type`] of each series, by ID.
+    pub(crate) value_types: Vec<ValueType>,
     /// Series that are absent from the last snapshot, and whose final value some tier has yet to
     /// store.
     pub(crate) ending: Vec<u32>,
@@ -120,7 +119,7 @@ pub(crate) struct Store {
     /// Whether the store has ever had a [`SCRAPE_TIME`](tachometer_engine::external::SCRAPE_TIME)
     /// series, which holds a source's timestamps.
     pub(crate) has_scrapes: bool,
-    pub(crate) axis: Axis,
+    pub(crate) timeline: Timeline,
     /// Whether series that first appear in the next snapshot started from zero (`Origin::New`) or
     /// have unknown earlier values. It is `Origin::New` for all snapshots but the first.
     pub(crate) new_series_origin: Origin,
@@ -141,11 +140,11 @@ pub(crate) struct Store {
     owned_labels: OwnedLabels,
     /// The size in bytes of the definitions of series that are not in the engine's layout.
     pub(crate) definition_bytes: usize,
-    /// Closed blocks whose columns are not all packed (compressed) yet.
-    pub(crate) packing: VecDeque<Packing>,
-    pub(crate) counts: Counts,
+    /// Closed blocks whose columns are not all compressed yet.
+    pub(crate) compression_jobs: VecDeque<CompressionJob>,
+    pub(crate) stats: StoreStats,
     /// A scratch buffer, kept to reuse its allocation.
-    pub(crate) gain: Gain,
+    pub(crate) delta: Gain,
 }
 
 impl Store {
@@ -154,83 +153,89 @@ impl Store {
         // The finest tier is only lightly compressed, unless it is the only tier.
         let is_dense = |index: usize| index > 0 || tiers.len() == 1;
         let new_tier = |(index, &(step, span))| Tier::new(step, span, index > 0, is_dense(index));
-        let axis = Axis::new(tiers.last().map_or(0, |tier| tier.0));
+        let timeline = Timeline::new(tiers.last().map_or(0, |tier| tier.0));
         let tiers = tiers.iter().enumerate().map(new_tier).collect();
-        Store { tiers, axis, max_bytes, ..Store::default() }
+        Store { tiers, timeline, max_bytes, ..Store::default() }
     }
 
     pub(crate) fn append(&mut self, snapshot: &Snapshot) {
         let columns = snapshot.columns();
-        let previous_ms = self.axis.last();
-        let was_ahead = self.axis.ahead_ms > 0;
-        let time = self.axis.assign(snapshot.moment());
-        self.counts.clock_steps += u64::from(!was_ahead && self.axis.ahead_ms > 0);
+        let previous_ms = self.timeline.last();
+        let was_ahead = self.timeline.ahead_ms > 0;
+        let time = self.timeline.assign(snapshot.moment());
+        self.stats.clock_steps += u64::from(!was_ahead && self.timeline.ahead_ms > 0);
         #[cfg(feature = "promql")]
         self.end_stale_recorded(previous_ms, time);
         if let Some(StartTime::EngineStart) = self.start_time {
             let first = columns.layout.series().next();
             self.start_time = first.map(|(_, series)| StartTime::At(millis(series.created())));
         }
-        let readmits = self.should_readmit();
-        let needs_relayout = readmits || columns.layout.id != self.layout.id;
-        let relayout = needs_relayout.then(|| self.plan_relayout(&columns.layout, readmits));
-        let ids = relayout.as_ref().map_or(&self.ids, |relayout| &relayout.ids);
+
+        let should_readmit = self.should_readmit();
+        let needs_diff = should_readmit || columns.layout.id != self.layout.id;
+        let diff = needs_diff.then(|| self.diff_layout(&columns.layout, should_readmit));
+        let ids = diff.as_ref().map_or(&self.ids, |diff| &diff.ids);
         let mut changed = self.changed_scalars(ids, snapshot);
         let is_reset = |&index: &u32| {
             self.is_reset(ids.scalars[index as usize], columns.scalars[index as usize])
         };
-        let has_reset = relayout.as_ref().is_some_and(|relayout| self.has_restart(relayout))
+        let has_reset = diff.as_ref().is_some_and(|diff| self.has_restart(diff))
             || changed.iter().any(is_reset);
+
         let origin = std::mem::replace(&mut self.new_series_origin, Origin::New);
         let is_baseline = std::mem::replace(&mut self.is_baseline, origin == Origin::Unknown);
-        let mut skips_packing = false;
+        let mut skips_compression = false;
         // The current values are still those of the previous snapshot. Add them to each coarser
         // tier that needs them as a row, before they are replaced.
         for tier in 1..self.tiers.len() {
             let Some(previous_ms) = previous_ms else { break };
             let step_ended =
                 self.tiers[tier].step_of(previous_ms) != self.tiers[tier].step_of(time);
-            if self.tiers[tier].stored_generation < self.counts.generations
+            if self.tiers[tier].last_snapshot < self.stats.snapshots
                 && (step_ended || has_reset || is_baseline)
             {
-                self.counts.early_rows += u64::from(!step_ended && has_reset);
+                self.stats.early_rows += u64::from(!step_ended && has_reset);
                 let has_deferred = self.push_row(tier, previous_ms, &Gains::default());
-                skips_packing |= !has_deferred && self.tiers[tier].should_defer_histograms();
+                skips_compression |= !has_deferred && self.tiers[tier].should_defer_histograms();
             }
         }
-        self.counts.generations += 1;
-        if let Some(relayout) = relayout {
+
+        self.stats.snapshots += 1;
+        if let Some(diff) = diff {
             // Adopting the layout can assign an ID to an added series, or reset its value.
-            changed.extend(relayout.added_scalars());
-            self.adopt_layout(&columns.layout, relayout, origin);
+            changed.extend(diff.added_scalars());
+            self.adopt_layout(&columns.layout, diff, origin);
         }
         self.resumed_origin = Origin::New;
         self.last_unix = snapshot.unix_time();
+
         self.set_current_values(snapshot, &changed);
-        self.offer_slowest(snapshot.slowest());
+        self.add_slowest(snapshot.slowest());
         self.push_row(0, time, &columns.gains);
         self.release_ended();
+
         // A coarser tier defers writing the histograms of its last row to their columns. Write one
         // snapshot's share of them.
         for tier in 1..self.tiers.len() {
             let spread_over = self.tiers[tier].snapshots_per_row.saturating_sub(1) as usize;
             let spread_over = spread_over.clamp(MIN_DEFERRAL_SNAPSHOTS, MAX_DEFERRAL_SNAPSHOTS);
-            self.flush_held(tier, self.ids.histograms.len().div_ceil(spread_over));
+            self.flush_deferred(tier, self.ids.histograms.len().div_ceil(spread_over));
         }
+
         // If a coarser tier could not defer its histograms, this snapshot has already done a lot of
         // work. Skip compression to compensate.
-        if !skips_packing {
-            self.pack();
+        if !skips_compression {
+            self.compress();
         }
         self.evict_excess_ended();
         self.expire(time);
         self.enforce_memory_limit();
-        self.axis.forget_gaps_before(self.retained_times().map_or(time, |(oldest, _)| oldest));
+        self.timeline.forget_gaps_before(self.retained_times().map_or(time, |(oldest, _)| oldest));
     }
 
     /// Returns the indices in `snapshot` of the scalars that differ from their current values in
     /// the store. Refused series are left out.
-    fn changed_scalars(&self, ids: &Ids, snapshot: &Snapshot) -> Vec<u32> {
+    fn changed_scalars(&self, ids: &LayoutIds, snapshot: &Snapshot) -> Vec<u32> {
         let mut changed = Vec::new();
         for (index, (&id, now)) in (0..).zip(ids.scalars.iter().zip(&snapshot.columns().scalars)) {
             if self.values.get(id as usize).is_some_and(|last| last != now) {
@@ -243,10 +248,10 @@ impl Store {
     /// Whether the series is a counter and `value` is below its current value.
     fn is_reset(&self, id: u32, value: u64) -> bool {
         let last = self.values[id as usize];
-        match self.classes[id as usize] {
-            Class::Counter => value < last,
+        match self.value_types[id as usize] {
+            ValueType::Counter => value < last,
             // `last` is zero if the series has no value yet.
-            Class::FloatCounter => last != 0 && f64::from_bits(value) < f64::from_bits(last),
+            ValueType::FloatCounter => last != 0 && f64::from_bits(value) < f64::from_bits(last),
             _ => false,
         }
     }
@@ -256,7 +261,8 @@ impl Store {
     fn set_current_values(&mut self, snapshot: &Snapshot, changed: &[u32]) {
         let columns = snapshot.columns();
         for &index in changed {
-            let (id, value) = (self.ids.scalars[index as usize], columns.scalars[index as usize]);
+            let id = self.ids.scalars[index as usize];
+            let value = columns.scalars[index as usize];
             if id == REFUSED {
                 continue;
             }
@@ -276,6 +282,7 @@ impl Store {
             self.values.get(id as usize).is_some_and(|last| *last != address(index))
         };
         let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
+
         // Updating a reference count waits for its cache miss, so prefetch the counts in batches.
         for batch in Vec::from_iter(all.filter(differs)).chunks(PREFETCH_BATCH) {
             for &(index, id) in batch {
@@ -295,21 +302,21 @@ impl Store {
         }
     }
 
-    /// The generation of the last snapshot that all tiers have stored.
-    pub(crate) fn stored_generation(&self) -> u64 {
-        self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default()
+    /// The sequence number of the last snapshot that all tiers have stored.
+    pub(crate) fn last_common_snapshot(&self) -> u64 {
+        self.tiers.iter().map(|tier| tier.last_snapshot).min().unwrap_or_default()
     }
 
     /// Ends the series whose final value all tiers have stored.
     pub(crate) fn release_ended(&mut self) {
-        let stored_generation = self.stored_generation();
+        let last_snapshot = self.last_common_snapshot();
         let mut ending = std::mem::take(&mut self.ending);
         ending.retain(|&id| {
             let Some(series) = self.get(id).filter(|series| !series.is_live) else { return false };
-            if series.last_seen > stored_generation {
+            if series.last_seen > last_snapshot {
                 return true;
             }
-            if series.class == Class::Histogram {
+            if series.value_type == ValueType::Histogram {
                 self.values[id as usize] = 0;
             }
             for tier in 0..self.tiers.len() {
@@ -327,8 +334,8 @@ impl Store {
     /// Returns the rows from `after` (exclusive) to `to` (inclusive) and the preceding row, in time
     /// order. They come from the finest tier as far back as it reaches, and from coarser tiers
     /// before that.
-    pub(crate) fn parts(&self, after: i64, to: i64) -> Vec<Part> {
-        let (mut newest_first, mut to) = (Vec::new(), to);
+    pub(crate) fn slices(&self, after: i64, mut to: i64) -> Vec<BlockSlice> {
+        let mut newest_first = Vec::new();
         for (index, tier) in self.tiers.iter().enumerate() {
             let Some(oldest) = tier.oldest_time() else { continue };
             let coarser = self.tiers.get(index + 1);
@@ -336,15 +343,16 @@ impl Store {
             // This is the last tier to read if it reaches back to `after`, or if the next coarser
             // tier reaches back no further. `true` includes the preceding row.
             if oldest <= after || coarser_oldest.is_none_or(|time| time >= oldest) {
-                tier.parts(index, after, to, true, &mut newest_first);
+                tier.slices(index, after, to, true, &mut newest_first);
                 break;
             }
+
             // Switch to the coarser tier at a row that both tiers have, so that nothing is counted
             // twice. That row must be searched for, because a damaged log can leave rows missing.
             let boundary = coarser.and_then(|coarser| tier.first_common_time(coarser, oldest));
             if boundary.is_none_or(|boundary| boundary < to) {
                 let from = boundary.unwrap_or(oldest - 1).max(after);
-                tier.parts(index, from, to, false, &mut newest_first);
+                tier.slices(index, from, to, false, &mut newest_first);
                 to = boundary.unwrap_or(oldest - 1);
             }
         }
@@ -352,7 +360,7 @@ impl Store {
         newest_first
     }
 
-    /// The times of the oldest and newest retained rows, on the store's [time axis](mod@axis).
+    /// The times of the oldest and newest retained rows, on the store's [timeline](mod@timeline).
     pub(crate) fn retained_times(&self) -> Option<(i64, i64)> {
         let oldest = self.tiers.iter().filter_map(Tier::oldest_time).min()?;
         let newest = self.tiers.iter().filter_map(Tier::newest_time).max()?;

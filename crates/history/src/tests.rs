@@ -1,9 +1,5 @@
 //! Tests that need access to the store's internals, such as its accounting of bytes and chunks.
 //!
-//! The [crate documentation](crate) defines *tier*, *row*, *block* and *column*. A *chunk* is the
-//! column of a closed block. *Staged* scalars and *held* histograms are values that are buffered
-//! before they are *flushed* to their columns; see [`crate::store::staged`].
-//!
 //! `Store::new` takes the step and the span of each tier, in milliseconds.
 
 use crate::History;
@@ -64,7 +60,8 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
     let gauge = |index: usize| fixture.metric("level", index).gauge().unwrap();
     let changing_gauges: Vec<Gauge> = (0..gauge_count).map(gauge).collect();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], max_bytes);
-    let (mut chunk_drops, mut previous_chunks) = (0, 0);
+    let mut chunk_drops = 0;
+    let mut previous_chunks = 0;
     for index in 0..snapshot_count {
         let key = format!("{}", index * 7 / 100 % 9);
         counters.at([&key]).add(index * index % 1_009);
@@ -80,30 +77,30 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
         previous_chunks = store.chunks();
     }
     // If chunks disappeared, the store must have counted the cause: their age or the memory limit.
-    assert!(chunk_drops == 0 || store.counts.expired_chunks + store.counts.displaced > 0);
+    assert!(chunk_drops == 0 || store.stats.expired_chunks + store.stats.truncations > 0);
     store
 }
 
 #[test]
 fn byte_accounting_matches_a_recount() {
     let aging = fill_store(64 << 20, 6_700, 0);
-    assert!(aging.counts.expired_chunks > 0);
-    assert_eq!((aging.counts.displaced, aging.counts.refused), (0, 0));
-    assert_eq!(aging.packing.len(), 0, "all columns are compressed");
+    assert!(aging.stats.expired_chunks > 0);
+    assert_eq!((aging.stats.truncations, aging.stats.refused), (0, 0));
+    assert_eq!(aging.compression_jobs.len(), 0, "all columns are compressed");
     let full = fill_store(40 << 10, 3_000, 0);
-    assert!(full.counts.displaced > 0);
-    assert_eq!(full.counts.refused, 0);
+    assert!(full.stats.truncations > 0);
+    assert_eq!(full.stats.refused, 0);
 }
 
 #[test]
 fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     // At 88 KiB, the store is full before a block closes, so it has to drop open blocks. At
     // 104 KiB, it may have closed blocks to drop.
-    let displaced = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).counts.displaced);
-    assert!(displaced[0] > 0);
+    let truncations = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).stats.truncations);
+    assert!(truncations[0] > 0);
     let store = fill_store(64 << 20, 1_500, 40);
     assert!(store.tiers.iter().any(|tier| tier.staged.slot_count() > 0), "some rows are staged");
-    assert!(store.counts.expired_chunks > 0);
+    assert!(store.stats.expired_chunks > 0);
 }
 
 #[test]
@@ -122,7 +119,7 @@ fn evicting_an_ended_series_counts_each_of_its_chunks_as_dropped() {
     }
     // A target of 0 bytes evicts every series that has ended.
     store.evict(0, Eviction::Ended);
-    assert_eq!((store.counts.displaced_chunks, store.counts.displaced), (4, 0));
+    assert_eq!((store.stats.evicted_chunks, store.stats.truncations), (4, 0));
 }
 
 #[test]
@@ -136,7 +133,8 @@ fn staged_scalars_are_read_like_flushed_ones() {
     // The expected time and values of each snapshot.
     let mut snapshots: Vec<(i64, Vec<f64>)> = Vec::new();
     // These count the snapshots after which the store is in a state that this test must cover.
-    let (mut staged_snapshots, mut unclosed_snapshots) = (0, 0);
+    let mut staged_snapshots = 0;
+    let mut unclosed_snapshots = 0;
     for step in 0..1_000u64 {
         let number = |index: u64| match index % 5 {
             4 => index as f64,
@@ -151,11 +149,11 @@ fn staged_scalars_are_read_like_flushed_ones() {
             late.at(["a"]).inc();
         }
         fixture.append(&mut store);
-        snapshots.push((store.axis.last().unwrap(), numbers));
+        snapshots.push((store.timeline.last().unwrap(), numbers));
         let tier = &store.tiers[0];
-        let all_columns = || store.iter().filter_map(|series| tier.tracks.columns(series.id));
+        let all_columns = || store.iter().filter_map(|series| tier.storage.columns(series.id));
         let is_behind = store.iter().any(|series| {
-            tier.tracks.columns(series.id).is_some() && tier.tracks.end(series.id) < tier.rows
+            tier.storage.columns(series.id).is_some() && tier.storage.end(series.id) < tier.rows
         });
         staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slot_count() > 0);
         let open = store.tiers[0].open_block();
@@ -188,13 +186,14 @@ fn staged_scalars_are_read_like_flushed_ones() {
 }
 
 #[test]
-fn held_histograms_are_read_like_flushed_ones() {
+fn deferred_histograms_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
     let size = |index: usize| fixture.metric("size", index).histogram().unwrap();
     let sizes: Vec<Histogram> = (0..10).map(size).collect();
     let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 7_200_000)], 64 << 20);
-    let (mut snapshots, mut staged_snapshots) = (Vec::new(), 0);
+    let mut snapshots = Vec::new();
+    let mut staged_snapshots = 0;
     for step in 0..4_000u64 {
         for (histogram, index) in sizes.iter().zip(0..) {
             // Every fifth histogram records a single value, at a step that depends on its index.
@@ -203,38 +202,42 @@ fn held_histograms_are_read_like_flushed_ones() {
                 histogram.record((step * 7_919 + more * 104_729 * index) % 60_000);
             }
         }
-        // Add a series that expires while histograms are held. 97 is coprime to the coarse tier's
-        // step of 15 seconds, so this happens at every offset within that step.
+        // Add a series that expires while histograms are deferred. 97 is coprime to the coarse
+        // tier's step of 15 seconds, so this happens at every offset within that step.
         if step % 97 == 0 {
             late.at(["a"]).inc();
         }
         let snapshot = fixture.append(&mut store);
         let histogram_at =
             |index: usize| snapshot.histogram_with("size", &[("at", &index.to_string())]).ok();
-        snapshots.push((store.axis.last().unwrap(), (0..10).map(histogram_at).collect::<Vec<_>>()));
-        let has_held_histograms = store.tiers[1].staged.held_ids().next().is_some();
-        staged_snapshots += u64::from(has_held_histograms);
-        if !has_held_histograms && step % 29 != 0 {
+        snapshots
+            .push((store.timeline.last().unwrap(), (0..10).map(histogram_at).collect::<Vec<_>>()));
+        let has_deferred_histograms = store.tiers[1].staged.deferred_ids().next().is_some();
+        staged_snapshots += u64::from(has_deferred_histograms);
+        if !has_deferred_histograms && step % 29 != 0 {
             continue;
         }
         // Read all rows of the coarse tier, which is the only tier that defers histograms.
-        let mut parts = Vec::new();
-        store.tiers[1].parts(1, 0, i64::MAX, true, &mut parts);
-        parts.reverse();
-        let rows = Rows { parts: parts.into(), after: 0, start: None };
+        let mut slices = Vec::new();
+        store.tiers[1].slices(1, 0, i64::MAX, true, &mut slices);
+        slices.reverse();
+        let rows = Rows { slices: slices.into(), after: 0, start: None };
         let Some(newest) = store.tiers[1].newest_time() else { continue };
         let (_, published) =
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.iter().filter(|series| series.key.is_histogram()) {
             let index: usize = series.key.label("at").unwrap().parse().unwrap();
-            let read = store.read(series, &rows).expect("the series is stored").gained(0, i64::MAX);
+            let read = store
+                .read(series, &rows)
+                .expect("the series is stored")
+                .histogram_increase(0, i64::MAX);
             let read = read.histogram(&series.key.definition);
             let published = published[index].as_ref().expect("the snapshot has the histogram");
             assert!(read.buckets().eq(published.buckets()), "series {index} in step {step}");
             assert_eq!(read.sum(), published.sum(), "series {index} in step {step}");
         }
     }
-    assert!(staged_snapshots > 800, "{staged_snapshots} snapshots left held histograms");
+    assert!(staged_snapshots > 800, "{staged_snapshots} snapshots left deferred histograms");
 }
 
 #[test]
@@ -251,20 +254,20 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
             }
         }
         fixture.append(&mut store);
-        let is_partial = store.packing.iter().any(|packing| packing.is_in_progress());
+        let is_partial = store.compression_jobs.iter().any(|job| job.is_in_progress());
         partial_snapshots += u64::from(is_partial);
         if is_partial && partial_snapshots % 5 == 0 || step == 699 {
             let rows = store.rows(0, i64::MAX);
             for series in store.iter().filter(|series| series.key.is_histogram()) {
                 let reading = store.read(series, &rows).expect("the series is stored");
-                let all = reading.gained(0, i64::MAX);
+                let all = reading.histogram_increase(0, i64::MAX);
                 // The history has all of the histogram's rows, and each row adds 60 values.
                 assert_eq!(all.histogram(&series.key.definition).count(), 60 * (step + 1));
             }
         }
     }
     assert!(partial_snapshots > 8, "{partial_snapshots} snapshots left a partly compressed column");
-    assert_eq!(store.packing.len(), 0, "all columns are compressed");
+    assert_eq!(store.compression_jobs.len(), 0, "all columns are compressed");
 }
 
 #[test]
@@ -276,7 +279,7 @@ fn appending_a_row_writes_only_to_the_series_that_changed() {
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
     // Returns the `at` label of each series that has been written to after the store's first row.
     let visited = |store: &Store| {
-        let all = store.iter().filter(|series| store.tiers[0].tracks.end(series.id) != 1);
+        let all = store.iter().filter(|series| store.tiers[0].storage.end(series.id) != 1);
         let all = all.filter(|series| !series.key.definition.name.starts_with("tachometer_"));
         all.map(|series| series.key.label("at").unwrap().to_owned()).collect::<Vec<_>>()
     };
@@ -336,7 +339,8 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
             fixture.append(&mut owner.lock());
         };
         step();
-        let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));
+        let directory = Directory::open(&path).unwrap();
+        let queue = Arc::new(Queue::new(1));
         let settings =
             LogSettings { path: path.clone(), disk_bytes: 64 << 20, registry_id: start, queue };
         let _log = LogThread::start(owner.clone(), settings, directory).unwrap();
@@ -367,7 +371,7 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
         }
         ["level", "size"].map(|name| {
             let id = store.series_named(|other| other == name).next().unwrap().id;
-            store.tiers.iter().filter_map(|tier| tier.tracks.columns(id)).count()
+            store.tiers.iter().filter_map(|tier| tier.storage.columns(id)).count()
         })
     };
     assert_eq!(run(1_200), [0, 0]);
@@ -384,7 +388,8 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
 #[test]
 fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let path = std::env::temp_dir().join(format!("tachometer-history-full-{}", std::process::id()));
-    let (fixture, seconds) = (Fixture::new(), Duration::from_secs);
+    let fixture = Fixture::new();
+    let seconds = Duration::from_secs;
     let gauges: Vec<Gauge> =
         (0..2_200).map(|index| fixture.metric("noise", index).gauge().unwrap()).collect();
     let builder = History::builder().directory(&path);

@@ -1,11 +1,9 @@
-//! Sums of histogram increases (*gains*), and their conversion to the histograms that readers see.
+//! Adds up histogram deltas, and converts the total to the histogram that readers see.
 //!
-//! A bucket is identified by its *ordinal*: its position among all buckets of the histogram. In a
-//! float histogram, the *explicit* buckets, whose bounds are in the metric's definition, come
-//! before the fine-grained HDR (high dynamic range) buckets. See [`explicit`].
+//! See [`float_histogram`] for how the buckets and the sum of a float histogram are stored.
 
-use crate::explicit::{self, Split};
-use crate::packing::plain::ShortGain;
+use crate::encoding::plain::SmallDelta;
+use crate::float_histogram::{self, SplitBuckets};
 use std::ops::Range;
 use tachometer_engine::columns::{
     Gain, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
@@ -14,9 +12,9 @@ use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 
 /// The sum of several increases of a histogram.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Total {
-    /// The count of each bucket, by ordinal. Arithmetic wraps, because a subtraction may precede
-    /// the matching addition.
+pub(crate) struct HistogramTotal {
+    /// The count of each bucket, by index. Arithmetic wraps, because a subtraction may precede the
+    /// matching addition.
     counts: Vec<u64>,
     /// All buckets outside this range are empty.
     used: Range<usize>,
@@ -24,62 +22,63 @@ pub(crate) struct Total {
     pub(crate) sum: u128,
 }
 
-impl Total {
-    pub(crate) fn add(&mut self, gain: &Gain) {
-        self.combine(gain, u64::wrapping_add);
-        self.sum = self.sum.wrapping_add(gain.sum);
+impl HistogramTotal {
+    pub(crate) fn add(&mut self, delta: &Gain) {
+        self.combine(delta, u64::wrapping_add);
+        self.sum = self.sum.wrapping_add(delta.sum);
     }
 
-    pub(crate) fn sub(&mut self, gain: &Gain) {
-        self.combine(gain, u64::wrapping_sub);
-        self.sum = self.sum.wrapping_sub(gain.sum);
+    pub(crate) fn sub(&mut self, delta: &Gain) {
+        self.combine(delta, u64::wrapping_sub);
+        self.sum = self.sum.wrapping_sub(delta.sum);
     }
 
-    /// Like [`Total::add`], for a gain that is still encoded.
+    /// Like [`HistogramTotal::add`], for a delta that is still encoded.
     #[inline]
-    pub(crate) fn add_short(&mut self, gain: &ShortGain<'_>) {
-        let first = gain.first_bucket as usize;
-        // Each remaining bucket is at most 128 ordinals after the previous one.
-        self.grow(first + 1 + 128 * gain.rest.len());
-        let (counts, mut ordinal) = (self.counts.as_mut_slice(), first);
-        counts[first] = counts[first].wrapping_add(gain.first_count);
-        for &[gap, count] in gain.rest {
-            ordinal += usize::from(gap) + 1;
-            counts[ordinal] = counts[ordinal].wrapping_add(count.into());
+    pub(crate) fn add_small(&mut self, delta: &SmallDelta<'_>) {
+        let first = delta.first_bucket as usize;
+        // Each remaining bucket is at most 128 indices after the previous one.
+        self.grow(first + 1 + 128 * delta.rest.len());
+        let counts = self.counts.as_mut_slice();
+        let mut bucket_index = first;
+        counts[first] = counts[first].wrapping_add(delta.first_count);
+        for &[gap, count] in delta.rest {
+            bucket_index += usize::from(gap) + 1;
+            counts[bucket_index] = counts[bucket_index].wrapping_add(count.into());
         }
-        self.mark_used(first..ordinal + 1);
-        self.sum = self.sum.wrapping_add(gain.sum.into());
+        self.mark_used(first..bucket_index + 1);
+        self.sum = self.sum.wrapping_add(delta.sum.into());
     }
 
-    /// Grows `counts` to hold the ordinals below `end`, but not beyond the largest ordinal that any
-    /// histogram can have.
+    /// Grows `counts` to hold the bucket indices below `end`, but not beyond the largest bucket
+    /// index that any histogram can have.
     #[inline]
     fn grow(&mut self, end: usize) {
         if self.counts.len() < end {
-            let end = end.min(explicit::ordinal_limit(Precision::Three));
+            let end = end.min(float_histogram::max_bucket_count(Precision::Three));
             self.counts.resize(end, 0);
         }
     }
 
-    /// Extends `used` to include `ordinals`.
+    /// Extends `used` to include `indices`.
     #[inline]
-    fn mark_used(&mut self, ordinals: Range<usize>) {
+    fn mark_used(&mut self, indices: Range<usize>) {
         let start = if self.used.is_empty() { usize::MAX } else { self.used.start };
-        self.used = start.min(ordinals.start)..self.used.end.max(ordinals.end);
+        self.used = start.min(indices.start)..self.used.end.max(indices.end);
     }
 
-    /// For each bucket of `gain`, sets the total's count to `operation(total count, gain count)`.
-    fn combine(&mut self, gain: &Gain, operation: impl Fn(u64, u64) -> u64) {
-        let Some((first, last)) = gain.buckets.first().zip(gain.buckets.last()) else { return };
+    /// For each bucket of `delta`, sets the total's count to `operation(total count, delta count)`.
+    fn combine(&mut self, delta: &Gain, operation: impl Fn(u64, u64) -> u64) {
+        let Some((first, last)) = delta.buckets.first().zip(delta.buckets.last()) else { return };
         self.grow(last.0 as usize + 1);
         self.mark_used(first.0 as usize..last.0 as usize + 1);
-        for &(ordinal, count) in &gain.buckets {
-            let cell = &mut self.counts[ordinal as usize];
-            *cell = operation(*cell, count);
+        for &(bucket_index, count) in &delta.buckets {
+            let total = &mut self.counts[bucket_index as usize];
+            *total = operation(*total, count);
         }
     }
 
-    /// Returns the ordinal and count of each populated bucket.
+    /// Returns the index and count of each populated bucket.
     pub(crate) fn populated(&self) -> impl Iterator<Item = (usize, u64)> {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
@@ -92,24 +91,25 @@ impl Total {
     }
 
     /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
-    pub(crate) fn to_gain(&self) -> Gain {
+    pub(crate) fn to_delta(&self) -> Gain {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times
         // slower.
-        self.populated().for_each(|(ordinal, count)| buckets.push((ordinal as u32, count)));
+        self.populated()
+            .for_each(|(bucket_index, count)| buckets.push((bucket_index as u32, count)));
         Gain { buckets, sum: self.sum }
     }
 
-    /// Moves the populated buckets and the sum to `gain`, and leaves the total empty.
-    pub(crate) fn drain_into(&mut self, gain: &mut Gain) {
+    /// Moves the populated buckets and the sum to `delta`, and leaves the total empty.
+    pub(crate) fn drain_into(&mut self, delta: &mut Gain) {
         let used = std::mem::take(&mut self.used);
-        gain.buckets.clear();
-        for (count, ordinal) in self.counts[used.clone()].iter_mut().zip(used) {
+        delta.buckets.clear();
+        for (count, bucket_index) in self.counts[used.clone()].iter_mut().zip(used) {
             if *count > 0 {
-                gain.buckets.push((ordinal as u32, std::mem::take(count)));
+                delta.buckets.push((bucket_index as u32, std::mem::take(count)));
             }
         }
-        gain.sum = std::mem::take(&mut self.sum);
+        delta.sum = std::mem::take(&mut self.sum);
     }
 
     /// Converts the total from the definition `from` to a histogram of the definition `to`. The
@@ -119,7 +119,7 @@ impl Total {
     /// those of `from`.
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
-        let Some(explicit_len) = explicit::explicit_bucket_count(to) else {
+        let Some(explicit_len) = float_histogram::explicit_bucket_count(to) else {
             // `to` is an integer histogram. Convert the whole exported units of the sum separately
             // from the rest, so that multiplying by `to_divisor` does not overflow needlessly.
             let whole = self.sum / u128::from(from_divisor);
@@ -130,20 +130,20 @@ impl Total {
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
         };
-        // `to` is a float histogram. `counts` are its explicit buckets, and `detail` its HDR
-        // buckets.
+
+        // `to` is a float histogram. `counts` are its explicit buckets.
         let mut counts = vec![0_u64; explicit_len];
         let mut add =
             |index: usize, count: u64| counts[index] = counts[index].saturating_add(count);
-        let (detail, sum) = match explicit::explicit_bucket_count(from) {
+        let (hdr_buckets, sum) = match float_histogram::explicit_bucket_count(from) {
             Some(from_explicit_len) => {
                 let [from_bounds, bounds] =
                     [from, to].map(|definition| definition.buckets.bounds(definition.unit));
-                let split = Split::new(self.populated(), from_explicit_len);
+                let split = SplitBuckets::new(self.populated(), from_explicit_len);
                 for (upper, count) in from_bounds.iter().chain([&f64::INFINITY]).zip(split.counts) {
                     add(bounds.partition_point(|bound| bound < upper), count);
                 }
-                (split.detail, explicit::float(self.sum))
+                (split.hdr_buckets, float_histogram::decode_sum(self.sum))
             }
             None => {
                 // `from` is an integer histogram, so derive the explicit counts from its HDR
@@ -154,29 +154,31 @@ impl Total {
                 // stay empty.
                 let negative_bounds =
                     to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
-                for (ordinal, count) in self.populated() {
-                    let (low, _) = bucket_range(from.precision, ordinal);
+                for (bucket_index, count) in self.populated() {
+                    let (low, _) = bucket_range(from.precision, bucket_index);
                     add(bounds.partition_point(|bound| *bound < low).max(negative_bounds), count);
                 }
                 (self.populated().collect(), self.sum as f64 / from_divisor as f64)
             }
         };
+
         // A time range without values has a sum of 0, even if the cumulative sum has become NaN.
         let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
-        Split { counts, detail: convert_buckets(detail, from, to) }.histogram(to, sum)
+        SplitBuckets { counts, hdr_buckets: convert_buckets(hdr_buckets, from, to) }
+            .histogram(to, sum)
     }
 
     /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
     pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
-        match explicit::explicit_bucket_count(definition) {
-            Some(explicit_len) => Split::new(self.populated(), explicit_len)
-                .histogram(definition, explicit::float(self.sum)),
+        match float_histogram::explicit_bucket_count(definition) {
+            Some(explicit_len) => SplitBuckets::new(self.populated(), explicit_len)
+                .histogram(definition, float_histogram::decode_sum(self.sum)),
             None => self.converted(definition, definition),
         }
     }
 }
 
-/// Converts HDR buckets, given as `(ordinal, count)`, to the precision and unit of `to`.
+/// Converts HDR buckets, given as `(bucket_index, count)`, to the precision and unit of `to`.
 fn convert_buckets(
     buckets: Vec<(usize, u64)>,
     from: &Definition,
@@ -186,9 +188,10 @@ fn convert_buckets(
     if (from.precision, from_divisor) == (to.precision, to_divisor) {
         return buckets;
     }
+
     let mut converted_buckets: Vec<(usize, u64)> = Vec::new();
-    for (ordinal, count) in buckets {
-        let (low, high) = bucket_range(from.precision, ordinal);
+    for (bucket_index, count) in buckets {
+        let (low, high) = bucket_range(from.precision, bucket_index);
         let value = (low as f64 + high as f64) / 2.0 * (to_divisor as f64 / from_divisor as f64);
         // Binary search for the target bucket that contains `value`, the source bucket's midpoint.
         let (mut index, mut last_candidate) = (0, bucket_count_of(to.precision) - 1);

@@ -1,8 +1,8 @@
 //! The API for reading the history: the series of one metric within a time range.
 
 use crate::column::Origin;
-use crate::reading::{Cell, Rows, SeriesData, Stretch};
-use crate::store::axis::duration_from_millis;
+use crate::reading::{ContinuousRange, Rows, SampleRef, SeriesData};
+use crate::store::timeline::duration_from_millis;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::columns::{HistogramExt as _, is_counter, is_cumulative, is_histogram};
@@ -50,6 +50,7 @@ impl Window {
     ) -> Window {
         series.retain(|data| is_compatible_kind(data.key.definition.kind, definition.kind));
         let definitions = || series.iter().map(|data| &*data.key.definition);
+
         // If a series has a finer unit than `definition`, the window uses that unit. Units can
         // differ for two reasons. A histogram changes to nanoseconds when it records its first
         // duration. In version 1 of the log format, a counter changed to billionths with its first
@@ -60,6 +61,7 @@ impl Window {
         {
             Arc::make_mut(&mut definition).unit = finer.unit;
         }
+
         // Float histograms can differ in their bucket bounds. A merged count is known only at the
         // bounds that all of them share.
         let floats = definitions().filter(|stored| stored.kind == Kind::FloatHistogram);
@@ -87,9 +89,12 @@ impl Window {
         (since_epoch(self.times().next()), since_epoch(self.times().last()))
     }
 
-    /// The times of the window's rows (stored snapshots), in milliseconds since the Unix epoch.
+    /// The times of the window's rows, in milliseconds since the Unix epoch.
     fn times(&self) -> impl Iterator<Item = i64> {
-        self.rows.parts.iter().flat_map(|part| part.times[part.lo..part.hi].iter().copied())
+        self.rows
+            .slices
+            .iter()
+            .flat_map(|slice| slice.times[slice.start..slice.end].iter().copied())
     }
 
     /// Returns the time between the window's bounds.
@@ -248,25 +253,28 @@ impl Window {
             return 0.0;
         }
         let Some(finer) = self.series.iter().find(is_finer) else { return 0.0 };
+
         let factor = finer.key.definition.unit.divisor();
         let mut whole_values = Vec::new();
         whole.for_each_scalar(|_, value| whole_values.push(value));
-        let (mut row, mut gained) = (0usize, 0u64);
+        let mut row = 0usize;
+        let mut increase = 0u64;
         finer.for_each_scalar(|time, value| {
             // Find the last whole value. It is usually in the previous row, but a coarser tier can
             // have both series in one row.
             let before = whole_values[row].or(whole_values[row.saturating_sub(1)]);
             // The unit changed in this row if the finer series starts here without earlier values.
-            let has_unknown_origin = |stretch: &Stretch<'_>| stretch.origin == Origin::Unknown;
+            let has_unknown_origin = |range: &ContinuousRange<'_>| range.origin == Origin::Unknown;
             if let Some((before, value)) = before.zip(value)
                 && time > after
-                && finer.stretches(time - 1, time).first().is_some_and(has_unknown_origin)
+                && finer.continuous_ranges(time - 1, time).first().is_some_and(has_unknown_origin)
             {
-                gained = gained.wrapping_add(value.saturating_sub(before.saturating_mul(factor)));
+                increase =
+                    increase.wrapping_add(value.saturating_sub(before.saturating_mul(factor)));
             }
             row += 1;
         });
-        gained as f64 / factor as f64
+        increase as f64 / factor as f64
     }
 
     /// Returns the counter's increase per second between the [`Window::bounds`], or 0 if no time
@@ -279,7 +287,8 @@ impl Window {
     ///
     /// Returns an error if the metric is not a counter.
     pub fn rate(&self) -> Result<f64, Error> {
-        let (from, seconds) = (self.times().next().unwrap_or_default(), self.span().as_secs_f64());
+        let from = self.times().next().unwrap_or_default();
+        let seconds = self.span().as_secs_f64();
         let increase = if self.has_floats() {
             self.float_increase_after(from)? * self.definition.unit.divisor() as f64
         } else {
@@ -342,9 +351,9 @@ impl<'a> WindowSeries<'a> {
     /// `definition`.
     fn histogram_of(&self, definition: &Definition) -> Result<HistogramSnapshot, Error> {
         self.check_kind("histogram", is_histogram)?;
-        let gained = self.0.gained(self.0.rows.after, i64::MAX);
-        let mut histogram = gained.converted(self.definition(), definition);
-        for increase in self.0.gained_in_interruptions(self.0.rows.after, definition) {
+        let increase = self.0.histogram_increase(self.0.rows.after, i64::MAX);
+        let mut histogram = increase.converted(self.definition(), definition);
+        for increase in self.0.increases_in_interruptions(self.0.rows.after, definition) {
             histogram.merge(&increase)?;
         }
         histogram.set_time_unit(&definition.name);
@@ -380,9 +389,9 @@ impl<'a> WindowSeries<'a> {
     /// Returns an error if the metric is a counter or a histogram.
     pub fn delta(&self) -> Result<f64, Error> {
         self.check_kind("gauge or up-down counter", |kind| !is_cumulative(kind))?;
-        let stretches = self.0.stretches(self.0.rows.after, i64::MAX);
-        let Some((first, last)) = stretches.first().zip(stretches.last()) else { return Ok(0.0) };
-        let number = |cell: Cell<'_>| self.0.key.number(cell.value());
+        let ranges = self.0.continuous_ranges(self.0.rows.after, i64::MAX);
+        let Some((first, last)) = ranges.first().zip(ranges.last()) else { return Ok(0.0) };
+        let number = |sample: SampleRef<'_>| self.0.key.number(sample.value());
         // Start from the series' last value before the window, or else from its first value in it.
         Ok(number(last.last) - number(first.before.unwrap_or(first.first)))
     }

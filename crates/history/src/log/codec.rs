@@ -1,8 +1,8 @@
 //! Encodes and decodes the numbers in a row. Decoding never panics: invalid input yields an error
 //! with a reason.
 
-use crate::packing::bits::{unzigzag, zigzag};
-use crate::packing::plain::{ShortGain, varint};
+use crate::encoding::bits::{unzigzag, zigzag};
+use crate::encoding::plain::{SmallDelta, varint};
 use tachometer_engine::columns::Gain;
 use tachometer_engine::naming::Labels;
 
@@ -46,16 +46,17 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, previous: u64) {
     out.extend_from_slice(&differing.to_be_bytes()[leading..8 - trailing]);
 }
 
-/// Writes a histogram's gain: the number of buckets, then each bucket, then the sum. A bucket is written as the number of buckets skipped since the previous one, followed by its count.
-pub(super) fn put_gain(out: &mut Vec<u8>, gain: &Gain) {
-    put_varint(out, gain.buckets.len() as u64);
-    let mut next_ordinal = 0;
-    for &(ordinal, count) in &gain.buckets {
-        put_varint(out, u64::from(ordinal - next_ordinal));
+/// Writes a histogram's delta: the number of buckets, then each bucket, then the sum. A bucket is
+/// written as the number of buckets skipped since the previous one, followed by its count.
+pub(super) fn put_delta(out: &mut Vec<u8>, delta: &Gain) {
+    put_varint(out, delta.buckets.len() as u64);
+    let mut next_bucket = 0;
+    for &(bucket_index, count) in &delta.buckets {
+        put_varint(out, u64::from(bucket_index - next_bucket));
         put_varint(out, count);
-        next_ordinal = ordinal + 1;
+        next_bucket = bucket_index + 1;
     }
-    varint(out, gain.sum);
+    varint(out, delta.sum);
 }
 
 /// The unread remainder of a row.
@@ -118,20 +119,20 @@ impl<'a> Input<'a> {
 
     /// Reads what [`put_varint`] wrote.
     #[inline(always)]
-    pub(super) fn number(&mut self) -> Result<u64, &'static str> {
+    pub(super) fn varint(&mut self) -> Result<u64, &'static str> {
         self.short_varint().map_or_else(|| self.long_varint(64).map(|value| value as u64), Ok)
     }
 
     /// Reads what [`put_signed`] wrote.
     #[inline(always)]
     pub(super) fn signed(&mut self) -> Result<i64, &'static str> {
-        self.number().map(unzigzag)
+        self.varint().map(unzigzag)
     }
 
     /// Reads the length of a list whose items take at least one byte each.
     #[inline]
     pub(super) fn count(&mut self) -> Result<usize, &'static str> {
-        let count = self.number()?;
+        let count = self.varint()?;
         if count > self.0.len() as u64 {
             return Err("a count exceeds the remaining data");
         }
@@ -159,10 +160,10 @@ impl<'a> Input<'a> {
         Ok(previous ^ bytes.fold(0, |bits, &byte| bits << 8 | u64::from(byte)) << (8 * trailing))
     }
 
-    /// Reads what [`put_gain`] wrote, if it is a [`ShortGain`]. Otherwise returns `None` and reads
-    /// nothing. The caller must validate the ordinals, and the counts after the first.
+    /// Reads what [`put_delta`] wrote, if it is a [`SmallDelta`]. Otherwise returns `None` and
+    /// reads nothing. The caller must validate the bucket indices, and the counts after the first.
     #[inline(always)]
-    pub(super) fn short_gain(&mut self) -> Option<ShortGain<'a>> {
+    pub(super) fn small_delta(&mut self) -> Option<SmallDelta<'a>> {
         let mut input = Input(self.0);
         let other_buckets = u32::try_from(input.short_varint()?).ok()?.checked_sub(1)?;
         let first_bucket = u32::try_from(input.short_varint()?).ok()?;
@@ -174,19 +175,20 @@ impl<'a> Input<'a> {
         }
         let sum = input.short_varint()?;
         self.0 = input.0;
-        Some(ShortGain { first_bucket, first_count, rest: rest.as_chunks().0, sum })
+        Some(SmallDelta { first_bucket, first_count, rest: rest.as_chunks().0, sum })
     }
 
-    /// Reads what [`put_gain`] wrote. Calls `each` with the ordinal and count of every bucket, and
-    /// returns the sum. Fails if an ordinal is not below `limit`, or if a count is zero.
+    /// Reads what [`put_delta`] wrote. Calls `each` with the index and count of every bucket, and
+    /// returns the sum. Fails if a bucket index is not below `limit`, or if a count is zero.
     #[inline(always)]
-    pub(super) fn gain(
+    pub(super) fn delta(
         &mut self,
         limit: u32,
         mut each: impl FnMut(u32, u64),
     ) -> Result<u128, &'static str> {
         let length = self.count()?;
-        let (mut rest, mut next_ordinal) = (self.0, 0u64);
+        let mut rest = self.0;
+        let mut next_bucket = 0u64;
         for _ in 0..length {
             let (gap, count);
             (gap, count, rest) = match rest {
@@ -195,15 +197,15 @@ impl<'a> Input<'a> {
                 }
                 rest => {
                     let mut input = Input(rest);
-                    (input.number()?, input.number()?, input.0)
+                    (input.varint()?, input.varint()?, input.0)
                 }
             };
-            let ordinal = next_ordinal.saturating_add(gap);
-            if ordinal >= u64::from(limit) || count == 0 {
+            let bucket_index = next_bucket.saturating_add(gap);
+            if bucket_index >= u64::from(limit) || count == 0 {
                 return Err("a bucket is invalid");
             }
-            each(ordinal as u32, count);
-            next_ordinal = ordinal + 1;
+            each(bucket_index as u32, count);
+            next_bucket = bucket_index + 1;
         }
         self.0 = rest;
         self.short_varint().map_or_else(|| self.long_varint(128), |sum| Ok(sum.into()))

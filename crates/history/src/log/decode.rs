@@ -1,14 +1,13 @@
-//! Decodes the rows of one segment. A row takes effect only once it has been read completely.
+//! Decodes the rows of one segment file. [`encode`](super::encode) describes the format.
 //!
-//! A *segment* is one file of the log, a *row* is one stored snapshot, and a row's *payload* is its
-//! encoded bytes. [`encode`](super::encode) describes the format.
+//! A row takes effect only once it has been read completely.
 
 use super::codec::Input;
 use super::encode::{KINDS, UNITS, flags};
 use crate::column::Origin;
-use crate::explicit;
+use crate::float_histogram;
 use crate::limits::MAX_SHARED_LABEL_SETS;
-use crate::store::track::Class;
+use crate::store::storage::ValueType;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::rc::Rc;
@@ -22,7 +21,7 @@ use tachometer_engine::{Buckets, Definition, Kind, SlowOperation};
 /// The state of a series in a segment.
 #[derive(Debug)]
 struct SeriesState {
-    class: Class,
+    value_type: ValueType,
     /// Whether the last row contained the series.
     is_present: bool,
     /// The number of buckets that a histogram can have.
@@ -32,32 +31,32 @@ struct SeriesState {
 }
 
 impl SeriesState {
-    /// Validates and skips a histogram's gain, adds the gain's count to `bits`, and
-    /// returns the gain's position in `payload`. `input` must be the unread rest of `payload`.
+    /// Validates and skips a histogram's delta, adds the delta's count to `bits`, and returns the
+    /// delta's position in `payload`. `input` must be the unread rest of `payload`.
     #[inline]
-    fn skip_gain(
+    fn skip_delta(
         &mut self,
         payload: &[u8],
         input: &mut Input<'_>,
     ) -> Result<Range<usize>, &'static str> {
         let start = payload.len() - input.0.len();
         let mut count = u128::from(self.bits);
-        if let Some(short) = input.short_gain() {
-            let mut last_ordinal = short.first_bucket as usize;
+        if let Some(small) = input.small_delta() {
+            let mut last_bucket = small.first_bucket as usize;
             let mut rest_count = 0_u64;
             // Drops to 0 if any bucket is empty, which is invalid.
             let mut min_count = 1_u8;
-            for &[gap, bucket_count] in short.rest {
-                last_ordinal += usize::from(gap) + 1;
+            for &[gap, bucket_count] in small.rest {
+                last_bucket += usize::from(gap) + 1;
                 rest_count += u64::from(bucket_count);
                 min_count = min_count.min(bucket_count);
             }
-            if last_ordinal >= self.max_buckets as usize || min_count == 0 {
+            if last_bucket >= self.max_buckets as usize || min_count == 0 {
                 return Err("a bucket is invalid");
             }
-            count += u128::from(short.first_count) + u128::from(rest_count);
+            count += u128::from(small.first_count) + u128::from(rest_count);
         } else {
-            input.gain(self.max_buckets, |_, more| count += u128::from(more))?;
+            input.delta(self.max_buckets, |_, more| count += u128::from(more))?;
         }
         self.bits = u64::try_from(count).map_err(|_| "a histogram has too many values")?;
         Ok(start..payload.len() - input.0.len())
@@ -90,7 +89,8 @@ pub(super) struct AddedSeries {
 pub(super) struct NamedSeries {
     /// An index into [`Row::definitions`].
     pub(super) definition: usize,
-    /// The position of the series' labels in the payload. [`Names::shared_labels`] validates them.
+    /// The position of the series' labels in the payload. [`NameInterner::shared_labels`] validates
+    /// them.
     pub(super) labels: Range<usize>,
     pub(super) is_summary_sum: bool,
 }
@@ -106,21 +106,21 @@ pub(super) struct Row {
     pub(super) added: Vec<AddedSeries>,
     /// The scalars that changed, with their new values.
     pub(super) scalars: Vec<(usize, u64)>,
-    /// The histograms that changed, with the positions of their gains in the payload.
-    pub(super) gains: Vec<(usize, Range<usize>)>,
+    /// The histograms that changed, with the positions of their deltas in the payload.
+    pub(super) deltas: Vec<(usize, Range<usize>)>,
     pub(super) slowest: Vec<SlowOperation>,
 }
 
 /// Interns decoded definitions and label sets, so that they are shared across series and segments.
 #[derive(Debug, Default)]
-pub(super) struct Names {
+pub(super) struct NameInterner {
     definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,
     /// Keyed by their encoded bytes.
     labels: HashMap<Rc<[u8]>, Labels, foldhash::fast::RandomState>,
     metrics: HashSet<Arc<StagedMetric>, foldhash::fast::RandomState>,
 }
 
-impl Names {
+impl NameInterner {
     /// Returns a shared copy of `definition`.
     fn definition(&mut self, definition: Definition) -> Arc<Definition> {
         if let Some(shared) = self.definitions.get(&definition.name)
@@ -184,7 +184,7 @@ impl Decoder {
     pub(super) fn read(
         &mut self,
         payload: &[u8],
-        names: &mut Names,
+        names: &mut NameInterner,
         row: &mut Row,
     ) -> Result<(), &'static str> {
         let input = &mut Input(payload);
@@ -194,7 +194,8 @@ impl Decoder {
         row.removed.clear();
         row.added.clear();
         row.scalars.clear();
-        row.gains.clear();
+        row.deltas.clear();
+
         let mut previous = -1;
         for _ in 0..input.count()? {
             let number = self.read_number(input, &mut previous)?;
@@ -204,11 +205,13 @@ impl Decoder {
             }
             row.removed.push(number);
         }
+
         let mut previous = -1;
         for _ in 0..input.count()? {
             let added = self.read_added(payload, input, &mut previous, names, row)?;
             row.added.push(added);
         }
+
         let mut previous = -1;
         let changes = input.count()?;
         if changes > self.series.len() {
@@ -220,16 +223,19 @@ impl Decoder {
             if !series.is_present {
                 return Err("a row changes an unknown series");
             }
-            series.bits = match series.class {
-                Class::Histogram => {
-                    row.gains.push((number, series.skip_gain(payload, input)?));
+            series.bits = match series.value_type {
+                ValueType::Histogram => {
+                    row.deltas.push((number, series.skip_delta(payload, input)?));
                     continue;
                 }
-                Class::Float | Class::FloatCounter => input.float(series.bits)?,
-                Class::Counter | Class::Integer => series.bits.wrapping_add(input.signed()? as u64),
+                ValueType::Float | ValueType::FloatCounter => input.float(series.bits)?,
+                ValueType::Counter | ValueType::Integer => {
+                    series.bits.wrapping_add(input.signed()? as u64)
+                }
             };
             row.scalars.push((number, series.bits));
         }
+
         row.slowest = super::slowest::decode(input, row.time, names)?;
         if !input.0.is_empty() {
             return Err("unexpected bytes follow a row");
@@ -257,7 +263,7 @@ impl Decoder {
         payload: &[u8],
         input: &mut Input<'_>,
         previous: &mut i64,
-        names: &mut Names,
+        names: &mut NameInterner,
         row: &mut Row,
     ) -> Result<AddedSeries, &'static str> {
         let flag_bits = input.byte()?;
@@ -270,14 +276,15 @@ impl Decoder {
         if flag_bits & !flags::ALL != 0 {
             return Err("a flag is unknown");
         }
+
         let number = if flag_bits & flags::NAMED != 0 {
             let index = definition_index(input, names, &mut row.definitions)?;
             let definition = &row.definitions[index];
             let labels_len = encoded_labels(input)?.len();
-            let class = Class::of(definition.kind);
-            let explicit = explicit::explicit_bucket_count(definition).unwrap_or(0);
+            let value_type = ValueType::of(definition.kind);
+            let explicit = float_histogram::explicit_bucket_count(definition).unwrap_or(0);
             let max_buckets = (explicit + bucket_count_of(definition.precision)) as u32;
-            self.series.push(SeriesState { class, is_present: false, max_buckets, bits: 0 });
+            self.series.push(SeriesState { value_type, is_present: false, max_buckets, bits: 0 });
             let end = payload.len() - input.0.len();
             let is_summary_sum = flag_bits & flags::SUMMARY_SUM != 0;
             let labels = end - labels_len..end;
@@ -286,12 +293,13 @@ impl Decoder {
         } else {
             self.read_number(input, previous)?
         };
-        let age = i64::try_from(input.number()?).map_err(|_| "a timestamp is too large")?;
+
+        let age = i64::try_from(input.varint()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
         series.is_present = true;
-        let value = if series.class == Class::Histogram {
+        let value = if series.value_type == ValueType::Histogram {
             series.bits = 0;
-            FullValue::Histogram(series.skip_gain(payload, input)?)
+            FullValue::Histogram(series.skip_delta(payload, input)?)
         } else {
             let bits =
                 input.take(8)?.first_chunk().ok_or("the data ends in the middle of a number")?;
@@ -307,10 +315,10 @@ impl Decoder {
 /// Reads the index of a series' definition, and the definition itself if it is new.
 fn definition_index(
     input: &mut Input<'_>,
-    names: &mut Names,
+    names: &mut NameInterner,
     definitions: &mut Vec<Arc<Definition>>,
 ) -> Result<usize, &'static str> {
-    let number = input.number()?;
+    let number = input.varint()?;
     if number == definitions.len() as u64 {
         definitions.push(names.definition(read_definition(input)?));
     }

@@ -1,6 +1,4 @@
-//! The directory of a log: creates and locks it, loads its segments, and hands them to a writer.
-//!
-//! A *segment* is one file of the log. It holds rows of one tier, that is, of one resolution.
+//! Creates and locks the log's directory, loads its segment files, and hands them to a writer.
 
 use super::format::{self, HeaderError};
 use super::load::{LoadReport, SegmentReader, replay};
@@ -85,6 +83,7 @@ impl Directory {
                 "the directory contains other files and no history; choose an empty directory";
             return Err(invalid_directory(path, reason));
         }
+
         let lock = match lock(path)? {
             Ok(lock) => lock,
             Err(reason) => return Ok(Err(reason)),
@@ -131,7 +130,12 @@ impl Directory {
                         // The age of the rows is unknown, so the segment never expires. It is
                         // deleted only to stay within the size limit.
                         let last_time = i64::MAX;
-                        self.unreadable.push(Segment { path, bytes: length, last_time, span: 0 });
+                        self.unreadable.push(Segment {
+                            path,
+                            bytes: length,
+                            last_time,
+                            span_ms: 0,
+                        });
                     }
                 }
             }
@@ -154,8 +158,9 @@ impl Directory {
         report.rows = replay.rows;
         replay.resume(&mut log.encoders);
         store.log = Some(log);
+
         let mut tiers: Vec<_> =
-            store.tiers.iter().map(|tier| TierFiles::new(tier.step, tier.span)).collect();
+            store.tiers.iter().map(|tier| TierFiles::new(tier.step_ms, tier.span_ms)).collect();
         // Collects the segments that match no tier of `store`. Its own step and span are unused.
         let mut unmatched = TierFiles::new(0, 0);
         for segment in segments {
@@ -171,12 +176,13 @@ impl Directory {
             }
             let files = segment.tier(store).map_or(&mut unmatched, |tier| &mut tiers[tier]);
             // A segment without a readable row has no known age, so it never expires.
-            let last_time = store.axis.without_gaps(segment.last_time.unwrap_or(i64::MAX));
-            let (path, span) = (segment.path, segment.header.span);
-            files.segments.push_back(Segment { path, bytes, last_time, span });
+            let last_time = store.timeline.without_gaps(segment.last_time.unwrap_or(i64::MAX));
+            let (path, span_ms) = (segment.path, segment.header.span_ms);
+            files.segments.push_back(Segment { path, bytes, last_time, span_ms });
         }
         unmatched.segments.extend(unreadable);
         tiers.push(unmatched);
+
         report.time = start.elapsed();
         Some((report, Writer { settings, tiers, next_number, _lock: lock }))
     }
@@ -199,6 +205,7 @@ fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
         }
         opened => opened.map_err(|error| io_error(&path, "open", &error))?,
     };
+
     let lock = LockedFile::new(file).map_err(|error| {
         if error.kind() != ErrorKind::WouldBlock {
             return io_error(&path, "lock", &error);

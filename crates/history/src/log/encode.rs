@@ -1,12 +1,11 @@
 //! Encodes the rows of one tier for its log, on the aggregator's thread.
 //!
-//! A *row* is one stored snapshot, and a *segment* is one file of the log. A row holds only the
-//! changes since the previous row of its segment. Added or reset series have their full values, and
-//! other changed series have deltas. The first row of a segment adds all series, so each segment
-//! can be read independently.
+//! A row holds only the changes since the previous row of its segment file. Added or reset series
+//! have their full values, and other changed series have deltas. The first row of a segment adds
+//! all series, so each segment can be read independently.
 //!
 //! The first time that a series appears in a segment, its name (definition and labels) is written,
-//! and the series is assigned the next *series number*. Later rows refer to it by that number.
+//! and the series is assigned the next series number. Later rows refer to it by that number.
 //!
 //! | part of a row | content |
 //! |---|---|
@@ -17,13 +16,13 @@
 //! | slowest | the [slowest operations](super::slowest), if there are any |
 //!
 //! The bucket bounds of a float histogram are part of its definition. Its counts and sum are stored
-//! as [`explicit`] describes.
+//! as [`float_histogram`] describes.
 //!
 //! Series numbers are delta-encoded.
 
-use super::codec::{put_float, put_gain, put_labels, put_signed, put_text, put_varint};
+use super::codec::{put_delta, put_float, put_labels, put_signed, put_text, put_varint};
 use crate::column::Origin;
-use crate::explicit;
+use crate::float_histogram;
 use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -224,6 +223,7 @@ impl Encoder {
         let origin = known_origin.unwrap_or(Origin::Continues);
         self.grow_to(id);
         let state = &mut self.series[id as usize];
+
         // A restarted series gets a new start time. So does a series that the encoder sees for the
         // first time, so that it is not mistaken for the continuation of a series that an earlier
         // process wrote.
@@ -234,11 +234,13 @@ impl Encoder {
         if !self.is_recording {
             return;
         }
+
         let is_named = state.segment == self.segment;
         let key = if is_named { None } else { key() };
         if !is_named && key.is_none() {
             return;
         }
+
         let was_present = std::mem::replace(&mut state.is_present, true) && is_named;
         if was_present && known_origin == Some(Origin::Continues) {
             match value {
@@ -250,8 +252,8 @@ impl Encoder {
                     let difference = bits.wrapping_sub(state.last_value) as i64;
                     put_signed(self.changed.push(state.number), difference);
                 }
-                Value::Histogram(_, gain) if gain.is_empty() => {}
-                Value::Histogram(_, gain) => put_gain(self.changed.push(state.number), gain),
+                Value::Histogram(_, delta) if delta.is_empty() => {}
+                Value::Histogram(_, delta) => put_delta(self.changed.push(state.number), delta),
             }
         } else {
             let mut flag_bits = match origin {
@@ -276,9 +278,10 @@ impl Encoder {
             put_varint(out, self.time.saturating_sub(state.start_time) as u64);
             match value {
                 Value::Scalar { bits, .. } => out.extend_from_slice(&bits.to_le_bytes()),
-                Value::Histogram(now, _) => put_gain(out, &explicit::cumulative_gain(now)),
+                Value::Histogram(now, _) => put_delta(out, &float_histogram::cumulative_delta(now)),
             }
         }
+
         if let Value::Scalar { bits, .. } = value {
             state.last_value = bits;
         }
@@ -293,6 +296,7 @@ impl Encoder {
             out.extend_from_slice(&list.bytes);
         }
         super::slowest::encode(out, self.time, slowest);
+
         self.last_time = self.time;
         self.bytes += out.len() - row_start;
         let starts_segment = self.first_row_bytes == 0;

@@ -1,7 +1,4 @@
-//! The file format of a segment: a header followed by records.
-//!
-//! A *segment* is one file of the history's log. It holds *rows* (stored snapshots) of one *tier*
-//! (resolution).
+//! The format of a segment file: a header, followed by rows of one tier.
 //!
 //! | bytes | header field |
 //! |---|---|
@@ -33,11 +30,11 @@ pub(super) const HEADER_BYTES: usize = PRELUDE_BYTES + 33 + 4;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Header {
     /// The interval between the tier's rows, in milliseconds.
-    pub(crate) step: i64,
+    pub(crate) step_ms: i64,
     /// How long the tier keeps its rows, in milliseconds.
-    pub(crate) span: i64,
+    pub(crate) span_ms: i64,
     /// Whether the segment belongs to the finest tier.
-    pub(crate) finest: bool,
+    pub(crate) is_finest: bool,
     /// The sequence number of the segment, counted across all tiers.
     pub(crate) number: u64,
     /// The random ID of the registry that wrote the segment.
@@ -80,9 +77,9 @@ impl Header {
         bytes.extend_from_slice(&MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
         bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
-        bytes.extend_from_slice(&self.step.to_le_bytes());
-        bytes.extend_from_slice(&self.span.to_le_bytes());
-        bytes.push(self.finest.into());
+        bytes.extend_from_slice(&self.step_ms.to_le_bytes());
+        bytes.extend_from_slice(&self.span_ms.to_le_bytes());
+        bytes.push(self.is_finest.into());
         bytes.extend_from_slice(&self.number.to_le_bytes());
         bytes.extend_from_slice(&self.registry_id.to_le_bytes());
         bytes.extend_from_slice(&crc32fast::hash(&bytes[PRELUDE_BYTES..]).to_le_bytes());
@@ -109,15 +106,16 @@ impl Header {
         if !(1..=VERSION).contains(&version) {
             return Err(HeaderError::Version(version));
         }
+
         let body = bytes.get(PRELUDE_BYTES..HEADER_BYTES).ok_or(HeaderError::Torn)?;
         let header = Header {
-            step: i64::from_le_bytes(first_bytes(body)),
-            span: i64::from_le_bytes(first_bytes(&body[8..])),
-            finest: body[16] == 1,
+            step_ms: i64::from_le_bytes(first_bytes(body)),
+            span_ms: i64::from_le_bytes(first_bytes(&body[8..])),
+            is_finest: body[16] == 1,
             number: u64::from_le_bytes(first_bytes(&body[17..])),
             registry_id: u64::from_le_bytes(first_bytes(&body[25..])),
         };
-        if crc32fast::hash(&body[..33]).to_le_bytes() != body[33..] || header.step <= 0 {
+        if crc32fast::hash(&body[..33]).to_le_bytes() != body[33..] || header.step_ms <= 0 {
             return Err(HeaderError::Damaged);
         }
         Ok(header)
@@ -130,16 +128,16 @@ fn first_bytes<const N: usize>(bytes: &[u8]) -> [u8; N] {
 }
 
 /// The name of a segment's file, such as `000000000042-15000ms.history`.
-pub(super) fn name(step: i64, number: u64) -> String {
-    format!("{number:012}-{step}ms.history")
+pub(super) fn name(step_ms: i64, number: u64) -> String {
+    format!("{number:012}-{step_ms}ms.history")
 }
 
 /// Parses the segment number from a file name.
 pub(super) fn number_of(name: &str) -> Option<u64> {
-    let (number, step) = name.strip_suffix("ms.history")?.split_once('-')?;
+    let (number, step_ms) = name.strip_suffix("ms.history")?.split_once('-')?;
     let is_numeric =
         |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    (is_numeric(number) && is_numeric(step)).then(|| number.parse().ok()).flatten()
+    (is_numeric(number) && is_numeric(step_ms)).then(|| number.parse().ok()).flatten()
 }
 
 #[cfg(test)]

@@ -100,10 +100,10 @@ impl<R: Read> SegmentReader<R> {
 
     /// The index of the segment's tier in `store`, or `None` if no tier matches.
     pub(super) fn tier(&self, store: &Store) -> Option<usize> {
-        if self.header.finest {
+        if self.header.is_finest {
             return Some(0);
         }
-        (1..store.tiers.len()).find(|&tier| store.tiers[tier].step == self.header.step)
+        (1..store.tiers.len()).find(|&tier| store.tiers[tier].step_ms == self.header.step_ms)
     }
 }
 
@@ -120,13 +120,17 @@ pub(super) fn replay<'a>(
     segments.sort_by_key(|segment| {
         (Reverse(segment.tier(store).unwrap_or(usize::MAX)), segment.header.number)
     });
+
     let mut replay = Replay::new(store);
     let mut bytes_read = 0;
     for segment in segments {
         let tier = segment.tier(replay.store);
         let bytes_after_segment = bytes_read + segment.length;
-        let (mut decoder, mut row, mut ids) = (Decoder::default(), Row::default(), Vec::new());
-        let (mut last_time, mut is_cancelled) = (None, false);
+        let mut decoder = Decoder::default();
+        let mut row = Row::default();
+        let mut ids = Vec::new();
+        let mut last_time = None;
+        let mut is_cancelled = false;
         segment.scan(|payload| {
             bytes_read += payload.len() as u64;
             is_cancelled = !proceed(bytes_read);
@@ -144,6 +148,7 @@ pub(super) fn replay<'a>(
             last_time = Some(row.time);
             Ok(())
         });
+
         if is_cancelled {
             return None;
         }

@@ -1,10 +1,9 @@
 //! The history on disk: a directory of append-only segments.
 //!
-//! A *row* is one stored snapshot, and a *tier* holds the rows of one resolution. The aggregator's
-//! thread, which takes the snapshots, encodes each row as one record and pushes the record onto a
-//! bounded queue. The log's thread writes each record with one system call.
+//! The aggregator's thread, which takes the snapshots, encodes each row as one record and pushes
+//! the record onto a bounded queue. The log's thread writes each record with one system call.
 //!
-//! A *segment* is a file with rows of one tier. Its first row has the names and full values of all
+//! Each segment file has rows of one tier, and its first row has the names and full values of all
 //! series. Old segments can therefore be deleted as whole files, and damage loses at most the rest
 //! of one segment.
 //!
@@ -15,14 +14,14 @@
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
 //! - [`directory`], [`load`], [`replay`]: load a directory into the store; [`read_only`]: loads
 //!   another process's directory without writing to it.
-//! - [`resolve`], [`pending`], [`gains`]: find the series of a row, and turn rows into columns.
+//! - [`resolve`], [`pending`], [`deltas`]: find the series of a row, and turn rows into columns.
 
 mod codec;
 mod decode;
+mod deltas;
 mod directory;
 mod encode;
 mod format;
-mod gains;
 mod load;
 mod pending;
 mod queue;
@@ -40,14 +39,14 @@ pub(super) use directory::Directory;
 pub(super) use encode::Value;
 pub(super) use format::Header;
 pub(super) use load::{LoadReport, SegmentReader};
-pub(super) use queue::{Counts, Queue};
+pub(super) use queue::{LogStats, Queue};
 pub(super) use read_only::{load_read_only, load_segments};
 pub(super) use thread::{LogSettings, LogThread};
 
-use crate::limits::{HISTORY_SEGMENTS, MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES};
+use crate::limits::{MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, SEGMENTS_PER_LOG};
 use crate::store::Store;
 use encode::Encoder;
-use queue::Job;
+use queue::QueuedRow;
 use std::sync::Arc;
 use tachometer_engine::SlowOperation;
 use tachometer_records::FRAME;
@@ -67,8 +66,9 @@ pub(super) struct Log {
 
 impl Log {
     fn new(store: &Store, settings: &LogSettings) -> Log {
-        let segment_bytes = (settings.disk_bytes / HISTORY_SEGMENTS) as usize;
-        let durations = store.tiers.iter().map(|tier| (tier.span / HISTORY_SPAN_SEGMENTS).max(1));
+        let segment_bytes = (settings.disk_bytes / SEGMENTS_PER_LOG) as usize;
+        let durations =
+            store.tiers.iter().map(|tier| (tier.span_ms / HISTORY_SPAN_SEGMENTS).max(1));
         Log {
             encoders: store.tiers.iter().map(|_| Encoder::default()).collect(),
             max_durations: durations.collect(),
@@ -111,7 +111,7 @@ impl Log {
             let backoff = true;
             return self.queue.record_write_failure(tier, reason, backoff);
         }
-        self.queue.push(Job { tier, time, starts_segment, record });
+        self.queue.push(QueuedRow { tier, time, starts_segment, record });
     }
 
     /// Forgets a series that the store has removed, so that its ID can be reused.

@@ -1,22 +1,19 @@
 //! Transposes the rows of a log into columns.
 //!
-//! The log stores one *row* per snapshot, with the changes of all series. In memory, each series
-//! has its own *column* of values.
-//!
-//! A *change* is either the new value of a scalar or the *gain* of a histogram, which is the
-//! increase of its buckets.
+//! A row of the log has the changes of all series: the new values of scalars, and the deltas of
+//! histograms. In memory, each series has its own column.
 //!
 //! Visiting a series for each of its changes would cost several cache misses. Changes are therefore
-//! appended to a *bin* that adjacent series share. Rows mostly list their series in order, so these
+//! appended to a bin that adjacent series share. Rows mostly list their series in order, so these
 //! writes are sequential. A whole bin fits in the CPU's cache while it is being sorted by series.
 
 use tachometer_engine::columns::prefetch;
 
 /// The number of series that share a bin. Each has one bit in [`Bin::changed_series`].
 const BIN_SERIES: usize = u64::BITS as usize;
-/// A bin is full once it has this many changes, or this many bytes of encoded gains.
+/// A bin is full once it has this many changes, or this many bytes of encoded deltas.
 const BIN_CHANGES: usize = 128 * BIN_SERIES;
-const BIN_GAIN_BYTES: usize = 256 << 10;
+const BIN_DELTA_BYTES: usize = 256 << 10;
 
 /// How many bytes past the end of a `Vec` to prefetch. There are too many bins for the hardware
 /// prefetcher to track.
@@ -30,7 +27,7 @@ fn prefetch_spare<T>(list: &mut Vec<T>) {
     }
 }
 
-/// The change of a series in one row of the block (group of rows) that is being filled.
+/// The change of a series in one row of the block that is being filled.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Change {
     /// Stored as bytes to avoid alignment padding, which makes the struct a quarter smaller.
@@ -42,7 +39,7 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// The new value of a scalar, or the offset of a histogram's encoded gain.
+    /// The new value of a scalar, or the offset of a histogram's encoded delta.
     #[inline]
     pub(super) fn value(self) -> u64 {
         u64::from_ne_bytes(self.value)
@@ -54,20 +51,20 @@ struct Bin {
     /// One bit for each series that has changes.
     changed_series: u64,
     changes: Vec<Change>,
-    /// The encoded gains, to which the changes of histograms hold offsets.
-    gains: Vec<u8>,
+    /// The encoded deltas, to which the changes of histograms hold offsets.
+    deltas: Vec<u8>,
 }
 
 impl Bin {
     #[inline]
     fn allocated_bytes(&self) -> usize {
-        self.changes.capacity() * size_of::<Change>() + self.gains.capacity()
+        self.changes.capacity() * size_of::<Change>() + self.deltas.capacity()
     }
 }
 
 /// The changes that have been read, but are not in their columns yet.
 #[derive(Debug, Default)]
-pub(super) struct Pending {
+pub(super) struct PendingChanges {
     bins: Vec<Bin>,
     /// The memory that all bins have allocated.
     pub(super) bytes: usize,
@@ -75,7 +72,7 @@ pub(super) struct Pending {
     sorted: Vec<Change>,
 }
 
-impl Pending {
+impl PendingChanges {
     /// Creates the bins for all series IDs below `series_count`.
     pub(super) fn grow(&mut self, series_count: usize) {
         self.bins.resize_with(series_count.div_ceil(BIN_SERIES), Bin::default);
@@ -100,32 +97,34 @@ impl Pending {
         bin.changes.len() >= BIN_CHANGES
     }
 
-    /// Adds the encoded gain of a histogram. Returns `true` if its bin is now full.
+    /// Adds the encoded delta of a histogram. Returns `true` if its bin is now full.
     #[inline]
-    pub(super) fn push_gain(&mut self, id: u32, row: u16, gain: &[u8]) -> bool {
-        let gains = &mut self.bins[id as usize / BIN_SERIES].gains;
-        let (offset, capacity) = (gains.len(), gains.capacity());
-        gains.extend_from_slice(gain);
-        prefetch_spare(gains);
-        self.bytes += gains.capacity() - capacity;
-        self.push_scalar(id, row, offset as u64) || offset >= BIN_GAIN_BYTES
+    pub(super) fn push_delta(&mut self, id: u32, row: u16, delta: &[u8]) -> bool {
+        let deltas = &mut self.bins[id as usize / BIN_SERIES].deltas;
+        let (offset, capacity) = (deltas.len(), deltas.capacity());
+        deltas.extend_from_slice(delta);
+        prefetch_spare(deltas);
+        self.bytes += deltas.capacity() - capacity;
+        self.push_scalar(id, row, offset as u64) || offset >= BIN_DELTA_BYTES
     }
 
     /// Empties the bin that contains the series `id`. Calls `each` once per changed series in the
-    /// bin, with the series' ID, its changes in row order, and the bin's encoded gains.
+    /// bin, with the series' ID, its changes in row order, and the bin's encoded deltas.
     pub(super) fn drain(&mut self, id: u32, mut each: impl FnMut(u32, &[Change], &[u8])) {
         // The bin's memory is freed, because its series may never change again.
         let bin = std::mem::take(&mut self.bins[id as usize / BIN_SERIES]);
         self.bytes -= bin.allocated_bytes();
-        // The gains are not read in the order in which they were written, so prefetch them all.
-        for part in bin.gains.chunks(PREFETCH_BYTES) {
+        // The deltas are not read in the order in which they were written, so prefetch them all.
+        for part in bin.deltas.chunks(PREFETCH_BYTES) {
             prefetch::slice(part);
         }
+
         // Group the changes by series with a counting sort. First, count each series' changes.
         let mut positions = [0; BIN_SERIES];
         for change in &bin.changes {
             positions[usize::from(change.series) % BIN_SERIES] += 1;
         }
+
         // Replace each series' count with the index at which its changes start.
         let mut start = 0;
         for count in &mut positions {
@@ -138,11 +137,12 @@ impl Pending {
             sorted[*position] = *change;
             *position += 1;
         }
+
         // Each position has now advanced to the end of its series' changes.
         let mut start = 0;
         for (end, id) in positions.into_iter().zip(id - id % BIN_SERIES as u32..) {
             if start < end {
-                each(id, &sorted[start..end], &bin.gains);
+                each(id, &sorted[start..end], &bin.deltas);
             }
             start = end;
         }
@@ -156,13 +156,13 @@ mod tests {
     #[test]
     fn all_allocated_memory_is_counted_and_freed_by_draining() {
         let allocated =
-            |pending: &Pending| pending.bins.iter().map(Bin::allocated_bytes).sum::<usize>();
-        let mut pending = Pending::default();
+            |pending: &PendingChanges| pending.bins.iter().map(Bin::allocated_bytes).sum::<usize>();
+        let mut pending = PendingChanges::default();
         pending.grow(4 * BIN_SERIES);
         for id in (0..4).map(|bin| bin * BIN_SERIES as u32) {
             for row in 0..100 {
                 pending.push_scalar(id, row, row.into());
-                pending.push_gain(id + 1, row, &[1, 2, 3]);
+                pending.push_delta(id + 1, row, &[1, 2, 3]);
                 assert_eq!(pending.bytes, allocated(&pending));
             }
             let mut drained = Vec::new();

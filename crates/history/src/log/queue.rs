@@ -1,8 +1,7 @@
 //! The bounded queue between the aggregator's thread and the writer, and the writer's status.
 //!
-//! The aggregator's thread queues *rows* (encoded snapshots) for each *tier* (resolution). The
-//! writer appends them to *segments*, which are the files of the log. A row holds only the changes
-//! since the previous row, so after a lost row the tier must start a new segment.
+//! A row holds only the changes since the previous row, so after a lost row its tier must start a
+//! new segment file.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -14,7 +13,7 @@ use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 /// A queued row.
 #[derive(Debug)]
-pub(super) struct Job {
+pub(super) struct QueuedRow {
     pub(super) tier: usize,
     /// The time of the row in milliseconds, which determines when its segment expires.
     pub(super) time: i64,
@@ -26,7 +25,7 @@ pub(super) struct Job {
 
 /// The statistics of a log.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Counts {
+pub(crate) struct LogStats {
     /// The total size of all segments.
     pub(crate) bytes: u64,
     pub(crate) segments: usize,
@@ -40,7 +39,7 @@ pub(crate) struct Counts {
     /// The number of segments deleted because they were older than their tier's retention.
     pub(crate) expired_segments: u64,
     /// The number of segments deleted before they expired, because of the size limit.
-    pub(crate) displaced_segments: u64,
+    pub(crate) evicted_segments: u64,
     /// The number of failed attempts to open, write, sync or delete.
     pub(crate) errors: u64,
     /// The reason why a tier's last write, or the last sync, failed.
@@ -63,16 +62,16 @@ struct TierStatus {
 
 #[derive(Debug, Default)]
 pub(super) struct QueueState {
-    pub(super) jobs: VecDeque<Job>,
-    /// The total size of `jobs`, in bytes.
+    pub(super) rows: VecDeque<QueuedRow>,
+    /// The total size of `rows`, in bytes.
     pub(super) queued_bytes: usize,
     /// Buffers for reuse.
     pub(super) spare_buffers: Vec<Vec<u8>>,
     tiers: Vec<TierStatus>,
     /// Why the directory could not be opened, or why the last sync or deletion failed.
     pub(super) last_error: Option<String>,
-    pub(super) counts: Counts,
-    /// Whether the writer is processing a job.
+    pub(super) stats: LogStats,
+    /// Whether the writer is processing a row.
     pub(super) is_writing: bool,
     /// Whether the writer should exit once the queue is empty.
     pub(super) should_stop: bool,
@@ -116,22 +115,23 @@ impl Queue {
         let mut state = self.lock();
         let state = &mut *state;
         let is_full =
-            state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
+            state.rows.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
         let status = &mut state.tiers[tier];
         let starts_segment = status.has_failed || status.has_skipped;
         let is_admitted = if starts_segment {
             // A segment's first row is large, so admit it only once the writer has caught up and
             // the backoff has elapsed.
             let is_backing_off = status.retry_at.is_some_and(|retry_at| Instant::now() < retry_at);
-            state.jobs.is_empty() && !state.is_writing && !is_backing_off
+            state.rows.is_empty() && !state.is_writing && !is_backing_off
         } else {
             !is_full
         };
+
         status.has_skipped = !is_admitted;
         match (is_admitted, status.has_failed) {
             (true, _) => status.has_failed = false,
-            (false, true) => state.counts.dropped_failed += 1,
-            (false, false) => state.counts.dropped_queue_full += 1,
+            (false, true) => state.stats.dropped_failed += 1,
+            (false, false) => state.stats.dropped_queue_full += 1,
         }
         is_admitted.then_some(starts_segment)
     }
@@ -142,19 +142,19 @@ impl Queue {
     /// that hangs therefore does not delay every snapshot.
     pub(crate) fn wait_for_capacity(&self, timeout: Duration) {
         let must_wait = |state: &mut QueueState| {
-            let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
+            let is_half_full = state.rows.len() >= MAX_HISTORY_QUEUE_ROWS / 2
                 || state.queued_bytes > self.claim.limit() / 2;
             is_half_full && !state.has_stalled
         };
         let mut state = self.progress.wait_timeout_while(self.lock(), timeout, must_wait);
         let timed_out = must_wait(&mut state);
-        state.has_stalled = timed_out || state.has_stalled && !state.jobs.is_empty();
+        state.has_stalled = timed_out || state.has_stalled && !state.rows.is_empty();
     }
 
-    pub(super) fn push(&self, job: Job) {
+    pub(super) fn push(&self, row: QueuedRow) {
         let mut state = self.lock();
-        state.queued_bytes += job.record.len();
-        state.jobs.push_back(job);
+        state.queued_bytes += row.record.len();
+        state.rows.push_back(row);
         self.claim.set_used(state.queued_bytes);
         drop(state);
         self.work.notify_one();
@@ -164,7 +164,7 @@ impl Queue {
     /// is set.
     pub(super) fn record_write_failure(&self, tier: usize, reason: String, backoff: bool) {
         let mut state = self.lock();
-        state.counts.dropped_failed += 1;
+        state.stats.dropped_failed += 1;
         let retry_at = backoff.then(|| Instant::now() + HISTORY_LOG_RETRY);
         state.tiers[tier] =
             TierStatus { has_skipped: false, has_failed: true, reason: Some(reason), retry_at };
@@ -173,8 +173,8 @@ impl Queue {
     /// Records that a row of `tier` was written, which ends any backoff.
     pub(super) fn record_write(&self, tier: usize, bytes: u64) {
         let mut state = self.lock();
-        state.counts.written_bytes += bytes;
-        state.counts.rows += 1;
+        state.stats.written_bytes += bytes;
+        state.stats.rows += 1;
         let status = &mut state.tiers[tier];
         status.reason = None;
         status.retry_at = None;
@@ -183,7 +183,7 @@ impl Queue {
     /// Records a failed sync or deletion.
     pub(super) fn record_error(&self, reason: String) {
         let mut state = self.lock();
-        state.counts.errors += 1;
+        state.stats.errors += 1;
         state.last_error = Some(reason);
     }
 
@@ -191,8 +191,9 @@ impl Queue {
     /// Returns `false` if the history has stopped.
     pub(super) fn wait_to_retry(&self, reason: &str) -> bool {
         let mut state = self.lock();
-        state.counts.errors += 1;
+        state.stats.errors += 1;
         state.last_error = Some(reason.to_owned());
+
         // Nothing can be synced yet. Release the callers that wait for a sync, so that they see the
         // error. A new request for a sync ends the wait early.
         state.syncs_completed = state.syncs_requested;
@@ -207,15 +208,15 @@ impl Queue {
     /// and rows that had no open log to go to.
     pub(crate) fn count_dropped(&self, backlog_full: u64, without_log: u64) {
         let mut state = self.lock();
-        state.counts.dropped_queue_full += backlog_full;
-        state.counts.dropped_failed += without_log;
+        state.stats.dropped_queue_full += backlog_full;
+        state.stats.dropped_failed += without_log;
     }
 
-    pub(crate) fn counts(&self) -> Counts {
+    pub(crate) fn stats(&self) -> LogStats {
         let state = self.lock();
         let mut reasons =
             state.tiers.iter().map(|status| &status.reason).chain([&state.last_error]);
-        Counts { failing: reasons.find_map(Clone::clone), ..state.counts.clone() }
+        LogStats { failing: reasons.find_map(Clone::clone), ..state.stats.clone() }
     }
 
     /// Waits until the writer is idle and, if `sync` is set, has synced. Returns `false` if that
@@ -226,7 +227,7 @@ impl Queue {
         let syncs_needed = state.syncs_requested;
         self.work.notify_one();
         let is_busy = |state: &mut QueueState| {
-            !state.jobs.is_empty()
+            !state.rows.is_empty()
                 || state.is_writing
                 || sync && state.syncs_completed < syncs_needed
         };
@@ -241,7 +242,7 @@ mod tests {
 
     fn fill_half(queue: &Queue) {
         for _ in 0..MAX_HISTORY_QUEUE_ROWS / 2 {
-            queue.push(Job { tier: 0, time: 0, starts_segment: false, record: Vec::new() });
+            queue.push(QueuedRow { tier: 0, time: 0, starts_segment: false, record: Vec::new() });
         }
     }
 
@@ -254,7 +255,7 @@ mod tests {
         // This would never return if it waited again.
         queue.wait_for_capacity(Duration::MAX);
         assert!(queue.lock().has_stalled);
-        queue.lock().jobs.clear();
+        queue.lock().rows.clear();
         queue.wait_for_capacity(Duration::MAX);
         assert!(!queue.lock().has_stalled);
     }

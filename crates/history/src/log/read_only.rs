@@ -1,14 +1,14 @@
 //! Loads the history directory of another process, running or not, without locking or writing.
 //!
-//! The other process may keep writing during the load. Rows that it appends to a segment (a file of
-//! the log) after that segment was opened here are ignored. So are segments that it deletes before
-//! they are opened.
+//! The other process may keep writing during the load. Rows that it appends to a segment file after
+//! that segment was opened here are ignored. So are segments that it deletes before they are
+//! opened.
 
 use super::directory::invalid_directory;
 use super::format::{self, HeaderError};
 use super::load::{LoadReport, SegmentReader, replay};
 use crate::store::Store;
-use crate::store::axis::{duration_from_millis, millis};
+use crate::store::timeline::{duration_from_millis, millis};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -34,7 +34,8 @@ pub(crate) fn load_read_only(
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<(Store, LoadReport), Error> {
     let start = Instant::now();
-    let (mut segments, mut report) = (Vec::new(), LoadReport::default());
+    let mut segments = Vec::new();
+    let mut report = LoadReport::default();
     for entry in std::fs::read_dir(path).map_err(|error| io_error(path, &error))? {
         let entry = entry.map_err(|error| io_error(path, &error))?;
         if format::number_of(&entry.file_name().to_string_lossy()).is_none() {
@@ -59,6 +60,7 @@ pub(crate) fn load_read_only(
             "the directory contains no history; specify the history directory of a process";
         return Err(invalid_directory(path, reason));
     }
+
     segments.sort_by_key(|segment| segment.header.number);
     let mut store = Store::new(&tiers(&segments), max_bytes);
     report.rows = load_segments(&mut store, &mut segments, progress);
@@ -71,10 +73,11 @@ pub(crate) fn load_read_only(
             }
         }
     }
+
     if let Some(last) = store.last_replayed_ms {
         // No snapshots will follow, so make the time of the last row the store's current time.
         let now = Moment { unix: duration_from_millis(last), elapsed: Duration::ZERO };
-        store.axis.resume(now, last);
+        store.timeline.resume(now, last);
     }
     report.time = start.elapsed();
     Ok((store, report))
@@ -105,15 +108,16 @@ pub(crate) fn load_segments(
 /// Returns the step (resolution) and span (retention) of each tier in milliseconds, finest first.
 /// Both come from the tier's newest segment. `segments` must be sorted by number.
 fn tiers(segments: &[SegmentReader]) -> Vec<(i64, i64)> {
-    let (step, span) = DEFAULT_HISTORY_TIERS[0];
-    let (mut finest, mut coarser) = ((millis(step), millis(span)), BTreeMap::new());
+    let (step_ms, span_ms) = DEFAULT_HISTORY_TIERS[0];
+    let mut finest = (millis(step_ms), millis(span_ms));
+    let mut coarser = BTreeMap::new();
     for SegmentReader { header, .. } in segments {
-        if header.finest {
-            finest = (header.step, header.span);
+        if header.is_finest {
+            finest = (header.step_ms, header.span_ms);
         } else {
-            coarser.insert(header.step, header.span);
+            coarser.insert(header.step_ms, header.span_ms);
         }
     }
-    let coarser = coarser.into_iter().filter(|(step, _)| *step > finest.0);
+    let coarser = coarser.into_iter().filter(|(step_ms, _)| *step_ms > finest.0);
     std::iter::once(finest).chain(coarser).take(MAX_HISTORY_TIERS).collect()
 }

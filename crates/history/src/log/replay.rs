@@ -1,7 +1,5 @@
 //! Replays the rows of a log into the store.
 //!
-//! See the [crate documentation](crate) for the terms tier, row, block, column, gain and segment.
-//!
 //! Coarse tiers are replayed before finer ones, so that the store stays within its memory limit
 //! throughout. Afterwards the store is in the same state as after the last snapshot of the process
 //! that wrote the log. In particular, a coarser tier has no row yet for its unfinished step. All
@@ -11,25 +9,22 @@
 //! store cannot see pending changes and would treat their series as unchanged. A series' changes
 //! are therefore flushed to its column before the store accesses that series.
 //!
-//! A series *follows* a tier while the store [includes it in every new row](crate::store::staged),
-//! repeating its last value unless a change is added.
-//!
 //! After missing rows (damaged, dropped or deleted), a series continues if its logged start time
 //! precedes the gap; the next row then includes its increase during the gap. A series that started
 //! within the gap is treated as reset.
 
 use super::codec::Input;
 use super::decode::{AddedSeries, FullValue, Row};
+use super::deltas::{Transcoder, decode, difference};
 use super::encode::Encoder;
-use super::gains::{Transcoder, decode, difference};
-use super::pending::Pending;
+use super::pending::PendingChanges;
 use super::resolve::Resolver;
 use crate::column::{Base, Origin};
 use crate::store::staged::State;
+use crate::store::storage::ValueType;
 use crate::store::tier::RowPosition;
-use crate::store::track::Class;
 use crate::store::{REFUSED, Store};
-use crate::total::Total;
+use crate::total::HistogramTotal;
 use std::sync::Arc;
 use tachometer_engine::columns::Gain;
 
@@ -39,7 +34,7 @@ const PENDING_DIVISOR: usize = 8;
 /// The state of a series in the last row of a tier that was read.
 #[derive(Clone, Debug, Default)]
 struct SeriesState {
-    /// The cumulative counts of a histogram, without its pending gains.
+    /// The cumulative counts of a histogram, without its pending deltas.
     counts: Base,
     /// One more than the number of the last row that set or increased the histogram.
     updated_until: u64,
@@ -61,7 +56,7 @@ pub(super) struct Replay<'a> {
     pub(super) store: &'a mut Store,
     pub(super) resolver: Resolver,
     /// The pending changes of the tier that is being read.
-    pending: Pending,
+    pending: PendingChanges,
     transcoder: Transcoder,
     /// Indexed by tier, and then by series ID.
     states: Vec<Vec<SeriesState>>,
@@ -69,13 +64,13 @@ pub(super) struct Replay<'a> {
     last_times: Vec<Option<i64>>,
     /// For each tier, the number of rows of the finest tier that are not later than that tier's
     /// last row. This is the sequence number of the last snapshot that the tier has stored.
-    stored_generation: Vec<u64>,
+    last_snapshot: Vec<u64>,
     /// The tier that is being read.
     tier: usize,
     /// The number of segments started so far.
     segment: u32,
-    /// The gain of the current histogram in the current row.
-    gain: Gain,
+    /// The delta of the current histogram in the current row.
+    delta: Gain,
     /// The number of rows replayed so far, in all tiers.
     pub(super) rows: u64,
 }
@@ -86,14 +81,14 @@ impl<'a> Replay<'a> {
         Replay {
             store,
             resolver: Resolver::default(),
-            pending: Pending::default(),
+            pending: PendingChanges::default(),
             transcoder: Transcoder::default(),
             states: vec![Vec::new(); tiers],
             last_times: vec![None; tiers],
-            stored_generation: vec![0; tiers],
+            last_snapshot: vec![0; tiers],
             tier: 0,
             segment: 0,
-            gain: Gain::default(),
+            delta: Gain::default(),
             rows: 0,
         }
     }
@@ -115,6 +110,7 @@ impl<'a> Replay<'a> {
             self.finish_tier();
             self.tier = tier;
         }
+
         let begins_segment = ids.is_empty();
         self.store.reserve_index(row.named.len());
         for named in &row.named {
@@ -124,6 +120,7 @@ impl<'a> Replay<'a> {
         self.segment += u32::from(begins_segment);
         self.states[tier].resize_with(self.store.series.len(), SeriesState::default);
         self.pending.grow(self.store.series.len());
+
         for &number in &row.removed {
             self.end_series(ids[number]);
         }
@@ -140,17 +137,19 @@ impl<'a> Replay<'a> {
                 }
             }
         }
+
         for &(number, value) in &row.scalars {
             self.set_scalar(position, ids[number], Origin::Continues, value);
         }
-        for (number, bytes) in &row.gains {
-            self.add_gain(position, ids[*number], &payload[bytes.clone()]);
+        for (number, bytes) in &row.deltas {
+            self.add_delta(position, ids[*number], &payload[bytes.clone()]);
         }
         if position.index == 0 {
             self.begin_block(position);
         }
+
         self.store.end_row(tier);
-        self.store.keep_slowest(tier, row.time, std::mem::take(&mut row.slowest));
+        self.store.store_slowest(tier, row.time, std::mem::take(&mut row.slowest));
         self.finish_row(row.time, ids);
         Ok(())
     }
@@ -161,7 +160,7 @@ impl<'a> Replay<'a> {
         if std::mem::take(&mut state.is_present) {
             state.end_row = self.store.tiers[self.tier].staged.end;
             self.flush(id);
-            self.store.stop_following(self.tier, id);
+            self.store.deactivate(self.tier, id);
         }
     }
 
@@ -182,14 +181,16 @@ impl<'a> Replay<'a> {
         state.start_time = added.start_time;
         state.is_start_unknown = added.is_start_unknown;
         state.segment = self.segment;
+
         // A series that started after the last row of a coarser tier must restart in that tier too.
         for coarser in tier + 1..self.store.tiers.len() {
             if self.last_times[coarser].is_none_or(|last| added.start_time > last) {
-                self.store.tiers[coarser].tracks.restart(id, start_origin);
+                self.store.tiers[coarser].storage.restart(id, start_origin);
             }
         }
-        let follows_tier = self.store.tiers[tier].staged.state(id) != State::Stopped;
-        let continues = follows_tier && origin == Origin::Continues;
+        let is_active = self.store.tiers[tier].staged.state(id) != State::Inactive;
+        let continues = is_active && origin == Origin::Continues;
+
         let bytes = match &added.value {
             FullValue::Scalar(value) if continues && *value == self.store.values[id as usize] => {
                 return;
@@ -198,14 +199,15 @@ impl<'a> Replay<'a> {
             FullValue::Histogram(bytes) => &payload[bytes.clone()],
         };
         self.flush(id);
-        decode(&mut Input(bytes), &mut self.gain);
+        decode(&mut Input(bytes), &mut self.delta);
         let counts = &mut self.states[tier][id as usize].counts;
-        let previous_counts = std::mem::replace(counts, Base::pack(&self.gain));
-        // Turn the cumulative value into a gain. If a bucket has decreased, the series was reset.
+        let previous_counts = std::mem::replace(counts, Base::compress(&self.delta));
+
+        // Turn the cumulative value into a delta. If a bucket has decreased, the series was reset.
         if origin == Origin::Continues {
-            match difference(&self.gain, &previous_counts.gain().unwrap_or_default()) {
-                Some(gain) if continues && gain.is_empty() => return,
-                Some(gain) => self.gain = gain,
+            match difference(&self.delta, &previous_counts.delta().unwrap_or_default()) {
+                Some(delta) if continues && delta.is_empty() => return,
+                Some(delta) => self.delta = delta,
                 None => origin = Origin::New,
             }
         }
@@ -217,8 +219,8 @@ impl<'a> Replay<'a> {
     fn set_scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
         *current = value;
-        let follows_tier = self.store.tiers[self.tier].staged.state(id) != State::Stopped;
-        if origin != Origin::Continues || !follows_tier {
+        let is_active = self.store.tiers[self.tier].staged.state(id) != State::Inactive;
+        if origin != Origin::Continues || !is_active {
             self.flush(id);
             self.push_to_column(row, id, origin, Base::None);
         } else if self.pending.push_scalar(id, row.index, value) {
@@ -226,21 +228,21 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Adds the encoded gain of a histogram.
+    /// Adds the encoded delta of a histogram.
     #[inline]
-    fn add_gain(&mut self, row: RowPosition, id: u32, bytes: &[u8]) {
+    fn add_delta(&mut self, row: RowPosition, id: u32, bytes: &[u8]) {
         let state = self.states[self.tier].get_mut(id as usize);
         // Ignore a second update of the histogram in the same row. Only a damaged row has one.
         let Some(state) = state.filter(|state| state.updated_until <= row.number) else { return };
         state.updated_until = row.number + 1;
-        // The first row of a column also needs the previous cumulative value, so its gain is added
-        // directly. Later gains become pending.
+        // The first row of a column also needs the previous cumulative value, so its delta is added
+        // directly. Later deltas become pending.
         if row.index == 0 || !state.is_present {
-            decode(&mut Input(bytes), &mut self.gain);
+            decode(&mut Input(bytes), &mut self.delta);
             let previous_counts = state.counts.clone();
-            self.transcoder.add(&self.gain, &mut state.counts);
+            self.transcoder.add(&self.delta, &mut state.counts);
             self.push_to_column(row, id, Origin::Continues, previous_counts);
-        } else if self.pending.push_gain(id, row.index, bytes) {
+        } else if self.pending.push_delta(id, row.index, bytes) {
             self.flush(id);
         }
     }
@@ -252,23 +254,23 @@ impl<'a> Replay<'a> {
             return;
         }
         let Replay { store, pending, transcoder, states, tier, .. } = self;
-        pending.drain(id, |id, changes, gains| {
-            let class = store.classes[id as usize];
-            if class == Class::Histogram {
-                store.tiers[*tier].create_columns(id, class);
-                store.catch_up(*tier, id);
+        pending.drain(id, |id, changes, deltas| {
+            let value_type = store.value_types[id as usize];
+            if value_type == ValueType::Histogram {
+                store.tiers[*tier].create_columns(id, value_type);
+                store.flush_staged(*tier, id);
                 let counts = &mut states[*tier][id as usize].counts;
-                store.tiers[*tier].append(id, class, |columns, _| {
-                    transcoder.append(changes, gains, &mut columns.head, counts);
+                store.tiers[*tier].append(id, value_type, |columns, _| {
+                    transcoder.append(changes, deltas, &mut columns.head, counts);
                 });
             } else {
                 let changes = changes.iter().map(|change| (change.row, change.value()));
-                store.tiers[*tier].append(id, class, |columns, tier| {
-                    columns.push_changes(tier, class, changes);
+                store.tiers[*tier].append(id, value_type, |columns, tier| {
+                    columns.push_changes(tier, value_type, changes);
                 });
             }
             // The series has just changed. This call resets the count of its unchanged rows.
-            store.tiers[*tier].staged.set_follows(id, true);
+            store.tiers[*tier].staged.set_active(id, true);
         });
     }
 
@@ -277,13 +279,13 @@ impl<'a> Replay<'a> {
     /// histogram's cumulative value, and the series whose earlier rows were dropped because of the
     /// memory limit.
     fn begin_block(&mut self, row: RowPosition) {
-        self.gain.clear();
+        self.delta.clear();
         for id in 0..self.states[self.tier].len() as u32 {
             let tier = &self.store.tiers[self.tier];
-            let needs_base = self.store.classes[id as usize] == Class::Histogram
-                && tier.tracks.columns(id).is_some();
+            let needs_base = self.store.value_types[id as usize] == ValueType::Histogram
+                && tier.storage.columns(id).is_some();
             if self.states[self.tier][id as usize].is_present
-                && (needs_base || tier.staged.state(id) == State::Stopped)
+                && (needs_base || tier.staged.state(id) == State::Inactive)
             {
                 let previous_counts = self.states[self.tier][id as usize].counts.clone();
                 self.push_to_column(row, id, Origin::Continues, previous_counts);
@@ -292,35 +294,37 @@ impl<'a> Replay<'a> {
     }
 
     /// Adds a row directly to the column of a series, with its current scalar value or with
-    /// [`Replay::gain`]. `previous_counts` is a histogram's cumulative value in the previous row.
+    /// [`Replay::delta`]. `previous_counts` is a histogram's cumulative value in the previous row.
     fn push_to_column(&mut self, row: RowPosition, id: u32, origin: Origin, previous_counts: Base) {
-        let Replay { store, gain, .. } = self;
-        store.stop_following(self.tier, id);
+        let Replay { store, delta, .. } = self;
+        store.deactivate(self.tier, id);
         let tier = &mut store.tiers[self.tier];
-        let class = store.classes[id as usize];
+        let value_type = store.value_types[id as usize];
         let state = &mut self.states[self.tier][id as usize];
         state.is_present = true;
         state.updated_until = row.number + 1;
-        tier.staged.set_follows(id, true);
-        if tier.tracks.end(id) > row.number {
+        tier.staged.set_active(id, true);
+        if tier.storage.end(id) > row.number {
             // The series already has this row.
             return;
         }
-        let origin = tier.tracks.take_logged_origin(id, origin);
-        if class != Class::Histogram {
-            return tier.push_scalar(id, class, origin, store.values[id as usize]);
+
+        let origin = tier.storage.take_logged_origin(id, origin);
+        if value_type != ValueType::Histogram {
+            return tier.push_scalar(id, value_type, origin, store.values[id as usize]);
         }
+
         let mut base = previous_counts;
         if origin == Origin::Unknown {
-            gain.clear();
+            delta.clear();
             base = state.counts.clone();
         }
         // A histogram that has always been empty is stored as a constant, without a column.
-        let is_empty = tier.tracks.columns(id).is_none() && gain.is_empty() && base.is_empty();
+        let is_empty = tier.storage.columns(id).is_none() && delta.is_empty() && base.is_empty();
         if !(is_empty && tier.push_constant(id, origin, 0)) {
-            tier.append(id, class, |columns, tier| {
+            tier.append(id, value_type, |columns, tier| {
                 columns.begin_row(tier, row);
-                columns.head.push_histogram(row, id, gain, origin, || base);
+                columns.head.push_histogram(row, id, delta, origin, || base);
             });
         }
     }
@@ -329,19 +333,22 @@ impl<'a> Replay<'a> {
     /// pending changes and enforces the memory limit. `ids` holds the IDs of the series in the
     /// row's segment.
     fn finish_row(&mut self, time: i64, ids: &mut [u32]) {
-        let (store, tier) = (&mut *self.store, self.tier);
+        let store = &mut *self.store;
+        let tier = self.tier;
         self.rows += 1;
         if let Some(last) = self.last_times[tier].replace(time) {
-            store.axis.record_gap(last, time);
+            store.timeline.record_gap(last, time);
         }
         store.last_replayed_ms = store.last_replayed_ms.max(Some(time));
         if tier == 0 {
-            let tiers = self.stored_generation.iter_mut().zip(&self.last_times);
-            for (stored_generation, last) in tiers {
-                *stored_generation += u64::from(last.is_some_and(|last| time <= last));
+            let tiers = self.last_snapshot.iter_mut().zip(&self.last_times);
+            for (last_snapshot, last) in tiers {
+                *last_snapshot += u64::from(last.is_some_and(|last| time <= last));
             }
         }
-        let (pending_bytes, max_bytes) = (self.pending.bytes, store.max_bytes);
+
+        let pending_bytes = self.pending.bytes;
+        let max_bytes = store.max_bytes;
         if store.tiers[tier].is_full(max_bytes)
             || pending_bytes > max_bytes / PENDING_DIVISOR
             || store.bytes() + pending_bytes > max_bytes
@@ -357,11 +364,12 @@ impl<'a> Replay<'a> {
     /// Enforces the memory limit, and forgets any evicted series, because their IDs may be reused.
     /// Their entries in `ids` become [`REFUSED`]. All pending changes must have been flushed.
     fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
-        self.store.finish_expiry_and_packing(time);
+        self.store.finish_expiry_and_compression(time);
         let series_before = self.store.by_key.len();
         if !self.store.make_space(time) || self.store.by_key.len() == series_before {
             return;
         }
+
         let is_evicted = |id: u32| self.store.get(id).is_none();
         for id in ids.iter_mut().filter(|id| is_evicted(**id)) {
             *id = REFUSED;
@@ -385,7 +393,7 @@ impl<'a> Replay<'a> {
         for id in 0..self.states[self.tier].len() as u32 {
             self.end_series(id);
         }
-        self.pending = Pending::default();
+        self.pending = PendingChanges::default();
         if let Some(time) = self.last_times[self.tier] {
             // Close a full block first, because only closed blocks can be dropped one at a time.
             if self.store.tiers[self.tier].is_full(self.store.max_bytes) {
@@ -399,9 +407,9 @@ impl<'a> Replay<'a> {
     pub(super) fn finish(&mut self) {
         self.finish_tier();
         let store = &mut *self.store;
-        store.counts.generations = store.tiers[0].rows;
-        for (tier, stored_generation) in store.tiers.iter_mut().zip(&self.stored_generation) {
-            tier.stored_generation = *stored_generation;
+        store.stats.snapshots = store.tiers[0].rows;
+        for (tier, last_snapshot) in store.tiers.iter_mut().zip(&self.last_snapshot) {
+            tier.last_snapshot = *last_snapshot;
             tier.changed.drain().for_each(drop);
         }
         for series in store.series.iter_mut().flatten() {
@@ -417,15 +425,17 @@ impl<'a> Replay<'a> {
     pub(super) fn resume(mut self, encoders: &mut [Encoder]) {
         self.finish();
         let Replay { store, states, .. } = self;
-        let stored_by_all_tiers = store.stored_generation();
+        let stored_by_all_tiers = store.last_common_snapshot();
         for series in store.series.iter_mut().flatten() {
-            let (id, definition) = (series.id, &series.key.definition);
-            let is_histogram = series.class == Class::Histogram;
+            let id = series.id;
+            let definition = &series.key.definition;
+            let is_histogram = series.value_type == ValueType::Histogram;
             let histogram = |state: &SeriesState| {
-                let mut total = Total::default();
-                total.add(&state.counts.gain().unwrap_or_default());
+                let mut total = HistogramTotal::default();
+                total.add(&state.counts.delta().unwrap_or_default());
                 Arc::new(total.histogram(definition))
             };
+
             for (tier, states) in states.iter().enumerate() {
                 let Some(state) = states.get(id as usize).filter(|state| state.end_row > 0) else {
                     continue;
@@ -437,6 +447,7 @@ impl<'a> Replay<'a> {
                     });
                 }
             }
+
             if series.last_seen > stored_by_all_tiers {
                 // A coarser tier has yet to store the series' last value, so keep that value and
                 // mark the series as changed.

@@ -1,11 +1,11 @@
-//! Maps the series names in a segment (a file of the log) to the IDs of stored series, and adds new
-//! series to the store.
+//! Maps the series names in a segment file to the IDs of stored series, and adds new series to the
+//! store.
 //!
 //! Each segment names all series again, in mostly the same order as the previous segment. The
 //! resolver therefore predicts which series comes next, and compares the encoded names. If they
 //! match, the name does not need to be decoded or hashed.
 
-use super::decode::{NamedSeries, Names};
+use super::decode::{NameInterner, NamedSeries};
 use crate::column::Origin;
 use crate::store::Store;
 use crate::store::series::Key;
@@ -25,7 +25,7 @@ struct EncodedName {
 
 #[derive(Debug, Default)]
 pub(super) struct Resolver {
-    pub(super) names: Names,
+    pub(super) names: NameInterner,
     /// The name of each stored series, indexed by its ID.
     encoded: Vec<Option<EncodedName>>,
     /// The ID of the stored series that was resolved most recently.
@@ -36,7 +36,7 @@ pub(super) struct Resolver {
 
 impl Resolver {
     /// Returns the ID of the series `named`, or [`REFUSED`](crate::store::REFUSED) if the store has
-    /// no room for it. `payload` is the encoded row that names the series. Fails if the series'
+    /// no space for it. `payload` is the encoded row that names the series. Fails if the series'
     /// labels are invalid.
     pub(super) fn resolve(
         &mut self,

@@ -1,5 +1,5 @@
-//! Encodes and decodes the slowest operations of a row (a stored snapshot) in the log. They are the
-//! last part of the row, and take no bytes if there are none.
+//! Encodes and decodes the slowest operations of a row in the log. They are the last part of the
+//! row, and take no bytes if there are none.
 //!
 //! | part | content |
 //! |---|---|
@@ -11,7 +11,7 @@
 //! is stored as a duration in nanoseconds.
 
 use super::codec::{Input, put_labels, put_signed, put_text, put_varint};
-use super::decode::Names;
+use super::decode::NameInterner;
 use crate::limits::MAX_ROW_OPERATIONS;
 use std::time::Duration;
 use tachometer_engine::SlowOperation;
@@ -56,7 +56,7 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
 pub(super) fn decode(
     input: &mut Input<'_>,
     time: i64,
-    names: &mut Names,
+    names: &mut NameInterner,
 ) -> Result<Vec<SlowOperation>, &'static str> {
     let mut operations = Vec::new();
     if input.0.is_empty() {
@@ -76,12 +76,12 @@ pub(super) fn decode(
             }
             let metric = metric.clone();
             let labels = names.labels(input)?;
-            let id = input.number()?;
+            let id = input.varint()?;
             let age = input.signed()? as u64;
             let start = Duration::from_nanos(millis_to_nanos(time).wrapping_sub(age));
             let mut nanos = [0; MAX_STAGES];
             for stage in &mut nanos[..stage_count] {
-                *stage = input.number()?;
+                *stage = input.varint()?;
             }
             operations.push(SlowOperationParts { metric, labels, id, start, nanos }.assemble());
         }

@@ -77,9 +77,10 @@ fn load_and_write(
         // inner error. The history is already running, so both kinds are retried.
         directory = Directory::open(&settings.path).unwrap_or_else(|error| Err(error.to_string()));
     };
+
     let mut loaded = {
         let store = owner.lock();
-        let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
+        let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step_ms, tier.span_ms)).collect();
         Store::new(&tiers, store.max_bytes)
     };
     // If the history stops during loading, give up, unless snapshots are waiting to be written.
@@ -87,8 +88,9 @@ fn load_and_write(
     let Some((report, writer)) = directory.load(&mut loaded, settings, &is_cancelled) else {
         return;
     };
+
     let mut state = queue.lock();
-    writer.update_counts(&mut state.counts);
+    writer.update_stats(&mut state.stats);
     state.last_error = None;
     drop(state);
     owner.adopt(loaded, report);

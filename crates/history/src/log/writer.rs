@@ -1,12 +1,9 @@
 //! The writer, which runs on the log's thread. It writes each row with one system call, syncs every
 //! few seconds, and deletes old segments.
-//!
-//! A *segment* is one file of the log. It holds *rows* (encoded snapshots) of one *tier*. A tier
-//! has a resolution, its *step*, and a retention, its *span*.
 
 use super::LogSettings;
 use super::format::{self, HEADER_BYTES, Header};
-use super::queue::{Counts, Job};
+use super::queue::{LogStats, QueuedRow};
 use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
@@ -28,14 +25,14 @@ pub(super) struct Segment {
     /// time is unknown, this lies far in the future.
     pub(super) last_time: i64,
     /// The retention of the segment's tier, in milliseconds.
-    pub(super) span: i64,
+    pub(super) span_ms: i64,
 }
 
 /// The segments of one tier.
 #[derive(Debug)]
 pub(super) struct TierFiles {
-    pub(super) step: i64,
-    pub(super) span: i64,
+    pub(super) step_ms: i64,
+    pub(super) span_ms: i64,
     /// Oldest first.
     pub(super) segments: VecDeque<Segment>,
     /// The file of the last segment while it is being appended to, and the checksum of its last
@@ -44,8 +41,8 @@ pub(super) struct TierFiles {
 }
 
 impl TierFiles {
-    pub(super) fn new(step: i64, span: i64) -> Self {
-        TierFiles { step, span, segments: VecDeque::new(), open: None }
+    pub(super) fn new(step_ms: i64, span_ms: i64) -> Self {
+        TierFiles { step_ms, span_ms, segments: VecDeque::new(), open: None }
     }
 
     /// The oldest segment, unless it is being appended to.
@@ -72,39 +69,40 @@ impl Writer {
         let queue = self.settings.queue.clone();
         let mut state = queue.lock();
         loop {
-            if let Some(mut job) = state.jobs.pop_front() {
-                state.queued_bytes -= job.record.len();
+            if let Some(mut row) = state.rows.pop_front() {
+                state.queued_bytes -= row.record.len();
                 queue.claim.set_used(state.queued_bytes);
                 state.is_writing = true;
                 drop(state);
-                self.process(&mut job);
+                self.process(&mut row);
                 state = queue.lock();
-                self.update_counts(&mut state.counts);
+                self.update_stats(&mut state.stats);
                 state.is_writing = false;
                 if state.spare_buffers.len() < MAX_SPARE_BUFFERS
-                    && job.record.capacity() <= MAX_SPARE_BYTES
+                    && row.record.capacity() <= MAX_SPARE_BYTES
                 {
-                    state.spare_buffers.push(job.record);
+                    state.spare_buffers.push(row.record);
                 }
                 queue.progress.notify_all();
             }
+
             let syncs_requested = state.syncs_requested;
             let is_sync_due = last_sync.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
-            let is_idle = state.jobs.is_empty();
+            let is_idle = state.rows.is_empty();
             let should_stop = state.should_stop && is_idle;
             if is_sync_due || should_stop || is_idle && syncs_requested > state.syncs_completed {
                 drop(state);
                 let result = self.sync();
                 last_sync = Instant::now();
                 state = queue.lock();
-                state.counts.errors += u64::from(result.is_err());
+                state.stats.errors += u64::from(result.is_err());
                 state.last_error = result.err().map(|error| format!("cannot sync: {error}"));
                 // A requested sync must cover all queued rows, so it counts only if none were left.
                 if is_idle {
                     state.syncs_completed = syncs_requested;
                 }
                 queue.progress.notify_all();
-                if should_stop && state.jobs.is_empty() {
+                if should_stop && state.rows.is_empty() {
                     return;
                 }
                 continue;
@@ -120,10 +118,10 @@ impl Writer {
         }
     }
 
-    /// Updates the total size and the number of segments in `counts`.
-    pub(super) fn update_counts(&self, counts: &mut Counts) {
-        counts.bytes = self.bytes();
-        counts.segments = self.tiers.iter().map(|tier| tier.segments.len()).sum();
+    /// Updates the total size and the number of segments in `stats`.
+    pub(super) fn update_stats(&self, stats: &mut LogStats) {
+        stats.bytes = self.bytes();
+        stats.segments = self.tiers.iter().map(|tier| tier.segments.len()).sum();
     }
 
     fn is_synced(&self) -> bool {
@@ -136,64 +134,72 @@ impl Writer {
 
     /// Deletes expired segments, makes space for the row and writes it. Records the outcome in the
     /// queue.
-    fn process(&mut self, job: &mut Job) {
-        self.delete_expired(job.time);
-        if job.starts_segment {
-            self.close(job.tier);
-        } else if self.tiers[job.tier].open.is_none() {
+    fn process(&mut self, row: &mut QueuedRow) {
+        self.delete_expired(row.time);
+        if row.starts_segment {
+            self.close(row.tier);
+        } else if self.tiers[row.tier].open.is_none() {
             // An earlier write failed. This row holds changes relative to the lost row, so count it
             // as one more failed row instead of writing it.
-            self.settings.queue.lock().counts.dropped_failed += 1;
+            self.settings.queue.lock().stats.dropped_failed += 1;
             return;
         }
-        let bytes = (job.record.len() + if job.starts_segment { HEADER_BYTES } else { 0 }) as u64;
+
+        let bytes = (row.record.len() + if row.starts_segment { HEADER_BYTES } else { 0 }) as u64;
         if let Err(reason) = self.free_space(bytes) {
             // Closing the segment makes it eligible for deletion, so the next row may fit. Back off
             // only if this row already started a new segment.
-            self.close(job.tier);
-            self.settings.queue.record_write_failure(job.tier, reason, job.starts_segment);
-        } else if let Err(error) = self.write(job) {
+            self.close(row.tier);
+            self.settings.queue.record_write_failure(row.tier, reason, row.starts_segment);
+        } else if let Err(error) = self.write(row) {
             // Stop appending to the segment, but keep the file for the rows that are complete.
-            self.close(job.tier);
+            self.close(row.tier);
             let LogSettings { path, queue, .. } = &self.settings;
-            queue.lock().counts.errors += 1;
+            queue.lock().stats.errors += 1;
             let reason = format!("cannot write to {}: {error}", path.display());
             let backoff = true;
-            queue.record_write_failure(job.tier, reason, backoff);
+            queue.record_write_failure(row.tier, reason, backoff);
         } else {
-            self.settings.queue.record_write(job.tier, bytes);
+            self.settings.queue.record_write(row.tier, bytes);
         }
     }
 
     /// Appends a row to its tier's open segment or to a new one.
-    fn write(&mut self, job: &mut Job) -> io::Result<()> {
-        let tier = &mut self.tiers[job.tier];
-        if !job.starts_segment
+    fn write(&mut self, row: &mut QueuedRow) -> io::Result<()> {
+        let tier = &mut self.tiers[row.tier];
+        if !row.starts_segment
             && let Some((file, checksum)) = &mut tier.open
             && let Some(segment) = tier.segments.back_mut()
         {
-            seal(&mut job.record, checksum);
-            file.append(&job.record)?;
+            seal(&mut row.record, checksum);
+            file.append(&row.record)?;
             segment.bytes = file.length();
-            segment.last_time = job.time;
+            segment.last_time = row.time;
             return Ok(());
         }
+
         let header = Header {
-            step: tier.step,
-            span: tier.span,
-            finest: job.tier == 0,
+            step_ms: tier.step_ms,
+            span_ms: tier.span_ms,
+            is_finest: row.tier == 0,
             number: self.next_number,
             registry_id: self.settings.registry_id,
         };
         let mut header_and_row = header.write();
         let mut checksum = Checksum::chained(&header_and_row);
-        seal(&mut job.record, &mut checksum);
-        header_and_row.extend_from_slice(&job.record);
-        let path = self.settings.path.join(format::name(tier.step, self.next_number));
+        seal(&mut row.record, &mut checksum);
+        header_and_row.extend_from_slice(&row.record);
+
+        let path = self.settings.path.join(format::name(tier.step_ms, self.next_number));
         self.next_number += 1;
         let file = LogFile::create(&path, &header_and_row)?;
         let bytes = file.length();
-        tier.segments.push_back(Segment { path, bytes, last_time: job.time, span: tier.span });
+        tier.segments.push_back(Segment {
+            path,
+            bytes,
+            last_time: row.time,
+            span_ms: tier.span_ms,
+        });
         tier.open = Some((file, checksum));
         Ok(())
     }
@@ -220,12 +226,13 @@ impl Writer {
     fn delete_expired(&mut self, now: i64) {
         for index in 0..self.tiers.len() {
             let is_expired = |segment: &Segment| {
-                let retention = segment.span.saturating_add(segment.span / HISTORY_SPAN_SEGMENTS);
+                let retention =
+                    segment.span_ms.saturating_add(segment.span_ms / HISTORY_SPAN_SEGMENTS);
                 segment.last_time < now.saturating_sub(retention)
             };
             while self.tiers[index].oldest_closed().is_some_and(is_expired) {
                 self.delete_oldest(index);
-                self.settings.queue.lock().counts.expired_segments += 1;
+                self.settings.queue.lock().stats.expired_segments += 1;
             }
         }
     }
@@ -242,7 +249,7 @@ impl Writer {
                 ));
             };
             self.delete_oldest(index);
-            self.settings.queue.lock().counts.displaced_segments += 1;
+            self.settings.queue.lock().stats.evicted_segments += 1;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 //! with the same bounds as in a scrape response.
 
 use super::QuerySeries;
-use crate::explicit;
+use crate::float_histogram;
 use crate::store::series::Series as StoredSeries;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -51,6 +51,7 @@ impl ClassicSelector {
         if selects(name) {
             return None;
         }
+
         let is_inherited =
             |matcher: &&Matcher| ![METRIC_NAME, BOUND_LABEL].contains(&matcher.name());
         let label_matchers = matchers.iter().filter(is_inherited).cloned();
@@ -78,6 +79,7 @@ impl ClassicSelector {
         let cached_rows = Mutex::default();
         let parent =
             Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows });
+
         // `x_bucket` has one series for each bound and one for `+Inf`. The other parts have one.
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         let series_count = if has_bounds { bounds.len() + 1 } else { 1 };
@@ -146,20 +148,20 @@ struct Cumulative {
 }
 
 impl Histogram {
-    /// Adds `gain` to `cumulative`.
-    fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
+    /// Adds `delta` to `cumulative`.
+    fn add(&self, cumulative: &mut Cumulative, delta: &Gain) {
         let definition = &self.histogram.data.key.definition;
-        let explicit = explicit::explicit_bucket_count(definition);
+        let explicit = float_histogram::explicit_bucket_count(definition);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
-        for &(ordinal, count) in &gain.buckets {
+        for &(bucket_index, count) in &delta.buckets {
             // Find the lowest bound that includes this bucket. A float histogram stores its
             // explicit buckets first. The HDR buckets after them count the same values again, so
             // they are skipped.
             let first_bound = match explicit {
-                Some(buckets) if ordinal as usize >= buckets => break,
-                Some(_) => self.bounds.len().min(ordinal as usize),
+                Some(buckets) if bucket_index as usize >= buckets => break,
+                Some(_) => self.bounds.len().min(bucket_index as usize),
                 None => {
-                    let (low, _) = bucket_range(definition.precision, ordinal as usize);
+                    let (low, _) = bucket_range(definition.precision, bucket_index as usize);
                     // A bound includes the whole HDR bucket that contains it.
                     self.bounds.partition_point(|bound| *bound < low).max(self.negative_bounds)
                 }
@@ -168,7 +170,7 @@ impl Histogram {
                 *total = total.wrapping_add(count);
             }
         }
-        cumulative.sum = cumulative.sum.wrapping_add(gain.sum);
+        cumulative.sum = cumulative.sum.wrapping_add(delta.sum);
     }
 
     /// Returns the samples in `from_ms..=to_ms`. The result is cached, because each derived series
@@ -180,8 +182,10 @@ impl Histogram {
         {
             return rows.clone();
         }
-        let (mut rows, mut is_within_limit) = (Vec::new(), true);
-        let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
+
+        let mut rows = Vec::new();
+        let mut is_within_limit = true;
+        let add = |cumulative: &mut Cumulative, delta: &Gain| self.add(cumulative, delta);
         self.histogram.for_each_cumulative(from_ms, to_ms, add, |time, cumulative| {
             // Stop collecting rows at the query's memory limit. The query fails later, when the
             // evaluator charges for the result.
@@ -191,6 +195,7 @@ impl Histogram {
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });
+
         // The only float samples of a histogram are the staleness markers at which it ends.
         let mut stale_markers = Vec::new();
         self.histogram.floats(from_ms, to_ms, &mut stale_markers);
@@ -222,7 +227,9 @@ impl Series for ClassicSeries {
         let definition = &self.parent.histogram.data.key.definition;
         let divisor = definition.unit.divisor() as f64;
         let value_of = |cumulative: &Cumulative| match self.part {
-            Part::Sum if definition.kind == Kind::FloatHistogram => explicit::float(cumulative.sum),
+            Part::Sum if definition.kind == Kind::FloatHistogram => {
+                float_histogram::decode_sum(cumulative.sum)
+            }
             Part::Sum => cumulative.sum as f64 / divisor,
             Part::Count => cumulative.counts.last().map_or(0.0, |count| *count as f64),
             Part::Bucket(index) => cumulative.counts.get(index).map_or(0.0, |count| *count as f64),

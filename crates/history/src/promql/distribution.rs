@@ -1,30 +1,36 @@
 //! Converts the buckets of a histogram to the form that queries see.
 
-use crate::explicit::{self, Split};
+use crate::float_histogram::{self, SplitBuckets};
 use tachometer_engine::Definition;
 use tachometer_engine::columns::bucket_range;
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
 /// Converts stored bucket counts and their `sum` to a distribution in the exported unit.
-/// `populated` yields the *ordinal* (the index among all buckets) and the count of each non-empty
-/// bucket. For a float histogram, `sum` holds the bits of an `f64`.
+/// `populated` yields the index and the count of each non-empty bucket. For a float histogram,
+/// `sum` holds the bits of an `f64`.
 pub(super) fn distribution(
     populated: impl Iterator<Item = (usize, u64)>,
     sum: u128,
     definition: &Definition,
 ) -> Distribution {
-    let (divisor, mut count) = (definition.unit.divisor() as f64, 0_u64);
-    let to_bucket = |(ordinal, bucket_count): (usize, u64)| {
+    let divisor = definition.unit.divisor() as f64;
+    let mut count = 0_u64;
+    let to_bucket = |(bucket_index, bucket_count): (usize, u64)| {
         count = count.wrapping_add(bucket_count);
-        let [lower, upper] = exported_bounds(definition, ordinal);
+        let [lower, upper] = exported_bounds(definition, bucket_index);
         Bucket { lower, upper, count: bucket_count as f64 }
     };
-    // A float histogram stores its explicit buckets first, and then its HDR buckets (the `detail`).
-    if let Some(explicit_len) = explicit::explicit_bucket_count(definition) {
-        let Split { counts, detail } = Split::new(populated, explicit_len);
-        let (bounds, detail) =
-            (definition.buckets.bounds(definition.unit), detail.into_iter().map(to_bucket));
-        return explicit_distribution(bounds, &counts, explicit::float(sum), detail.collect());
+    // A float histogram stores its explicit buckets first, and then its HDR buckets.
+    if let Some(explicit_len) = float_histogram::explicit_bucket_count(definition) {
+        let SplitBuckets { counts, hdr_buckets } = SplitBuckets::new(populated, explicit_len);
+        let bounds = definition.buckets.bounds(definition.unit);
+        let hdr_buckets = hdr_buckets.into_iter().map(to_bucket);
+        return explicit_distribution(
+            bounds,
+            &counts,
+            float_histogram::decode_sum(sum),
+            hdr_buckets.collect(),
+        );
     }
     let buckets: Vec<Bucket> = populated.map(to_bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
@@ -33,7 +39,7 @@ pub(super) fn distribution(
 
 /// Returns the lower and upper bound of an HDR bucket, in the exported unit.
 #[inline]
-pub(super) fn exported_bounds(definition: &Definition, ordinal: usize) -> [f64; 2] {
-    let (low, high) = bucket_range(definition.precision, ordinal);
+pub(super) fn exported_bounds(definition: &Definition, bucket_index: usize) -> [f64; 2] {
+    let (low, high) = bucket_range(definition.precision, bucket_index);
     [low, high].map(|end| end as f64 / definition.unit.divisor() as f64)
 }

@@ -1,8 +1,8 @@
 //! The selected series, in a form that is cheap to scan.
 //!
-//! Most of the time for reading thousands of series is spent on cache misses. An [`Entry`] holds
-//! enough information to read the current value of a series from [`Store::values`], without loading
-//! the [`Series`]. If earlier values must be read from the series' columns,
+//! Most of the time for reading thousands of series is spent on cache misses. A [`SelectedEntry`]
+//! holds enough information to read the current value of a series from [`Store::values`], without
+//! loading the [`Series`]. If earlier values must be read from the series' columns,
 //! [`Store::prefetch_columns`] overlaps the cache misses of many series.
 
 use crate::store::Store;
@@ -16,7 +16,7 @@ const PREFETCHED_BYTES: usize = 96;
 
 /// A selected series. It is valid until the store logs a change for its ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct SelectedEntry {
     pub(super) id: u32,
     /// The index of the series' labels among the selection's distinct label sets. A series whose
     /// definition changed has several entries with the same index.
@@ -29,9 +29,9 @@ pub(super) struct Entry {
     pub(super) in_layout: bool,
 }
 
-impl Entry {
-    pub(super) fn new(series: &Series, index: u32) -> Entry {
-        Entry {
+impl SelectedEntry {
+    pub(super) fn new(series: &Series, index: u32) -> SelectedEntry {
+        SelectedEntry {
             id: series.id,
             index,
             kind: series.key.definition.kind,
@@ -42,14 +42,14 @@ impl Entry {
     }
 
     /// Returns the entries of `selected`, which is sorted by labels, and the distinct labels.
-    pub(super) fn all(selected: Vec<(&Series, Labels)>) -> (Vec<Entry>, Vec<Labels>) {
+    pub(super) fn all(selected: Vec<(&Series, Labels)>) -> (Vec<SelectedEntry>, Vec<Labels>) {
         let mut entries = Vec::with_capacity(selected.len());
         let mut distinct = Vec::with_capacity(selected.len());
         for (series, labels) in selected {
             if distinct.last() != Some(&labels) {
                 distinct.push(labels);
             }
-            entries.push(Entry::new(series, distinct.len() as u32 - 1));
+            entries.push(SelectedEntry::new(series, distinct.len() as u32 - 1));
         }
         (entries, distinct)
     }
@@ -72,12 +72,12 @@ impl Store {
         first_block: u32,
         series: impl Iterator<Item = (u32, [usize; 2])> + Clone,
     ) {
-        let tracks = &self.tiers[0].tracks;
+        let storage = &self.tiers[0].storage;
         for (id, _) in series.clone() {
             prefetch::value(&self.series[id as usize]);
-            tracks.prefetch(id);
+            storage.prefetch(id);
         }
-        let all_columns = series.filter_map(|(id, offsets)| Some((tracks.columns(id)?, offsets)));
+        let all_columns = series.filter_map(|(id, offsets)| Some((storage.columns(id)?, offsets)));
         for (columns, _) in all_columns.clone() {
             prefetch::value(columns);
         }

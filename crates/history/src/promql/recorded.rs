@@ -4,8 +4,8 @@
 //! Rules are evaluated after a snapshot has been appended, so their results are stored in the next
 //! row. Queries for the current value see them immediately. A series keeps its last recorded value
 //! until it ends, or until it has not been recorded for the query lookback period. Recorded series
-//! are not part of the engine's layout, so an alert that starts or ends does
-//! not make the store look up the other series again.
+//! are not part of the engine's layout, so an alert that starts or ends does not make the store
+//! look up the other series again.
 
 use crate::column::Origin;
 use crate::store::series::Key;
@@ -110,7 +110,8 @@ impl Store {
 
     /// Sets the current value of a recorded series, and adds the series if it is new.
     fn record(&mut self, labels: &Labels, value: f64) {
-        let (last_seen, snapshot_ms) = (self.counts.generations, self.axis.last());
+        let last_seen = self.stats.snapshots;
+        let snapshot_ms = self.timeline.last();
         let id = if let Some(position) = self.recorded.entries.find(labels) {
             let entry = &mut self.recorded.entries[position];
             entry.last_seen = last_seen;
@@ -148,7 +149,7 @@ impl Store {
         // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so that
         // rules with unbounded labels cannot displace the application's series.
         if self.recorded.bytes > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) {
-            self.counts.refused += 1;
+            self.stats.refused += 1;
             return None;
         }
         Some(self.admit(key, Origin::New)).filter(|id| *id != REFUSED)

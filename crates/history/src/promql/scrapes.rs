@@ -2,8 +2,8 @@
 //!
 //! The store has one row per snapshot, so the values of a scrape first appear some time after it
 //! happened, and can repeat in many rows. Each scraped source also has a [`SCRAPE_TIME`] series
-//! that changes together with its other series. That series serves as the source's clock.
-//! Queries see one sample for each distinct scrape time.
+//! that changes together with its other series. That series serves as the source's clock. Queries
+//! see one sample for each distinct scrape time.
 
 use crate::History;
 use crate::reading::{Rows, SeriesData};
@@ -25,13 +25,13 @@ const MAX_DELAY_MS: i64 = 5 * 60_000;
 
 /// The ID of the series that holds the scrape times of a scraped series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Clock(u32);
+pub(crate) struct ClockId(u32);
 
-impl Clock {
+impl ClockId {
     /// The series is not scraped.
-    const NONE: Clock = Clock(u32::MAX);
+    const NONE: ClockId = ClockId(u32::MAX);
     /// The clock is unknown, because the series has not appeared in any snapshot of this process.
-    pub(crate) const UNKNOWN: Clock = Clock(u32::MAX - 1);
+    pub(crate) const UNKNOWN: ClockId = ClockId(u32::MAX - 1);
 }
 
 impl Store {
@@ -46,8 +46,8 @@ impl Store {
             if let Some(series) = self.get_mut(*id) {
                 let clock = entry.scraped_page().and_then(|source| clocks.get(&Some(source)));
                 // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
-                // same value as `Clock::NONE`.
-                series.clock = clock.map_or(Clock::NONE, |id| Clock(*id));
+                // same value as `ClockId::NONE`.
+                series.clock = clock.map_or(ClockId::NONE, |id| ClockId(*id));
             }
         }
     }
@@ -57,11 +57,13 @@ impl Store {
         let name = &series.key.definition.name;
         match series.clock {
             _ if !self.has_scrapes => false,
-            Clock::NONE => false,
-            // A series that was loaded from disk may have been scraped. The output of rules
-            // (`a:b` or `ALERTS`) is excluded by name, because it carries the labels of scraped
-            // series and could be mistaken for them.
-            Clock::UNKNOWN => !series.is_live && !name.contains(':') && !name.starts_with("ALERTS"),
+            ClockId::NONE => false,
+            // A series that was loaded from disk may have been scraped. The output of rules (`a:b`
+            // or `ALERTS`) is excluded by name, because it carries the labels of scraped series and
+            // could be mistaken for them.
+            ClockId::UNKNOWN => {
+                !series.is_live && !name.contains(':') && !name.starts_with("ALERTS")
+            }
             _ => true,
         }
     }
@@ -99,7 +101,7 @@ pub(super) struct ScrapedSample {
 /// The samples and staleness markers of a scraped series, by time.
 #[derive(Debug, Default)]
 pub(super) struct Scrapes {
-    points: Vec<ScrapedSample>,
+    samples: Vec<ScrapedSample>,
     /// The times of the staleness markers.
     stale_times: Vec<i64>,
 }
@@ -107,7 +109,8 @@ pub(super) struct Scrapes {
 impl Scrapes {
     /// Derives the samples from the rows of `data`. `clock` holds the scrape time of each row.
     fn new(data: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
-        let (mut scrapes, mut clock) = (Scrapes::default(), clock.iter().copied());
+        let mut scrapes = Scrapes::default();
+        let mut clock = clock.iter().copied();
         // The previous row: its time, its scrape time, and whether it had the series.
         let mut previous = (i64::MIN, None, false);
         data.for_each_scalar(|row_ms, value| {
@@ -123,6 +126,7 @@ impl Scrapes {
                 }
                 return;
             }
+
             // The number of whole `REPEAT_MS` intervals between the scrape and a row.
             let repeats =
                 |row_ms: i64| scrape.map(|scrape| row_ms.saturating_sub(scrape) / REPEAT_MS);
@@ -134,12 +138,12 @@ impl Scrapes {
                 || repeats(row_ms) > repeats(previous_row_ms)
             {
                 let time = scrapes.assign_time(new_scrape, row_ms);
-                scrapes.points.push(ScrapedSample {
+                scrapes.samples.push(ScrapedSample {
                     time,
                     row_ms,
                     is_scrape: new_scrape.is_some(),
                 });
-            } else if let Some(last) = scrapes.points.last_mut() {
+            } else if let Some(last) = scrapes.samples.last_mut() {
                 last.row_ms = row_ms;
             }
         });
@@ -150,21 +154,21 @@ impl Scrapes {
     /// new scrape or a change of the system time has put the scrape out of order.
     fn assign_time(&mut self, new_scrape: Option<i64>, row_ms: i64) -> i64 {
         let Some(time) = new_scrape.filter(|time| *time <= row_ms) else { return row_ms };
-        let earlier = self.points.partition_point(|point| point.time < time);
-        if self.points[earlier..].iter().any(|point| point.is_scrape) {
+        let earlier = self.samples.partition_point(|sample| sample.time < time);
+        if self.samples[earlier..].iter().any(|sample| sample.is_scrape) {
             return row_ms;
         }
         // Rows that were stored while the scrape was in progress may have added repeated samples or
         // staleness markers after `time`. The scrape replaces them.
-        self.points.truncate(earlier);
+        self.samples.truncate(earlier);
         self.stale_times.truncate(self.stale_times.partition_point(|end| *end < time));
         time
     }
 
     /// The samples in `from_ms..=to_ms`.
     pub(super) fn within(&self, from_ms: i64, to_ms: i64) -> &[ScrapedSample] {
-        let later = &self.points[self.points.partition_point(|point| point.time < from_ms)..];
-        &later[..later.partition_point(|point| point.time <= to_ms)]
+        let later = &self.samples[self.samples.partition_point(|sample| sample.time < from_ms)..];
+        &later[..later.partition_point(|sample| sample.time <= to_ms)]
     }
 
     /// The times of the staleness markers in `from_ms..=to_ms`.
@@ -173,11 +177,11 @@ impl Scrapes {
     }
 }
 
-/// Returns a function that maps the time of a row to the time of the point in that row. The
+/// Returns a function that maps the time of a row to the time of the sample in that row. The
 /// function must be called in ascending order of time.
-pub(super) fn times_of(points: &[ScrapedSample]) -> impl FnMut(i64) -> Option<i64> {
-    let mut points = points.iter().peekable();
-    move |row_ms| points.next_if(|point| point.row_ms == row_ms).map(|point| point.time)
+pub(super) fn times_of(samples: &[ScrapedSample]) -> impl FnMut(i64) -> Option<i64> {
+    let mut samples = samples.iter().peekable();
+    move |row_ms| samples.next_if(|sample| sample.row_ms == row_ms).map(|sample| sample.time)
 }
 
 /// Reads the scraped series of one selection.
@@ -197,7 +201,7 @@ impl<'a> Reader<'a> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Reader<'a>, QueryError> {
-        let delay_ms = MAX_DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step);
+        let delay_ms = MAX_DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step_ms);
         let rows = store.single_tier_rows(from_ms, to_ms.saturating_add(delay_ms));
         let name = Vec::from_iter(Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok());
         let clocks =
@@ -218,7 +222,7 @@ impl<'a> Reader<'a> {
         };
         let Some(times) = times else { return Ok(None) };
         let scrapes = Scrapes::new(&data, &times);
-        charge(data.heap_bytes() + size_of_val(&*scrapes.points))?;
+        charge(data.heap_bytes() + size_of_val(&*scrapes.samples))?;
         Ok(Some((data, scrapes)))
     }
 
@@ -251,6 +255,7 @@ impl<'a> Reader<'a> {
             return None;
         }
         clocks.sort_by_key(|clock| std::cmp::Reverse(shared_label_count(clock)));
+
         // Collect the value in each row. A histogram is represented by its count.
         let counts = if series.key.is_histogram() { data.counts() } else { Vec::new() };
         let mut counts = counts.into_iter();
@@ -258,6 +263,7 @@ impl<'a> Reader<'a> {
         data.for_each_scalar(|_, value| {
             values.push(value.map(|bits| counts.next().map_or(bits, |(_, count)| count)));
         });
+
         // Each row that contains the series must have a scrape time. If the value differs from the
         // previous row's, the scrape time must differ too.
         clocks.into_iter().filter_map(|clock| self.times(clock)).find(|times| {

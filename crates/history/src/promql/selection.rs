@@ -3,10 +3,10 @@
 
 use super::QuerySeries;
 use super::changes::{Changes, Version};
-use super::ends::WindowReader;
-use super::entries::Entry;
-use super::interest::is_selected;
+use super::entries::SelectedEntry;
+use super::rule_inputs::is_selected;
 use super::sliding::SlidingWindow;
+use super::window_reader::WindowReader;
 use crate::History;
 use crate::store::series::Series;
 use crate::store::{PREFETCH_BATCH, REFUSED, Store};
@@ -32,8 +32,8 @@ struct SelectedSeries {
     /// The store's version at the last update.
     version: Version,
     /// Sorted by labels.
-    entries: Vec<Entry>,
-    /// The distinct label sets of the entries, by [`Entry::index`].
+    entries: Vec<SelectedEntry>,
+    /// The distinct label sets of the entries, by [`SelectedEntry::index`].
     shape: Shape,
     /// The window of each entry, if the selection is read as histograms.
     windows: Vec<SlidingWindow>,
@@ -76,7 +76,7 @@ impl SelectedSeries {
         let mut has_removed = false;
         for entry in self.entries.iter_mut().filter(|entry| changes.contains(entry.id)) {
             match changes.retained(entry.id) {
-                Some(series) => *entry = Entry::new(series, entry.index),
+                Some(series) => *entry = SelectedEntry::new(series, entry.index),
                 None => {
                     entry.id = REFUSED;
                     has_removed = true;
@@ -86,7 +86,8 @@ impl SelectedSeries {
         if !has_removed {
             return;
         }
-        let is_retained = |entry: &Entry| entry.id != REFUSED;
+
+        let is_retained = |entry: &SelectedEntry| entry.id != REFUSED;
         for same_labels in self.entries.chunk_by(|a, b| a.index == b.index) {
             if !same_labels.iter().any(is_retained) {
                 self.shape.remove(same_labels[0].index);
@@ -100,7 +101,7 @@ impl SelectedSeries {
     /// Adds entries for `added`, which is sorted by labels.
     fn insert(&mut self, added: Vec<(&Series, Labels)>) {
         let SelectedSeries { entries, shape, windows, .. } = self;
-        let mut new: Vec<(usize, Entry)> = Vec::with_capacity(added.len());
+        let mut new: Vec<(usize, SelectedEntry)> = Vec::with_capacity(added.len());
         shape.reserve(added.len());
         for (series, labels) in added {
             let position = entries.partition_point(|entry| shape[entry.index] <= labels);
@@ -111,7 +112,7 @@ impl SelectedSeries {
             let existing_index =
                 previous.map(|entry| entry.index).find(|index| shape[*index] == labels);
             let index = existing_index.unwrap_or_else(|| shape.insert(labels));
-            new.push((position, Entry::new(series, index)));
+            new.push((position, SelectedEntry::new(series, index)));
         }
         if !windows.is_empty() {
             let empty = new.iter().map(|(position, _)| (*position, SlidingWindow::default()));
@@ -136,7 +137,9 @@ impl SelectedSeries {
         // Only a window in the finest tier has an extent. For a coarser tier, fall back to the
         // general evaluator, which reads the rows without holding the store's lock.
         let extent = window.extent.clone()?;
-        let (mut previous_index, mut has_data) = (None, false);
+
+        let mut previous_index = None;
+        let mut has_data = false;
         let cache = history.shared.owner.series_cache().windows(&store);
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (position, entry) in self.entries.iter().enumerate() {
@@ -150,14 +153,16 @@ impl SelectedSeries {
             if let Some(upcoming) = self.windows.get(position + 2) {
                 upcoming.prefetch();
             }
+
             let sliding = &mut self.windows[position];
             let series = store.get(entry.id)?;
             if !series.key.is_histogram() || store.may_be_scraped(series) {
                 return None;
             }
-            window.find_stretches(series);
+
+            window.find_ranges(series);
             let is_in_last_row =
-                window.stretches.last().is_some_and(|stretch| stretch.last.time == extent.last_ms);
+                window.ranges.last().is_some_and(|range| range.last.time == extent.last_ms);
             has_data |= is_in_last_row;
             if is_in_last_row && sliding.advance(&store, series, &rows, &window) {
                 sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
@@ -168,6 +173,7 @@ impl SelectedSeries {
                 let queried = QuerySeries::new(series, labels, data, None, &cache);
                 each(entry.index, Gained::Series(&queried));
             }
+
             // Fall back if the window contains a series under both its old and its new definition.
             if previous_index.replace(entry.index) == Some(entry.index) {
                 return None;
@@ -226,6 +232,6 @@ impl Selection for BoundSelection {
 
     fn bytes(&self) -> usize {
         let SelectedSeries { entries, shape, window_bytes, .. } = &self.series;
-        entries.capacity() * size_of::<Entry>() + shape.bytes() + window_bytes
+        entries.capacity() * size_of::<SelectedEntry>() + shape.bytes() + window_bytes
     }
 }

@@ -5,9 +5,9 @@
 //! of rebuilt.
 
 use super::changes::{Changes, Version};
-use super::interest::is_selected;
 use super::narrow::{is_uniform, narrow};
-use super::windows::WindowCache;
+use super::rule_inputs::is_selected;
+use super::window_cache::WindowCache;
 use crate::column::ARC_OVERHEAD;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
@@ -90,6 +90,7 @@ impl CachedMetric {
         if entries.capacity() > 4 * entries.len() {
             entries.shrink_to_fit();
         }
+
         added.sort_by(|a, b| a.labels.cmp(&b.labels));
         // If the existing entries are uniform, the first of them can represent them all.
         let compared = Vec::from_iter(entries.first().into_iter().chain(&added));
@@ -129,12 +130,13 @@ impl SeriesCache {
     /// Requests enough of the memory budget for the cache to grow by `extra_bytes`, and returns the
     /// resulting size limit of `section`, in bytes.
     fn limit(&mut self, store: &Store, extra_bytes: usize, section: Section) -> usize {
-        let has_rules = !store.admission.interests.is_empty();
+        let has_rules = !store.admission.rule_inputs.is_empty();
         let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
         let (share, total_shares) = (shares[section as usize], shares.iter().sum::<usize>());
         let sizes =
             [Section::Rules, Section::Others, Section::Windows].map(|section| self.bytes(section));
         let used_bytes: usize = sizes.iter().sum();
+
         // The window cache is counted twice, so that it has space to grow after the store's lock is
         // released.
         let needed_bytes = used_bytes + extra_bytes + sizes[Section::Windows as usize];
@@ -142,6 +144,7 @@ impl SeriesCache {
             self.allowance.request(needed_bytes, store.max_bytes / 64 * total_shares);
         // Report the current size to the memory budget.
         self.allowance.set_used(used_bytes);
+
         // The allowance covers only what is needed so far, so a proportional share of it can be too
         // small. A section may therefore also use what the other sections leave unused, up to its
         // share of the history's memory limit.
@@ -187,6 +190,7 @@ impl SeriesCache {
         if let Some(name) = name.filter(|name| !self.metrics.contains_key(*name)) {
             self.cache_metric(store, name);
         }
+
         if let Some(cached) = name.and_then(|name| self.metrics.get(name)) {
             // All cached entries match the name, so only the remaining matchers are checked.
             // Usually there are none, and no label has to be read.
@@ -202,8 +206,10 @@ impl SeriesCache {
             }
             return Ok(found);
         }
+
         // The selector has no metric name, or the metric does not fit in the cache.
-        let (mut found, mut interner) = (Vec::new(), LabelInterner::default());
+        let mut found = Vec::new();
+        let mut interner = LabelInterner::default();
         for series in scan(store, matchers) {
             let bytes_before = interner.bytes;
             let entry = interner.entry(series);
@@ -216,7 +222,7 @@ impl SeriesCache {
 
     /// Caches the series of the metric `name` if they fit.
     fn cache_metric(&mut self, store: &Store, name: &str) {
-        let is_read_by_rules = store.admission.interests.selects_name(name);
+        let is_read_by_rules = store.admission.rule_inputs.selects_name(name);
         let section = if is_read_by_rules { Section::Rules } else { Section::Others };
         let all: Vec<&Series> = store.series_named(|other| other == name).collect();
         let estimate = |series: &&Series| entry_bytes(series.key.labels.len() + 1);
@@ -234,6 +240,7 @@ impl SeriesCache {
             self.metrics.retain(|_, cached| cached.section == Section::Rules);
             self.interner.prune();
         }
+
         let mut entries: Vec<CachedSeries> =
             all.iter().map(|series| self.interner.entry(series)).collect();
         entries.sort_by(|a, b| a.labels.cmp(&b.labels));
@@ -344,14 +351,15 @@ fn label_bytes(label: &SharedLabel) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::promql::interest::Interest;
+    use crate::promql::rule_inputs::Interest;
 
     #[test]
     fn the_cache_of_metrics_that_rules_select_may_fill_its_whole_share() {
         let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
-        let _priority = store.admission.interests.add(Interest::default());
+        let _priority = store.admission.rule_inputs.add(Interest::default());
         // `Section::Rules` gets 20/64 of the store's 64 MiB.
-        let (mut cache, share) = (SeriesCache::default(), 20 << 20);
+        let mut cache = SeriesCache::default();
+        let share = 20 << 20;
         for bytes in (100_000..2 * share).step_by(100_000) {
             let cached = CachedMetric {
                 entries: Vec::new(),

@@ -1,12 +1,12 @@
 //! The increase of an HDR histogram in a window that moves forward.
 //!
-//! The bucket counts are kept between evaluations, so only the rows (stored snapshots) that enter
-//! and leave the window are read. A row holds a [`Gain`]: the increase since the previous row.
+//! The bucket counts are kept between evaluations, so only the deltas of the rows that enter and
+//! leave the window are read.
 
 use super::distribution::exported_bounds;
-use super::ends::WindowReader;
+use super::window_reader::WindowReader;
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::packing::plain::{self, Cursor};
+use crate::encoding::plain::{self, Cursor};
 use crate::reading::Rows;
 use crate::store::Store;
 use crate::store::series::Series;
@@ -56,7 +56,7 @@ struct ReadPosition {
 
 impl SlidingWindow {
     /// Advances to `window`. Returns `false` if the caller must read the series without a sliding
-    /// window. The caller must have called [`WindowReader::find_stretches`], and the series must be
+    /// window. The caller must have called [`WindowReader::find_ranges`], and the series must be
     /// present in the window's last row.
     pub(super) fn advance(
         &mut self,
@@ -67,17 +67,18 @@ impl SlidingWindow {
     ) -> bool {
         // The series must have no gap or reset in the window, and the window must be in the finest
         // tier.
-        let ([stretch], Some(extent)) = (&window.stretches[..], &window.extent) else {
+        let ([range], Some(extent)) = (&window.ranges[..], &window.extent) else {
             return false;
         };
-        let row_numbers = extent.rows.end - stretch.rows as u64..extent.rows.end;
+        let row_numbers = extent.rows.end - range.rows as u64..extent.rows.end;
         if row_numbers.start < self.overflow_end || series.key.definition.kind != Kind::Histogram {
             return false;
         }
+
         let zeros = if series.has_zero_samples() { window.zeros } else { None };
-        let zero_ms = zeros.and_then(|rows| rows.zero_before(stretch));
-        self.first_row_ms = stretch.first.time;
-        self.last_row_ms = stretch.last.time;
+        let zero_ms = zeros.and_then(|rows| rows.zero_before(range));
+        self.first_row_ms = range.first.time;
+        self.last_row_ms = range.last.time;
         let has_slid = self.slide(store, series, &row_numbers, zero_ms).is_some();
         self.rows = row_numbers;
         self.zero_ms = zero_ms;
@@ -102,17 +103,19 @@ impl SlidingWindow {
         {
             return None;
         }
+
         // The first row's increase is included only if the window starts with the zero sample.
         let old_start = self.rows.start + u64::from(!self.starts_at_zero);
         self.starts_at_zero &= zero_ms.is_some();
         let start = rows.start + u64::from(!self.starts_at_zero);
+
         let SlidingWindow { buckets, leaving, entering, initial, .. } = self;
         let mut is_valid = true;
-        let add = |gain: &Gain| is_valid &= buckets.add(gain).is_some();
-        for_each_row_gain(store, series, self.rows.end..rows.end, entering, add)?;
+        let add = |delta: &Gain| is_valid &= buckets.add(delta).is_some();
+        for_each_row_delta(store, series, self.rows.end..rows.end, entering, add)?;
         let total_before = buckets.total;
-        let subtract = |gain: &Gain| is_valid &= buckets.subtract(gain).is_some();
-        for_each_row_gain(store, series, old_start..start, leaving, subtract)?;
+        let subtract = |delta: &Gain| is_valid &= buckets.subtract(delta).is_some();
+        for_each_row_delta(store, series, old_start..start, leaving, subtract)?;
         // The observations that left the window now belong to the count at the first sample.
         *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
         buckets.shrink();
@@ -127,7 +130,9 @@ impl SlidingWindow {
         self.starts_at_zero = self.zero_ms.is_some() && first_count > 0;
         self.initial = if self.starts_at_zero { 0 } else { first_count };
         (self.buckets, self.leaving, self.entering) = Default::default();
-        let added = self.buckets.add(&data.gained(self.first_ms(), self.last_row_ms).to_gain());
+        let added = self
+            .buckets
+            .add(&data.histogram_increase(self.first_ms(), self.last_row_ms).to_delta());
         if added.is_none() {
             self.overflow_end = self.rows.end;
         }
@@ -183,7 +188,7 @@ impl SlidingWindow {
 
 /// Calls `each` with the histogram's increase in each of `rows` in the finest tier. Returns `None`
 /// if a row has been dropped.
-fn for_each_row_gain(
+fn for_each_row_delta(
     store: &Store,
     series: &Series,
     mut rows: Range<u64>,
@@ -202,11 +207,12 @@ fn for_each_row_gain(
 
         let cursor = &mut position.cursor;
         let (start, end) = (block_rows.index, block_rows.index + block_rows.len());
-        let each = |_: u32, gain: &Gain| each(gain);
+        let each = |_: u32, delta: &Gain| each(delta);
         match series.view(block_rows.block, tier)? {
             View::Closed(chunk) => {
-                let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
-                chunk.for_each_gain_from(cursor, block_rows.block, precision, rows, each);
+                let precision = series.key.definition.precision;
+                let rows = start.into()..end.into();
+                chunk.for_each_delta_from(cursor, block_rows.block, precision, rows, each);
             }
             View::Open(Some(head), _) => {
                 plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);
@@ -228,40 +234,41 @@ struct Buckets {
 }
 
 impl Buckets {
-    /// Adds `gain`. Returns `None` if the range of buckets or the total would become too large.
-    fn add(&mut self, gain: &Gain) -> Option<()> {
-        let (Some(first), Some(last)) = (gain.buckets.first(), gain.buckets.last()) else {
+    /// Adds `delta`. Returns `None` if the range of buckets or the total would become too large.
+    fn add(&mut self, delta: &Gain) -> Option<()> {
+        let (Some(first), Some(last)) = (delta.buckets.first(), delta.buckets.last()) else {
             return Some(());
         };
         self.cover(first.0 as usize..last.0 as usize + 1)?;
-        for &(ordinal, count) in &gain.buckets {
+        for &(bucket_index, count) in &delta.buckets {
             let count = u32::try_from(count).ok()?;
             self.total = self.total.checked_add(count)?;
-            *self.counts.get_mut((ordinal as usize).checked_sub(self.first_bucket)?)? += count;
+            *self.counts.get_mut((bucket_index as usize).checked_sub(self.first_bucket)?)? += count;
         }
         Some(())
     }
 
-    /// Subtracts `gain`. Returns `None` if a count would become negative.
-    fn subtract(&mut self, gain: &Gain) -> Option<()> {
-        for &(ordinal, count) in &gain.buckets {
+    /// Subtracts `delta`. Returns `None` if a count would become negative.
+    fn subtract(&mut self, delta: &Gain) -> Option<()> {
+        for &(bucket_index, count) in &delta.buckets {
             let count = u32::try_from(count).ok()?;
-            let bucket = self.counts.get_mut((ordinal as usize).checked_sub(self.first_bucket)?)?;
+            let bucket =
+                self.counts.get_mut((bucket_index as usize).checked_sub(self.first_bucket)?)?;
             *bucket = bucket.checked_sub(count)?;
             self.total -= count;
         }
         Some(())
     }
 
-    /// Extends the range to include `ordinals`. Returns `None` if it would exceed [`MAX_BUCKETS`].
-    fn cover(&mut self, ordinals: Range<usize>) -> Option<()> {
-        let start = ordinals.start / RESIZE_STEP * RESIZE_STEP;
+    /// Extends the range to include `indices`. Returns `None` if it would exceed [`MAX_BUCKETS`].
+    fn cover(&mut self, indices: Range<usize>) -> Option<()> {
+        let start = indices.start / RESIZE_STEP * RESIZE_STEP;
         if self.counts.is_empty() {
             self.first_bucket = start;
         }
-        let (start, old_end) =
-            (start.min(self.first_bucket), self.first_bucket + self.counts.len());
-        let len = ordinals.end.next_multiple_of(RESIZE_STEP).max(old_end) - start;
+        let start = start.min(self.first_bucket);
+        let old_end = self.first_bucket + self.counts.len();
+        let len = indices.end.next_multiple_of(RESIZE_STEP).max(old_end) - start;
         if len > MAX_BUCKETS {
             return None;
         }

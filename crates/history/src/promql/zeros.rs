@@ -6,7 +6,7 @@
 //! created timestamps. No zero is stored, and other functions do not see it.
 
 use crate::column::Origin;
-use crate::reading::{Rows, SeriesData, Stretch};
+use crate::reading::{ContinuousRange, Rows, SeriesData};
 use crate::store::series::{Key, Series};
 use tachometer_engine::columns::is_cumulative;
 
@@ -26,25 +26,23 @@ impl Key {
 }
 
 impl Rows {
-    /// Returns the time of the zero sample before `stretch`, a range of rows without a reset.
-    /// Returns `None` unless the series started from zero at the first row of `stretch`, and the
-    /// zero falls within the time range of `self`.
-    pub(crate) fn zero_before(&self, stretch: &Stretch<'_>) -> Option<i64> {
-        if stretch.origin != Origin::New {
+    /// Returns the time of the zero sample before `range`. Returns `None` unless the series started
+    /// from zero at the first row of `range`, and the zero falls within the time range of `self`.
+    pub(crate) fn zero_before(&self, range: &ContinuousRange<'_>) -> Option<i64> {
+        if range.origin != Origin::New {
             return None;
         }
-        let first = stretch.first.time;
-        let previous =
-            self.parts.iter().rev().find_map(|part| {
-                part.times[..part.times.partition_point(|&time| time < first)].last()
-            });
+        let first = range.first.time;
+        let previous = self.slices.iter().rev().find_map(|slice| {
+            slice.times[..slice.times.partition_point(|&time| time < first)].last()
+        });
         // Place the zero a millisecond after the previous row or, if there is no such row, at the
         // time at which all series started. The zero must precede the first sample.
         let zero = previous.map(|time| time + 1).or(self.start)?.min(first - 1);
         // If two rows are a millisecond apart, the zero could coincide with the series' last sample
         // before its restart. Omit the zero in that case.
         let is_after_previous_sample =
-            stretch.before.as_ref().is_none_or(|before| before.time < zero);
+            range.before.as_ref().is_none_or(|before| before.time < zero);
         (is_after_previous_sample && zero > self.after).then_some(zero)
     }
 }
@@ -53,13 +51,13 @@ impl SeriesData {
     /// The times of the zero samples within the rows. A series whose first value is zero needs
     /// none.
     pub(crate) fn zeros(&self) -> Vec<i64> {
-        let stretches = self.stretches(self.rows.after, i64::MAX);
-        let zeros = stretches.iter().filter_map(|stretch| {
-            let zero = self.rows.zero_before(stretch)?;
+        let ranges = self.continuous_ranges(self.rows.after, i64::MAX);
+        let zeros = ranges.iter().filter_map(|range| {
+            let zero = self.rows.zero_before(range)?;
             let is_first_nonzero = if self.key.is_histogram() {
-                self.count_at(stretch.first.time, 1) > 0
+                self.count_at(range.first.time, 1) > 0
             } else {
-                self.key.needs_zero(stretch.first.value())
+                self.key.needs_zero(range.first.value())
             };
             is_first_nonzero.then_some(zero)
         });

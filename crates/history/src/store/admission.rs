@@ -1,17 +1,17 @@
 //! Decides which series to store when they do not all fit.
 //!
 //! Series, excluding their rows, may use two thirds of the memory limit. Ended series are evicted
-//! first, followed by live series that no rule reads. A series that does not fit is *refused*, and
-//! is admitted later if there is capacity again. The series of alerts have an additional reserve.
+//! first, followed by live series that no rule reads. A series that does not fit is refused, and is
+//! admitted later if there is capacity again. The series of alerts have an additional reserve.
 
 use crate::column::Origin;
 #[cfg(feature = "promql")]
-use crate::promql::interest::Interests;
+use crate::promql::rule_inputs::RuleInputs;
 use crate::store::columns::Columns;
 use crate::store::index::Index;
 use crate::store::labels::unshared_bytes;
 use crate::store::series::{Key, Series};
-use crate::store::track::{Class, Track};
+use crate::store::storage::{SeriesStorage, ValueType};
 use crate::store::{REFUSED, Store};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -22,12 +22,12 @@ use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 
 /// The number of snapshots between attempts to admit refused series.
-const RETRY_GENERATIONS: u64 = 60;
+const RETRY_SNAPSHOTS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
 /// The reserve for alerts is the memory limit divided by this number. Two thirds plus this reserve
-/// must stay below three quarters, the share of the limit at which series are evicted to leave room
-/// for rows.
+/// must stay below three quarters, the share of the limit at which series are evicted to leave
+/// space for rows.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 /// The tables that are indexed by ID grow by their length divided by this number.
 const GROWTH_DIVISOR: usize = 32;
@@ -39,7 +39,7 @@ fn is_alert(definition: &Definition) -> bool {
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
     #[cfg(feature = "promql")]
-    pub(crate) interests: Interests,
+    pub(crate) rule_inputs: RuleInputs,
     /// The number of series in the engine's layout (its list of series) that are not stored for
     /// lack of capacity.
     pub(crate) refused: usize,
@@ -56,8 +56,8 @@ pub(crate) struct Admission {
     /// A reduced memory limit for series that no rule reads, set after some were evicted to make
     /// space for rows.
     reduced_series_limit: Option<usize>,
-    /// The earliest generation (snapshot number) at which refused series are tried again.
-    retry_generation: u64,
+    /// The earliest snapshot at which refused series are tried again.
+    retry_snapshot: u64,
 }
 
 /// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
@@ -79,7 +79,8 @@ impl Store {
     ) -> impl Iterator<Item = &Series> {
         // The series of one metric share its definition, and most of them are adjacent. `accepts`
         // is therefore called only when the definition differs from that of the previous series.
-        let (mut last, mut is_accepted) = (std::ptr::null(), false);
+        let mut last = std::ptr::null();
+        let mut is_accepted = false;
         self.iter().filter(move |series| {
             let definition = &series.key.definition;
             if last != Arc::as_ptr(definition) {
@@ -98,7 +99,8 @@ impl Store {
         let lookback_ms =
             u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
-        let lookback_ms = lookback_ms.max(self.admission.interests.lookback_ms(definition, labels));
+        let lookback_ms =
+            lookback_ms.max(self.admission.rule_inputs.lookback_ms(definition, labels));
         lookback_ms
     }
 
@@ -106,7 +108,7 @@ impl Store {
     /// are no rules.
     pub(crate) fn longest_rule_lookback_ms(&self) -> Option<i64> {
         #[cfg(feature = "promql")]
-        return self.admission.interests.longest_lookback_ms(self.tiers[0].span);
+        return self.admission.rule_inputs.longest_lookback_ms(self.tiers[0].span_ms);
         #[cfg(not(feature = "promql"))]
         None
     }
@@ -114,8 +116,8 @@ impl Store {
     /// The memory of a series whose value has never changed, excluding its labels, in bytes.
     pub(crate) fn constant_series_bytes(&self) -> usize {
         // The `u32` is the series' state in the tier's `Staged`.
-        let per_tier = size_of::<Track>() + size_of::<u32>();
-        let value = size_of::<u64>() + size_of::<Class>();
+        let per_tier = size_of::<SeriesStorage>() + size_of::<u32>();
+        let value = size_of::<u64>() + size_of::<ValueType>();
         let tables = size_of::<Option<Series>>() + value + self.tiers.len() * per_tier;
         // The final `+ 1` covers the series' bit in each tier's set of changed series.
         tables + tables.div_ceil(GROWTH_DIVISOR) + Index::BYTES + 1
@@ -130,7 +132,7 @@ impl Store {
 
     /// The memory of all series without their rows, in bytes.
     pub(crate) fn fixed_bytes(&self) -> usize {
-        let columns: usize = self.tiers.iter().map(|tier| tier.tracks.with_columns).sum();
+        let columns: usize = self.tiers.iter().map(|tier| tier.storage.with_columns).sum();
         self.by_key.len() * self.constant_series_bytes()
             + columns * Columns::BYTES
             + self.owned_labels.bytes()
@@ -192,15 +194,17 @@ impl Store {
             self.admission.reduced_series_limit = None;
             return false;
         }
-        let is_due = self.counts.generations >= self.admission.retry_generation;
+
+        let is_due = self.stats.snapshots >= self.admission.retry_snapshot;
         if is_due {
-            self.admission.retry_generation = self.counts.generations + RETRY_GENERATIONS;
+            self.admission.retry_snapshot = self.stats.snapshots + RETRY_SNAPSHOTS;
             let (used, usable) = (self.bytes() - self.vacant_bytes(), self.usable_bytes());
             // If less than half of the memory is in use, allow series another eighth of the limit.
             if self.admission.reduced_series_limit.is_some() && used < usable / 2 {
                 self.admission.reduced_series_limit = Some(self.fixed_bytes() + self.max_bytes / 8);
             }
         }
+
         // A retry is worthwhile only if more than 1/64 of the memory limit is free for series.
         let has_capacity =
             is_due && self.fixed_bytes() + self.max_bytes / 64 < self.series_limit(false);
@@ -227,7 +231,7 @@ impl Store {
         let limit = self.series_limit(is_alert(&key.definition))
             + self.alert_reserve_bytes(&key.definition);
         if self.fixed_bytes() + self.definition_bytes + cost > limit {
-            self.counts.refused += 1;
+            self.stats.refused += 1;
             return REFUSED;
         }
         let id = self.insert(key, Identity::NONE, origin);
@@ -245,32 +249,34 @@ impl Store {
             self.series.push(None);
             (self.series.len() - 1) as u32
         });
+
         self.has_scrapes |= key.definition.name == SCRAPE_TIME;
         self.admission.inserted += 1;
         let series = Series {
             id,
             serial: self.admission.inserted,
             lookback_ms: self.lookback_ms(&key.definition, &key.labels),
-            class: Class::of(key.definition.kind),
+            value_type: ValueType::of(key.definition.kind),
             key,
             identity,
             owns_labels: false,
             starts_at_zero: true,
             has_resumed: false,
             #[cfg(feature = "promql")]
-            clock: crate::promql::scrapes::Clock::UNKNOWN,
+            clock: crate::promql::scrapes::ClockId::UNKNOWN,
             in_layout: false,
             is_live: false,
             last_seen: 0,
             histogram: None,
             snapshot_index: 0,
         };
+
         self.by_key.insert(&series, &self.series);
         for tier in &mut self.tiers {
-            tier.tracks.restart(id, origin);
+            tier.storage.restart(id, origin);
         }
         self.values[id as usize] = 0;
-        self.classes[id as usize] = series.class;
+        self.value_types[id as usize] = series.value_type;
         self.series[id as usize] = Some(series);
         self.notify_queries(id);
         id
@@ -288,10 +294,10 @@ impl Store {
     fn grow_tables(&mut self, series: usize) {
         self.values.reserve_exact(series - self.values.len());
         self.values.resize(series, 0);
-        self.classes.reserve_exact(series - self.classes.len());
-        self.classes.resize(series, Class::Integer);
+        self.value_types.reserve_exact(series - self.value_types.len());
+        self.value_types.resize(series, ValueType::Integer);
         for tier in &mut self.tiers {
-            tier.tracks.grow(series);
+            tier.storage.grow(series);
             tier.staged.grow(series);
             tier.changed.grow(series);
         }
@@ -325,8 +331,8 @@ impl Store {
         for index in 0..self.tiers.len() {
             let tier = &mut self.tiers[index];
             tier.staged.release(id);
-            tier.staged.set_follows(id, false);
-            chunks += tier.tracks.remove(id);
+            tier.staged.set_active(id, false);
+            chunks += tier.storage.remove(id);
             self.end_in_tier(index, id);
         }
         self.by_key.remove(&series);
@@ -354,7 +360,8 @@ impl Store {
         if self.fixed_bytes() <= target {
             return;
         }
-        let (now, step_ms) = (self.counts.generations, self.tiers[0].step_ms as u64);
+        let now = self.stats.snapshots;
+        let step_ms = self.tiers[0].step_ms as u64;
 
         // Series with lower ranks are evicted first. A rank is the `Eviction` that covers the
         // series, then 0 or 1 to put live series before ended ones, and then a tiebreaker.
@@ -376,6 +383,7 @@ impl Store {
         // Usually only a few series are evicted, so a heap is faster than sorting all of them.
         let mut victims: BinaryHeap<_> =
             ranked.filter(|(rank, _)| rank.0 <= max_eviction).map(Reverse).collect();
+
         let mut evicted_live = 0;
         while self.fixed_bytes() > target
             && let Some(Reverse(((eviction, ..), id))) = victims.pop()
@@ -383,11 +391,12 @@ impl Store {
             if self.get(id).is_some_and(|series| series.is_live) {
                 evicted_live += 1;
             } else if eviction != Eviction::Ended {
-                self.counts.displaced += 1;
+                self.stats.truncations += 1;
             }
-            self.counts.displaced_chunks += self.remove(id);
+            self.stats.evicted_chunks += self.remove(id);
         }
-        self.counts.refused += evicted_live;
+        self.stats.refused += evicted_live;
+
         let is_removed = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
         self.ending.retain(|&id| !is_removed(id));
         if evicted_live > 0 {
@@ -409,19 +418,21 @@ impl Store {
     pub(crate) fn evict_toward(&mut self, target: usize, max_eviction: Eviction) -> bool {
         let bytes_before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
-        // A live series without columns has never changed. Evicting it makes no room for rows,
+
+        // A live series without columns has never changed. Evicting it makes no space for rows,
         // because its table entry remains, so it is spared. `Eviction::All` is the exception: such
         // a series must then go before the live series that rules read.
         let is_candidate = |store: &Store, series: &Series| {
             max_eviction == Eviction::All
                 || !series.is_live
-                || store.tiers.iter().any(|tier| tier.tracks.columns(series.id).is_some())
+                || store.tiers.iter().any(|tier| tier.storage.columns(series.id).is_some())
         };
         let is_removable = |series: &Series| match max_eviction {
             Eviction::Ended => false,
             Eviction::NotReadByRules => series.lookback_ms == 0 && is_candidate(self, series),
             Eviction::All => true,
         };
+
         if self.fixed_bytes() == bytes_before
             && bytes_before > target
             && self.iter().any(is_removable)
@@ -430,7 +441,7 @@ impl Store {
             self.recount_refused();
             self.admission.reduced_series_limit = Some(self.fixed_bytes());
             // Wait much longer than usual, so that series are not evicted and readmitted in turn.
-            self.admission.retry_generation = self.counts.generations + 10 * RETRY_GENERATIONS;
+            self.admission.retry_snapshot = self.stats.snapshots + 10 * RETRY_SNAPSHOTS;
         }
         self.fixed_bytes() < bytes_before
     }
@@ -444,8 +455,9 @@ impl Store {
             return;
         }
         self.admission.newly_ended_bytes = 0;
+
         let live_series_bytes = |series: &Series| {
-            let columns = self.tiers.iter().filter_map(|tier| tier.tracks.columns(series.id));
+            let columns = self.tiers.iter().filter_map(|tier| tier.storage.columns(series.id));
             // The labels of a live series count only if a recording rule produces the series. Such
             // labels are not shared.
             let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
@@ -453,6 +465,7 @@ impl Store {
         };
         let live = self.iter().filter(|series| series.is_live);
         let live_bytes: usize = live.map(live_series_bytes).sum();
+
         // Up to `limit / 16` more can end before the next count, so evict at 15/16 of the limit.
         // Going down to 7/8 leaves some slack.
         if self.fixed_bytes() > live_bytes + limit / 16 * 15 {

@@ -1,16 +1,17 @@
-//! The columns of one series in one tier. A *column* holds the series' values in one block of rows.
-//! A series has no columns while it is [constant](super::constant). Its newest rows may still be
-//! [staged](super::staged), which means buffered outside the columns.
+//! The columns of one series in one tier: a chunk for each closed block, and a growing head.
+//!
+//! A series has no columns while it is [constant](super::constant). Its newest rows may still be in
+//! the tier's [write buffer](super::staged).
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{ALLOCATION_OVERHEAD, Base, Origin, histogram_bytes};
-use crate::explicit;
-use crate::limits::{HISTORY_COMPACTION_ROWS, HISTORY_STAGED_ROWS};
-use crate::store::constant::Presence;
+use crate::float_histogram;
+use crate::limits::{BASE_COMPRESSION_ROWS, MAX_STAGED_ROWS};
+use crate::store::constant::RowSet;
 use crate::store::staged::State;
+use crate::store::storage::ValueType;
 use crate::store::tier::{BlockRows, RowPosition, Tier};
-use crate::store::track::Class;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::{Gain, Gains};
@@ -38,23 +39,28 @@ impl Columns {
     /// The memory of boxed columns without rows.
     pub(crate) const BYTES: usize = size_of::<Columns>() + ALLOCATION_OVERHEAD;
 
-    /// Creates the columns of a series that has had `value` in all rows of `presence`.
-    pub(super) fn of_constant(tier: &Tier, class: Class, value: u64, presence: &Presence) -> Self {
+    /// Creates the columns of a series that has had `value` in all rows of `row_set`.
+    pub(super) fn of_constant(
+        tier: &Tier,
+        value_type: ValueType,
+        value: u64,
+        row_set: &RowSet,
+    ) -> Self {
         let mut columns = Columns {
             chunks: Vec::new(),
             chunk_bytes: 0,
             head: Head::EMPTY,
-            end: presence.end(),
+            end: row_set.end(),
             value,
             last_histogram: None,
         };
-        for run in presence.runs() {
+        for run in row_set.runs() {
             let mut start = run.start;
             while let Some(block_rows) = tier.first_block_rows(start..run.end) {
                 start = block_rows.rows.end;
                 columns.close_before(block_rows.block, tier);
                 let block_run = run.to_block_run(&block_rows);
-                columns.head.push_constant(block_rows.block, block_run, class.scalar(value));
+                columns.head.push_constant(block_rows.block, block_run, value_type.scalar(value));
             }
         }
         columns
@@ -89,12 +95,18 @@ impl Columns {
 
     /// Writes the series' staged rows to the columns, up to but excluding row number `end`. `state`
     /// determines where the values of those rows are.
-    pub(super) fn catch_up(&mut self, end: u64, tier: &Tier, class: Class, state: State) {
+    pub(super) fn flush_staged(
+        &mut self,
+        end: u64,
+        tier: &Tier,
+        value_type: ValueType,
+        state: State,
+    ) {
         while let Some(block_rows) = tier.first_block_rows(self.end..end) {
             self.close_before(block_rows.block, tier);
             let mut head = std::mem::replace(&mut self.head, Head::EMPTY);
-            self.value = self.extend(&mut head, tier, &block_rows, class, state, false);
-            head.compact();
+            self.value = self.extend(&mut head, tier, &block_rows, value_type, state, false);
+            head.compress_base();
             self.head = head;
             self.end = block_rows.rows.end;
         }
@@ -103,7 +115,7 @@ impl Columns {
             // value.
             self.end = end;
             if let State::Slot(slot) = state
-                && class != Class::Histogram
+                && value_type != ValueType::Histogram
             {
                 self.value = tier.staged.value(slot, end - 1);
             }
@@ -117,17 +129,17 @@ impl Columns {
         head: &mut Head,
         tier: &Tier,
         block_rows: &BlockRows,
-        class: Class,
+        value_type: ValueType,
         state: State,
         is_read_only: bool,
     ) -> u64 {
-        let is_float = class.is_float();
-        match (class, state) {
-            (Class::Histogram, _) => {
+        let is_float = value_type.is_float();
+        match (value_type, state) {
+            (ValueType::Histogram, _) => {
                 head.repeat_histogram(block_rows, || Base::of(self.last_histogram.clone()));
             }
             (_, State::Slot(slot)) => {
-                let buffer = &mut [0; HISTORY_STAGED_ROWS];
+                let buffer = &mut [0; MAX_STAGED_ROWS];
                 let values = tier.staged.values(slot, block_rows.rows.clone(), buffer);
                 let BlockRows { block, index, .. } = *block_rows;
                 head.extend_scalars(block, index, values, is_float, is_read_only);
@@ -144,16 +156,19 @@ impl Columns {
     pub(crate) fn push_changes(
         &mut self,
         tier: &Tier,
-        class: Class,
+        value_type: ValueType,
         changes: impl Iterator<Item = (u16, u64)>,
     ) {
-        let (last, mut changes) = (tier.last_row(), changes.peekable());
+        let last = tier.last_row();
+        let mut changes = changes.peekable();
         let block_start = last.number - u64::from(last.index);
         let Some(&(first, _)) = changes.peek() else { return };
-        self.catch_up(block_start + u64::from(first), tier, class, State::Idle);
+        self.flush_staged(block_start + u64::from(first), tier, value_type, State::Idle);
+
         // `start` is later than `first` only if a damaged row of the log has the series twice.
         let start = (self.end - block_start) as usize;
-        let (mut values, mut end) = ([0; HISTORY_BLOCK_ROWS], start);
+        let mut values = [0; HISTORY_BLOCK_ROWS];
+        let mut end = start;
         for (row, value) in changes {
             let row = usize::from(row);
             while end < row {
@@ -164,72 +179,73 @@ impl Columns {
             end = end.max(row + 1);
             self.value = value;
         }
+
         self.close_before(last.block, tier);
-        let rows = (start as u16..).step_by(HISTORY_STAGED_ROWS);
-        for (piece, row) in values[start..end].chunks(HISTORY_STAGED_ROWS).zip(rows) {
-            self.head.extend_scalars(last.block, row, piece, class.is_float(), false);
+        let rows = (start as u16..).step_by(MAX_STAGED_ROWS);
+        for (frame, row) in values[start..end].chunks(MAX_STAGED_ROWS).zip(rows) {
+            self.head.extend_scalars(last.block, row, frame, value_type.is_float(), false);
         }
         self.end = block_start + end as u64;
     }
 
-    /// Adds the tier's last row, in which the histogram `id` has the cumulative value `now`. `gain`
-    /// is its increase in that row.
+    /// Adds the tier's last row, in which the histogram `id` has the cumulative value `now`.
+    /// `delta` is its increase in that row.
     pub(super) fn push_histogram(
         &mut self,
         tier: &Tier,
         id: u32,
         origin: Origin,
         now: Arc<HistogramSnapshot>,
-        gain: &Gain,
+        delta: &Gain,
     ) {
         let row = tier.last_row();
         self.begin_row(tier, row);
         let before = self.last_histogram.replace(now);
         let continues = origin == Origin::Continues;
         let base = || Base::of(if continues { before } else { self.last_histogram.clone() });
-        self.head.push_histogram(row, id, gain, origin, base);
-        // `compact` compresses the column's base, the cumulative value at its start. In the finest
-        // tier, all histograms start a column at the same snapshot. To spread the work, the row at
-        // which a base is compressed there depends on the histogram's ID.
-        if tier.tracks.is_coarse || usize::from(row.index) > id as usize % HISTORY_COMPACTION_ROWS {
-            self.head.compact();
+        self.head.push_histogram(row, id, delta, origin, base);
+
+        // In the finest tier, all histograms start a column at the same snapshot. To spread the
+        // work, the row at which a base is compressed depends on the histogram's ID.
+        if tier.storage.is_coarse || usize::from(row.index) > id as usize % BASE_COMPRESSION_ROWS {
+            self.head.compress_base();
         }
     }
 
-    /// Sets `gain` to a histogram's increase in a row with this origin. Returns the row's actual
+    /// Sets `delta` to a histogram's increase in a row with this origin. Returns the row's actual
     /// origin. That is [`Origin::New`] if the histogram was reset, and [`Origin::Unknown`] if only
     /// the HDR buckets of a float histogram decreased.
     ///
-    /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
-    pub(super) fn compute_gain(
+    /// `precomputed` has the deltas that the engine computed, and the histogram's index in them.
+    pub(super) fn compute_delta(
         &self,
         origin: Origin,
         now: &Arc<HistogramSnapshot>,
-        gain: &mut Gain,
+        delta: &mut Gain,
         precomputed: Option<(&Gains, usize)>,
     ) -> Origin {
         match (origin, &self.last_histogram) {
-            (Origin::Continues, Some(last)) if Arc::ptr_eq(last, now) => gain.clear(),
+            (Origin::Continues, Some(last)) if Arc::ptr_eq(last, now) => delta.clear(),
             (Origin::Continues, Some(last)) => {
                 let is_precomputed =
-                    precomputed.is_some_and(|(gains, index)| gains.copy_into(index, last, gain));
-                let is_monotonic = is_precomputed || gain.set(now, last);
+                    precomputed.is_some_and(|(deltas, index)| deltas.copy_into(index, last, delta));
+                let is_monotonic = is_precomputed || delta.set(now, last);
                 let (Some(explicit), Some(before)) = (now.explicit(), last.explicit()) else {
                     return if is_monotonic { origin } else { Origin::New };
                 };
-                if !explicit::add_explicit_increase(gain, explicit, before) {
-                    *gain = explicit::cumulative_gain(now);
+                if !float_histogram::add_explicit_increase(delta, explicit, before) {
+                    *delta = float_histogram::cumulative_delta(now);
                     return Origin::New;
                 }
                 if !is_monotonic {
                     // Only the HDR buckets decreased, not the explicit ones. That is not a reset,
-                    // but a gain cannot express a decrease.
-                    gain.clear();
+                    // but a delta cannot express a decrease.
+                    delta.clear();
                     return Origin::Unknown;
                 }
             }
-            (Origin::Unknown, _) => gain.clear(),
-            _ => *gain = explicit::cumulative_gain(now),
+            (Origin::Unknown, _) => delta.clear(),
+            _ => *delta = float_histogram::cumulative_delta(now),
         }
         origin
     }
@@ -287,11 +303,11 @@ impl Columns {
 }
 
 /// Returns the exclusive end of the rows that [`Columns::extend`] can add to a series in `state`.
-pub(super) fn staged_end(tier: &Tier, class: Class, state: State) -> u64 {
-    match (class, state) {
-        (_, State::Stopped) => 0,
+pub(super) fn staged_end(tier: &Tier, value_type: ValueType, state: State) -> u64 {
+    match (value_type, state) {
+        (_, State::Inactive) => 0,
         // The histogram changed in the last row, which `Columns::push_histogram` must add.
-        (Class::Histogram, State::Slot(_)) => tier.staged.end - 1,
+        (ValueType::Histogram, State::Slot(_)) => tier.staged.end - 1,
         _ => tier.staged.end,
     }
 }

@@ -1,9 +1,8 @@
 //! The rows of a series whose value has not changed: a scalar, or an empty histogram.
 //!
-//! Most series of a large application never change. Instead of a value for each row (stored
-//! snapshot), such a series has one value and a [`Presence`]: the ranges of the tier's rows that
-//! contain the series. A constant series thus takes no more memory as time passes. Series that
-//! appear and end together share one presence.
+//! Most series of a large application never change. Such a series has a single value, and a
+//! [`RowSet`] with the ranges of rows that contain the series. It thus takes no more memory as time
+//! passes. Series that appear and end together share one row set.
 
 use crate::column::{ALLOCATION_OVERHEAD, Origin, Run};
 use crate::store::tier::{BlockRows, Tier};
@@ -35,14 +34,14 @@ impl TierRun {
 /// The rows of a tier that contain a constant series, excluding the rows that are
 /// [staged](super::staged).
 #[derive(Debug, Default)]
-pub(crate) struct Presence {
+pub(crate) struct RowSet {
     /// The runs in ascending order. They may include rows that the tier has already dropped.
     runs: Vec<TierRun>,
-    /// The number of series that have this presence.
-    users: u32,
+    /// The number of series that have this row set.
+    ref_count: u32,
 }
 
-impl Presence {
+impl RowSet {
     pub(super) fn runs(&self) -> impl Iterator<Item = TierRun> {
         self.runs.iter().copied()
     }
@@ -52,27 +51,27 @@ impl Presence {
         self.runs.last().map_or(0, |run| run.end)
     }
 
-    /// Returns the runs in `block`. Set `follows` if the series is in every new row of the tier;
+    /// Returns the runs in `block`. Set `is_active` if the series is in every new row of the tier;
     /// its last run then extends over the [staged](super::staged) rows.
     pub(super) fn in_block(
         &self,
         tier: &Tier,
         block: u32,
-        follows: bool,
+        is_active: bool,
     ) -> impl Iterator<Item = Run> {
         self.runs().enumerate().filter_map(move |(index, run)| {
-            let is_open = follows && index + 1 == self.runs.len();
+            let is_open = is_active && index + 1 == self.runs.len();
             let end = if is_open { run.end.max(tier.staged.end) } else { run.end };
             Some(run.to_block_run(&tier.rows_in_block(block, run.start..end)?))
         })
     }
 }
 
-/// The distinct presences of a tier's series. A series without rows has the ID [`ABSENT`] instead.
+/// The distinct row sets of a tier's series. A series without rows has the ID [`ABSENT`] instead.
 #[derive(Debug, Default)]
-pub(super) struct Presences {
+pub(super) struct RowSets {
     /// By ID. Unused entries have no runs.
-    all: Vec<Presence>,
+    all: Vec<RowSet>,
     /// The IDs of the unused entries.
     free: Vec<u32>,
     /// The IDs that are in use, hashed by their runs.
@@ -82,40 +81,41 @@ pub(super) struct Presences {
     run_bytes: usize,
 }
 
-/// The ID of the presence without rows.
+/// The ID of the row set without rows.
 pub(super) const ABSENT: u32 = u32::MAX;
 
-impl Presences {
+impl RowSets {
     #[inline]
-    pub(super) fn get(&self, id: u32) -> &Presence {
-        static NO_ROWS: Presence = Presence { runs: Vec::new(), users: 0 };
+    pub(super) fn get(&self, id: u32) -> &RowSet {
+        static NO_ROWS: RowSet = RowSet { runs: Vec::new(), ref_count: 0 };
         self.all.get(id as usize).unwrap_or(&NO_ROWS)
     }
 
-    /// Returns the ID of the presence with these runs, and adds a user to it.
+    /// Returns the ID of the row set with these runs, and increments its reference count.
     pub(super) fn acquire(&mut self, runs: &[TierRun]) -> u32 {
-        let Presences { all, free, index, hasher, run_bytes } = self;
+        let RowSets { all, free, index, hasher, run_bytes } = self;
         let hash = hasher.hash_one(runs);
         if let Some(&id) = index.find(hash, |&id| all[id as usize].runs == runs) {
-            all[id as usize].users += 1;
+            all[id as usize].ref_count += 1;
             return id;
         }
+
         let id = free.pop().unwrap_or_else(|| {
-            all.push(Presence::default());
+            all.push(RowSet::default());
             all.len() as u32 - 1
         });
-        all[id as usize] = Presence { runs: runs.to_vec(), users: 1 };
+        all[id as usize] = RowSet { runs: runs.to_vec(), ref_count: 1 };
         index.insert_unique(hash, id, |&id| hasher.hash_one(&all[id as usize].runs[..]));
         *run_bytes += size_of_val(runs) + ALLOCATION_OVERHEAD;
         id
     }
 
-    /// Removes a user from a presence, and frees the presence if no users remain.
+    /// Decrements the reference count of a row set, and frees the set if it is no longer used.
     pub(super) fn release(&mut self, id: u32) {
-        let Some(presence) = self.all.get_mut(id as usize) else { return };
-        presence.users -= 1;
-        if presence.users == 0 {
-            let runs = &std::mem::take(&mut presence.runs)[..];
+        let Some(row_set) = self.all.get_mut(id as usize) else { return };
+        row_set.ref_count -= 1;
+        if row_set.ref_count == 0 {
+            let runs = &std::mem::take(&mut row_set.runs)[..];
             let hash = self.hasher.hash_one(runs);
             if let Ok(entry) = self.index.find_entry(hash, |&other| other == id) {
                 entry.remove();
@@ -125,7 +125,7 @@ impl Presences {
         }
     }
 
-    /// Moves one user from the presence `id` to a presence that also has the rows of `next`, and
+    /// Moves one series from the row set `id` to a row set that also has the rows of `next`, and
     /// returns the new ID. Leaves out the runs that lie before `first_row`. Returns `None`, and
     /// changes nothing, if there would be more than [`MAX_RUNS`] runs.
     pub(super) fn append(&mut self, id: u32, next: TierRun, first_row: u64) -> Option<u32> {
@@ -143,19 +143,20 @@ impl Presences {
                 len += 1;
             }
         }
+
         let appended = self.acquire(&runs[..len]);
         self.release(id);
         Some(appended)
     }
 
-    /// The number of series that have a presence.
+    /// The number of series that have a row set.
     #[cfg(test)]
-    pub(super) fn users(&self) -> usize {
-        self.all.iter().map(|presence| presence.users as usize).sum()
+    pub(super) fn ref_count(&self) -> usize {
+        self.all.iter().map(|row_set| row_set.ref_count as usize).sum()
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        self.all.capacity() * size_of::<Presence>()
+        self.all.capacity() * size_of::<RowSet>()
             + self.free.capacity() * size_of::<u32>()
             + self.index.allocation_size()
             + self.run_bytes

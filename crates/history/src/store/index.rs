@@ -26,7 +26,7 @@ impl Index {
         self.ids.len()
     }
 
-    /// Makes room for `additional` series. Growing the table hashes all keys again.
+    /// Makes space for `additional` series. Growing the table hashes all keys again.
     pub(super) fn reserve(&mut self, additional: usize, all_series: &[Option<Series>]) {
         let hash = |&id: &u32| key_of(all_series, id).map_or(0, |key| self.hasher.hash_one(key));
         self.ids.reserve(additional, hash);

@@ -1,7 +1,7 @@
 //! Counts the memory of the labels that the history keeps alive.
 //!
-//! Several series can share a label set. A set can be composed of other sets, its *parts*, which
-//! can also be shared. Each set is counted once.
+//! Several series can share a label set. A set can be composed of other sets, its parts, which can
+//! also be shared. Each set is counted once.
 
 use crate::column::ALLOCATION_OVERHEAD;
 use foldhash::fast::RandomState;
@@ -25,7 +25,7 @@ pub(crate) struct OwnedLabels {
 #[derive(Debug)]
 struct Set {
     /// The number of series and of other sets that refer to this one.
-    users: u32,
+    ref_count: u32,
     /// This set's share of [`OwnedLabels::bytes`].
     bytes: u32,
 }
@@ -49,10 +49,10 @@ impl OwnedLabels {
     /// [removed](Self::remove).
     pub(super) fn add(&mut self, labels: &Labels) {
         match self.sets.entry(labels.address()) {
-            Entry::Occupied(set) => set.into_mut().users += 1,
+            Entry::Occupied(set) => set.into_mut().ref_count += 1,
             Entry::Vacant(entry) => {
                 let bytes = u32::try_from(own_bytes(labels)).unwrap_or(u32::MAX);
-                entry.insert(Set { users: 1, bytes });
+                entry.insert(Set { ref_count: 1, bytes });
                 self.bytes += bytes as usize;
                 for part in labels.parts().into_iter().flatten() {
                     self.add(part);
@@ -63,8 +63,8 @@ impl OwnedLabels {
 
     pub(super) fn remove(&mut self, labels: &Labels) {
         let Entry::Occupied(mut set) = self.sets.entry(labels.address()) else { return };
-        set.get_mut().users -= 1;
-        if set.get().users == 0 {
+        set.get_mut().ref_count -= 1;
+        if set.get().ref_count == 0 {
             self.bytes -= set.remove().bytes as usize;
             for part in labels.parts().into_iter().flatten() {
                 self.remove(part);

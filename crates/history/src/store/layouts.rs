@@ -1,6 +1,5 @@
-//! Adopts a new layout: finds its series in the store, admits new ones, and marks those that ended
-//! or restarted. A *layout* is the engine's list of series, with the index of each one's value in a
-//! snapshot.
+//! Follows changes in the engine's [`Layout`], which lists the series of a snapshot. New series are
+//! admitted to the store, and those that ended or restarted are marked.
 
 use crate::column::Origin;
 use crate::store::admission::Eviction;
@@ -31,14 +30,14 @@ fn key((definition, series): LayoutEntry<'_>) -> Key {
 }
 
 /// The ID of each series of a layout, by its index in a snapshot. Unused indices have [`REFUSED`],
-/// and so do *refused* series, which did not fit within the memory limit.
+/// and so do refused series, which did not fit within the memory limit.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ids {
+pub(super) struct LayoutIds {
     pub(super) scalars: Vec<u32>,
     pub(super) histograms: Vec<u32>,
 }
 
-impl Ids {
+impl LayoutIds {
     fn get(&self, (definition, series): LayoutEntry<'_>) -> u32 {
         let ids = if is_histogram(definition.kind) { &self.histograms } else { &self.scalars };
         ids[series.value_index]
@@ -59,9 +58,9 @@ impl Ids {
 /// The difference between a new layout and the store's. If the engine provides no list of changes,
 /// all series count as removed and added.
 #[derive(Debug)]
-pub(super) struct Relayout<'a> {
+pub(super) struct LayoutDiff<'a> {
     /// The IDs of the series that the store already has.
-    pub(super) ids: Ids,
+    pub(super) ids: LayoutIds,
     /// Each added series with its ID: `None` if the store does not know the series, and [`REFUSED`]
     /// if it was refused before.
     added: Vec<(LayoutEntry<'a>, Option<u32>)>,
@@ -69,7 +68,7 @@ pub(super) struct Relayout<'a> {
     removed: Vec<u32>,
 }
 
-impl Relayout<'_> {
+impl LayoutDiff<'_> {
     /// The indices in a snapshot of the added series that are not histograms.
     pub(super) fn added_scalars(&self) -> impl Iterator<Item = u32> {
         let all = self.added.iter().map(|(entry, _)| entry);
@@ -79,27 +78,31 @@ impl Relayout<'_> {
 }
 
 impl Store {
-    /// Looks up the series of `layout` in the store. If `readmits` is set, refused series are tried
-    /// again.
-    pub(super) fn plan_relayout<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
+    /// Looks up the series of `layout` in the store. If `should_readmit` is set, refused series are
+    /// tried again.
+    pub(super) fn diff_layout<'a>(
+        &self,
+        layout: &'a Layout,
+        should_readmit: bool,
+    ) -> LayoutDiff<'a> {
         // The list of changes omits refused series, which may fit once other series are removed. If
         // any series is refused, all series are therefore looked up.
-        let can_apply_changes = !readmits && self.admission.refused == 0;
-        let mut relayout = match &layout.changes {
+        let can_apply_changes = !should_readmit && self.admission.refused == 0;
+        let mut diff = match &layout.changes {
             Some(changes) if can_apply_changes && changes.since == self.layout.id => {
                 self.find_changed(layout, changes)
             }
             _ => self.find_all(layout),
         };
-        relayout.ids.resize(layout);
-        for &(entry, id) in &relayout.added {
-            relayout.ids.set(entry, id.unwrap_or(REFUSED));
+        diff.ids.resize(layout);
+        for &(entry, id) in &diff.added {
+            diff.ids.set(entry, id.unwrap_or(REFUSED));
         }
-        relayout
+        diff
     }
 
     /// Looks up only the series that `changes` lists.
-    fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> Relayout<'a> {
+    fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> LayoutDiff<'a> {
         let mut ids = self.ids.clone();
         let mut removed = Vec::with_capacity(changes.removed.len());
         for position in changes.removed.iter() {
@@ -110,11 +113,11 @@ impl Store {
         let added =
             changes.added.iter().map(|position| entry(layout, position.family, position.at));
         let added = added.map(|entry| (entry, self.find(&key(entry)))).collect();
-        Relayout { ids, added, removed }
+        LayoutDiff { ids, added, removed }
     }
 
     /// Looks up every series of `layout`.
-    fn find_all<'a>(&self, layout: &'a Layout) -> Relayout<'a> {
+    fn find_all<'a>(&self, layout: &'a Layout) -> LayoutDiff<'a> {
         // Both layouts are sorted and mostly equal, so walking them together avoids most hashing.
         let mut previous = entries(&self.layout).peekable();
         let mut find = |(definition, series): LayoutEntry<'_>| {
@@ -146,9 +149,10 @@ impl Store {
             }
             self.find(&key((definition, series)))
         };
+
         let removed = entries(&self.layout).map(|entry| self.ids.get(entry));
-        Relayout {
-            ids: Ids::default(),
+        LayoutDiff {
+            ids: LayoutIds::default(),
             added: entries(layout).map(|entry| (entry, find(entry))).collect(),
             removed: removed.filter(|id| *id != REFUSED).collect(),
         }
@@ -156,14 +160,14 @@ impl Store {
 
     /// Returns `true` if the new layout restarts a series whose last value has not yet been written
     /// to every coarser tier.
-    pub(super) fn has_restart(&self, relayout: &Relayout<'_>) -> bool {
-        let stored_generation = self.stored_generation();
-        relayout.added.iter().any(|((_, series), stored_id)| {
+    pub(super) fn has_restart(&self, diff: &LayoutDiff<'_>) -> bool {
+        let last_snapshot = self.last_common_snapshot();
+        diff.added.iter().any(|((_, series), stored_id)| {
             stored_id.and_then(|id| self.get(id)).is_some_and(|stored| {
                 let last_seen =
-                    if stored.in_layout { self.counts.generations } else { stored.last_seen };
+                    if stored.in_layout { self.stats.snapshots } else { stored.last_seen };
                 (!stored.is_live || stored.identity != series.identity())
-                    && last_seen > stored_generation
+                    && last_seen > last_snapshot
             })
         })
     }
@@ -175,19 +179,20 @@ impl Store {
     pub(super) fn adopt_layout(
         &mut self,
         layout: &Arc<Layout>,
-        relayout: Relayout<'_>,
+        diff: LayoutDiff<'_>,
         origin: Origin,
     ) {
-        let Relayout { ids, added, mut removed } = relayout;
+        let LayoutDiff { ids, added, mut removed } = diff;
         for &id in &removed {
             if let Some(series) = &mut self.series[id as usize] {
                 series.is_live = false;
                 series.in_layout = false;
-                series.last_seen = self.counts.generations - 1;
+                series.last_seen = self.stats.snapshots - 1;
             }
         }
         self.ids = ids;
         self.layout = layout.clone();
+
         let mut restarted = Vec::new();
         for &(entry, id) in &added {
             match id.filter(|id| *id != REFUSED) {
@@ -197,6 +202,7 @@ impl Store {
                 None => {}
             }
         }
+
         // A series can move to another key while it keeps its identity. This happens in two cases:
         // - The unit of a histogram changes when it records its first duration.
         // - The engine omits a label that it normally adds, while another series of the metric sets
@@ -208,6 +214,7 @@ impl Store {
         for (id, entry) in restarted {
             self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
         }
+
         // Remove the series that have returned from `ending`, the list of series whose final value
         // some tier has yet to store. All tiers already have their earlier values.
         let has_ended =
@@ -221,7 +228,8 @@ impl Store {
         }
         self.ending.extend(removed);
 
-        let (previous_time, had_refused) = (self.last_unix, self.admission.refused > 0);
+        let previous_time = self.last_unix;
+        let had_refused = self.admission.refused > 0;
         // The first value of an admitted series is not an increase from zero if the series moved
         // here with earlier values, existed while it was refused, or does not start at zero.
         let origin_of = |layout_series: &SeriesLayout, stored_id: Option<u32>| {
@@ -234,11 +242,12 @@ impl Store {
                 origin
             }
         };
-        let refused_before = self.counts.refused;
+
+        let refused_before = self.stats.refused;
         self.admit_all(&added, origin_of);
         let refused = added.iter().filter(|(entry, _)| self.ids.get(*entry) == REFUSED);
-        self.counts.refused += refused.filter(|(_, stored_id)| stored_id.is_none()).count() as u64;
-        if had_refused || self.counts.refused > refused_before {
+        self.stats.refused += refused.filter(|(_, stored_id)| stored_id.is_none()).count() as u64;
+        if had_refused || self.stats.refused > refused_before {
             self.recount_refused();
         }
         #[cfg(feature = "promql")]
@@ -252,7 +261,7 @@ impl Store {
     fn continues(&self, id: u32, layout_series: &SeriesLayout) -> bool {
         self.get(id).is_some_and(|series| {
             series.identity == layout_series.identity()
-                && series.last_seen + 1 == self.counts.generations
+                && series.last_seen + 1 == self.stats.snapshots
         })
     }
 
@@ -277,6 +286,7 @@ impl Store {
         if series.key.labels.address() != layout_series.labels.address() {
             series.key.labels = layout_series.labels.clone();
         }
+
         if let Some(origin) = restart {
             // A series with a baseline resumes after an interruption, and keeps its earlier total.
             // Its first value is therefore not an increase from zero. `has_resumed` makes readers
@@ -292,6 +302,7 @@ impl Store {
             // so that a lower first value is not mistaken for a reset.
             self.values[id as usize] = 0;
         }
+
         if !continues {
             self.notify_queries(id);
         }
@@ -331,6 +342,7 @@ impl Store {
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
+
             let capacity = limit.saturating_sub(self.fixed_bytes()) / cost;
             self.by_key.reserve(candidates.len().min(capacity), &self.series);
             for &(entry @ (_, layout_series), stored_id) in candidates {

@@ -1,6 +1,5 @@
-//! Keeps the store within its memory limit: compresses (*packs*) closed columns incrementally, and
-//! drops old blocks. The [crate documentation](crate) defines *tier*, *block*, *row* and *column*.
-//! A *chunk* is the column of a closed block.
+//! Keeps the store within its memory limit: compresses closed blocks incrementally, and drops old
+//! ones.
 //!
 //! A block expires after its tier's retention period, and its columns are freed over several
 //! snapshots. At the memory limit, these steps are taken in order until the store fits:
@@ -13,10 +12,9 @@
 //!    snapshot.
 //! 4. Evict series.
 
-use crate::column::chunk::{Chunk, DensePacking};
+use crate::column::chunk::{Chunk, DenseCompression};
 use crate::limits::{
-    HISTORY_EXPIRY_GENERATIONS, HISTORY_PACKING_WORK, MAX_COMPRESSION_SNAPSHOTS,
-    MIN_COMPRESSION_SNAPSHOTS,
+    EXPIRY_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_WORK,
 };
 use crate::log::Log;
 use crate::store::admission::Eviction;
@@ -32,56 +30,57 @@ impl Store {
     pub(crate) fn bytes(&self) -> usize {
         let tier_bytes: usize = self.tiers.iter().map(Tier::heap_bytes).sum();
         let log = self.log.as_ref().map_or(0, Log::heap_bytes);
-        let packing: usize = self.packing.iter().map(Packing::heap_bytes).sum();
-        let other_bytes = self.gain.heap_bytes() + self.axis.heap_bytes();
+        let job_bytes: usize = self.compression_jobs.iter().map(CompressionJob::heap_bytes).sum();
+        let other_bytes = self.delta.heap_bytes() + self.timeline.heap_bytes();
         #[cfg(feature = "promql")]
         let other_bytes = other_bytes + self.recorded.heap_bytes();
         let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.definition_bytes;
-        series_bytes + tier_bytes + packing + log + other_bytes
+        series_bytes + tier_bytes + job_bytes + log + other_bytes
     }
 
     /// The number of chunks in all tiers.
     pub(crate) fn chunks(&self) -> usize {
-        self.tiers.iter().map(|tier| tier.tracks.chunks).sum()
+        self.tiers.iter().map(|tier| tier.storage.chunks).sum()
     }
 
     /// Drops the blocks that are too old at `now`.
     pub(crate) fn expire(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
-            let cutoff = self.axis.without_gaps(now).saturating_sub(self.tiers[tier].span);
-            let is_expired = |last| self.axis.without_gaps(last) < cutoff;
+            let cutoff = self.timeline.without_gaps(now).saturating_sub(self.tiers[tier].span_ms);
+            let is_expired = |last| self.timeline.without_gaps(last) < cutoff;
             while self.tiers[tier].oldest_block_end().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest(self.series.len());
             }
-            let limit = self.series.len().div_ceil(HISTORY_EXPIRY_GENERATIONS);
-            self.counts.expired_chunks += self.drop_expired_chunks(tier, limit);
+            let limit = self.series.len().div_ceil(EXPIRY_SNAPSHOTS);
+            self.stats.expired_chunks += self.drop_expired_chunks(tier, limit);
         }
     }
 
     /// Does all expiry and compression that is due at `now`, instead of one snapshot's share. Used
     /// while the store is being loaded.
-    pub(crate) fn finish_expiry_and_packing(&mut self, now: i64) {
+    pub(crate) fn finish_expiry_and_compression(&mut self, now: i64) {
         self.expire(now);
         for tier in 0..self.tiers.len() {
-            self.counts.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
+            self.stats.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
-        for index in 0..self.packing.len() {
-            while self.packing[index].next_id < self.series.len() {
-                self.pack_next(index, usize::MAX);
+        for index in 0..self.compression_jobs.len() {
+            while self.compression_jobs[index].next_id < self.series.len() {
+                self.compress_next(index, usize::MAX);
             }
         }
-        self.packing.clear();
+        self.compression_jobs.clear();
     }
 
     /// Drops rows and series until the store is within its memory limit. Call it after anything
     /// that takes memory.
     pub(crate) fn enforce_memory_limit(&mut self) {
-        let now = self.axis.last().max(self.last_replayed_ms).unwrap_or_default();
+        let now = self.timeline.last().max(self.last_replayed_ms).unwrap_or_default();
         if !self.make_space(now) || self.bytes() <= self.max_bytes {
             return;
         }
-        self.axis.forget_gaps_before(now);
+        self.timeline.forget_gaps_before(now);
         self.release_buffers();
+
         // Step 4 in the module documentation. Evicting series cannot help if the rest of the store
         // (`overhead`) alone exceeds the limit.
         let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
@@ -117,11 +116,11 @@ impl Store {
             return true;
         }
         for tier in 0..self.tiers.len() {
-            self.counts.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
+            self.stats.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
-        for index in 0..self.packing.len() {
-            while self.packing[index].dense.is_some() {
-                self.pack_next(index, usize::MAX);
+        for index in 0..self.compression_jobs.len() {
+            while self.compression_jobs[index].dense.is_some() {
+                self.compress_next(index, usize::MAX);
             }
         }
         self.release_buffers();
@@ -135,7 +134,7 @@ impl Store {
 
     /// Frees the buffers that are only kept for the next row.
     fn release_buffers(&mut self) {
-        self.gain = Gain::default();
+        self.delta = Gain::default();
         if let Some(log) = &mut self.log {
             log.release_buffers();
         }
@@ -155,6 +154,7 @@ impl Store {
             };
             let has_rows = |&index: &usize| has_rules && self.tiers[index].oldest_time().is_some();
             let coarsest_with_rows = (1..self.tiers.len()).rfind(has_rows);
+
             if let Some(tier) = (0..self.tiers.len()).rfind(is_droppable) {
                 self.drop_block(tier, now);
             } else if has_rules && self.evict_some_ended(now) {
@@ -198,20 +198,20 @@ impl Store {
         // The dropped block may contain a reset that coarser tiers would not store until their next
         // row. Add that row now, so that the reset is not lost.
         for coarser in tier + 1..self.tiers.len() {
-            if self.tiers[coarser].stored_generation < self.counts.generations {
-                self.counts.early_rows += 1;
+            if self.tiers[coarser].last_snapshot < self.stats.snapshots {
+                self.stats.early_rows += 1;
                 self.push_row(coarser, now, &Gains::default());
             }
         }
         self.tiers[tier].drop_oldest(self.series.len());
-        self.counts.displaced += 1;
-        self.counts.displaced_chunks += self.drop_expired_chunks(tier, usize::MAX);
+        self.stats.truncations += 1;
+        self.stats.evicted_chunks += self.drop_expired_chunks(tier, usize::MAX);
     }
 
     /// If there is a log, adds a row with the values that a tier has not stored yet. Otherwise the
     /// final values of ended series would never be logged, because no later row contains them.
     fn log_unstored_values(&mut self, tier: usize, now: i64) {
-        if self.log.is_some() && self.tiers[tier].stored_generation < self.counts.generations {
+        if self.log.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
             self.push_row(tier, now, &Gains::default());
         }
     }
@@ -227,8 +227,8 @@ impl Store {
         }
         if dropped > 0 {
             self.trimmed_before_ms = tier.block_from(now - MIN_RETENTION_MS).1.or(Some(now));
-            self.counts.displaced += 1;
-            self.counts.displaced_chunks += dropped;
+            self.stats.truncations += 1;
+            self.stats.evicted_chunks += dropped;
         }
         dropped > 0
     }
@@ -243,11 +243,12 @@ impl Store {
             let id = (sweep.next_id % self.series.len()) as u32;
             sweep.next_id = id as usize + 1;
             sweep.remaining -= 1;
-            if self.tiers[tier].tracks.columns(id).is_none() {
+            if self.tiers[tier].storage.columns(id).is_none() {
                 continue;
             }
+
             // Write the buffered rows now, so that no row of a dropped block is added later.
-            self.catch_up(tier, id);
+            self.flush_staged(tier, id);
             self.tiers[tier].edit_columns(id, |columns, tier| {
                 let first = tier.first_block;
                 columns.close_before(tier.open_block(), tier);
@@ -258,7 +259,7 @@ impl Store {
                     });
                 }
             });
-            self.tiers[tier].drop_unneeded_columns(id, self.classes[id as usize]);
+            self.tiers[tier].drop_unneeded_columns(id, self.value_types[id as usize]);
         }
 
         let has_finished_sweep = remaining > 0 && remaining <= max_series;
@@ -269,43 +270,47 @@ impl Store {
     }
 
     /// Does one snapshot's share of the pending compression.
-    pub(crate) fn pack(&mut self) {
-        for index in 0..self.packing.len() {
-            let mut remaining = self.packing[index].quota;
-            while remaining > 0 && self.packing[index].next_id < self.series.len() {
-                remaining = remaining.saturating_sub(self.pack_next(index, remaining));
+    pub(crate) fn compress(&mut self) {
+        for index in 0..self.compression_jobs.len() {
+            let mut remaining = self.compression_jobs[index].quota;
+            while remaining > 0 && self.compression_jobs[index].next_id < self.series.len() {
+                remaining = remaining.saturating_sub(self.compress_next(index, remaining));
             }
         }
-        self.packing.retain(|packing| packing.next_id < self.series.len());
+        self.compression_jobs.retain(|job| job.next_id < self.series.len());
     }
 
-    /// Does about `max_work` units of work on the next column of `self.packing[index]`. Returns the
-    /// work done. See [`Packing::quota`] for the unit.
-    fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
-        let Packing { tier, block, next_id, .. } = self.packing[index];
-        let (id, is_float) = (next_id as u32, self.classes[next_id].is_float());
+    /// Does about `max_work` units of work on the next column of `self.compression_jobs[index]`.
+    /// Returns the work done. See [`CompressionJob::quota`] for the unit.
+    fn compress_next(&mut self, index: usize, max_work: usize) -> usize {
+        let CompressionJob { tier, block, next_id, .. } = self.compression_jobs[index];
+        let id = next_id as u32;
+        let is_float = self.value_types[next_id].is_float();
         let mut work = None;
-        if self.tiers[tier].tracks.columns(id).is_some() {
-            self.catch_up(tier, id);
-            let progress = &mut self.packing[index].dense;
+        if self.tiers[tier].storage.columns(id).is_some() {
+            self.flush_staged(tier, id);
+            let progress = &mut self.compression_jobs[index].dense;
             self.tiers[tier].edit_columns(id, |columns, tier| {
                 columns.close_before(block + 1, tier);
-                columns.head.compact();
-                let Some(position) = columns.chunks.iter().position(Chunk::needs_packing) else {
+                columns.head.compress_base();
+                let Some(position) = columns.chunks.iter().position(Chunk::needs_compression)
+                else {
                     return;
                 };
                 let series = if tier.is_dense { self.series[next_id].as_ref() } else { None };
                 let dense = series.map(|series| series.key.definition.precision);
-                let pack = |chunk: &mut Chunk| chunk.pack(is_float, dense, progress, max_work);
-                work = Some(columns.edit_chunk(position, pack));
+                let compress =
+                    |chunk: &mut Chunk| chunk.compress(is_float, dense, progress, max_work);
+                work = Some(columns.edit_chunk(position, compress));
             });
         }
+
         // Move to the next series once this one has nothing left to compress.
         if work.is_none() {
-            self.packing[index].next_id += 1;
-            self.packing[index].dense = None;
+            self.compression_jobs[index].next_id += 1;
+            self.compression_jobs[index].dense = None;
         }
-        Packing::VISIT + work.unwrap_or(0)
+        CompressionJob::VISIT + work.unwrap_or(0)
     }
 
     /// Drops all rows of a tier.
@@ -313,19 +318,19 @@ impl Store {
         for series in self.series.iter().flatten().filter(|series| series.is_live) {
             self.tiers[tier].changed.insert(series.id);
         }
-        self.counts.displaced += u64::from(self.by_key.len() > 0);
-        self.counts.displaced_chunks += self.tiers[tier].tracks.clear();
+        self.stats.truncations += u64::from(self.by_key.len() > 0);
+        self.stats.evicted_chunks += self.tiers[tier].storage.clear();
         self.tiers[tier].clear();
         // The last snapshot was dropped too, so it must not become a row later.
-        self.tiers[tier].stored_generation = self.counts.generations;
-        self.packing.retain(|packing| packing.tier != tier);
+        self.tiers[tier].last_snapshot = self.stats.snapshots;
+        self.compression_jobs.retain(|job| job.tier != tier);
     }
 
     /// Removes series that have no rows and will get no more.
     pub(crate) fn remove_expired_series(&mut self) {
-        let stored_generation = self.stored_generation();
+        let last_snapshot = self.last_common_snapshot();
         for id in 0..self.series.len() as u32 {
-            let has_ended = |series: &Series| series.has_ended_by(stored_generation);
+            let has_ended = |series: &Series| series.has_ended_by(last_snapshot);
             if self.get(id).is_some_and(has_ended)
                 && !self.tiers.iter().any(|tier| tier.contains(id))
             {
@@ -358,35 +363,35 @@ impl Store {
         assert_eq!(labels.len(), self.owned_labels.len());
         assert_eq!(series().count(), self.by_key.len());
         for tier in &self.tiers {
-            tier.tracks.check_counts();
+            tier.storage.check_counts();
         }
     }
 }
 
 /// The pending compression of a closed block.
 #[derive(Debug)]
-pub(crate) struct Packing {
+pub(crate) struct CompressionJob {
     pub(crate) tier: usize,
     block: u32,
     /// The ID of the next series to compress. All series with lower IDs are done.
     next_id: usize,
     /// The partly compressed column of the next series.
-    dense: Option<DensePacking>,
+    dense: Option<DenseCompression>,
     /// The work per snapshot. One unit is about the time to compress one byte.
     quota: usize,
 }
 
-impl Packing {
+impl CompressionJob {
     /// The work of visiting a series that has nothing to compress.
     pub(crate) const VISIT: usize = 64;
 
-    /// Schedules `work` for a block that took `generations` snapshots to fill. The work is spread
+    /// Schedules `work` for a block that took this many `snapshots` to fill. The work is spread
     /// over about five sixths of that number, so that it is done before the next block closes.
-    pub(crate) fn new(tier: usize, block: u32, work: usize, generations: u64) -> Self {
+    pub(crate) fn new(tier: usize, block: u32, work: usize, snapshots: u64) -> Self {
         let spread_over =
-            (generations * 5 / 6).clamp(MIN_COMPRESSION_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS);
-        let quota = (work / spread_over as usize).max(HISTORY_PACKING_WORK);
-        Packing { tier, block, next_id: 0, dense: None, quota }
+            (snapshots * 5 / 6).clamp(MIN_COMPRESSION_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS);
+        let quota = (work / spread_over as usize).max(MIN_COMPRESSION_WORK);
+        CompressionJob { tier, block, next_id: 0, dense: None, quota }
     }
 
     /// Whether a column is partly compressed.
@@ -397,7 +402,7 @@ impl Packing {
 
     /// The memory used for the partly compressed column, in bytes.
     fn heap_bytes(&self) -> usize {
-        self.dense.as_ref().map_or(0, DensePacking::heap_bytes)
+        self.dense.as_ref().map_or(0, DenseCompression::heap_bytes)
     }
 
     /// Raises the quota. Called if the next block has already closed, because snapshots have become

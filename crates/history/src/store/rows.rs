@@ -1,23 +1,19 @@
-//! Adds rows (stored snapshots) to a tier. The work is proportional to the number of series that
-//! changed, because new values are first buffered, or *staged*:
+//! Adds rows to a tier.
 //!
-//! - A series that *follows* the tier is implicitly in every new row.
-//! - A scalar that changes gets a *slot*, which buffers its recent values.
-//! - A histogram that changes may be *held*, which defers writing it to its column.
-//!
-//! See [`staged`](super::staged) for the details.
+//! New values first go to the tier's [write buffer](super::staged), so the work is proportional to
+//! the number of series that changed.
 
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
-use crate::explicit;
-use crate::limits::HISTORY_STAGED_ROWS;
+use crate::float_histogram;
+use crate::limits::MAX_STAGED_ROWS;
 use crate::log::Value;
 use crate::store::columns::staged_end;
-use crate::store::memory::Packing;
+use crate::store::memory::CompressionJob;
 use crate::store::series::Series;
 use crate::store::staged::State;
+use crate::store::storage::ValueType;
 use crate::store::tier::Tier;
-use crate::store::track::Class;
 use crate::store::{PREFETCH_BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
@@ -28,41 +24,44 @@ const MIN_STAGED_ROWS: usize = 2;
 
 impl Store {
     /// Adds a row with the current values of all live series, and of the ended series whose final
-    /// value the tier has not stored yet. `precomputed` has the histogram increases (*gains*) that
-    /// the engine computed. Returns `true` if the histograms are held instead of written at once.
+    /// value the tier has not stored yet. `precomputed` has the histogram deltas that the engine
+    /// computed. Returns `true` if the histograms are deferred instead of written at once.
     pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
-        let stored_generation = self.tiers[tier].stored_generation;
+        let last_snapshot = self.tiers[tier].last_snapshot;
         for index in 0..self.ending.len() {
             let id = self.ending[index];
-            if self.get(id).is_some_and(|series| series.has_ended_by(stored_generation)) {
+            if self.get(id).is_some_and(|series| series.has_ended_by(last_snapshot)) {
                 self.end_in_tier(tier, id);
             }
         }
+
         self.begin_row(tier, time);
         self.tiers[tier].snapshots_per_row =
-            self.counts.generations.saturating_sub(stored_generation).max(1);
+            self.stats.snapshots.saturating_sub(last_snapshot).max(1);
         // Logging a row and closing a block both need the row to be complete, so histograms cannot
-        // be held in those cases.
+        // be deferred in those cases.
         let closes_block = self.tiers[tier].is_full(self.max_bytes);
-        let holds_histograms =
+        let defers_histograms =
             self.tiers[tier].should_defer_histograms() && self.log.is_none() && !closes_block;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
         let mut unstaged_ids = Vec::new();
         for id in changed.drain() {
-            let (class, value) = (self.classes[id as usize], self.values[id as usize]);
-            if class == Class::Histogram || !self.stage(tier, id, value) {
+            let value_type = self.value_types[id as usize];
+            let value = self.values[id as usize];
+            if value_type == ValueType::Histogram || !self.stage(tier, id, value) {
                 unstaged_ids.push(id);
             } else if let Some(log) = &mut self.log {
                 let key = || Some(&self.series[id as usize].as_ref()?.key);
-                let value = Value::Scalar { bits: value, is_float: class.is_float() };
+                let value = Value::Scalar { bits: value, is_float: value_type.is_float() };
                 log.encoders[tier].add_series(id, key, value, Some(Origin::Continues));
             }
         }
         self.tiers[tier].changed = changed;
-        if holds_histograms {
-            unstaged_ids.retain(|&id| !self.hold(tier, id));
+
+        if defers_histograms {
+            unstaged_ids.retain(|&id| !self.defer(tier, id));
         }
         for ids in unstaged_ids.chunks(PREFETCH_BATCH) {
             self.prefetch(tier, ids.iter().copied(), precomputed.is_empty());
@@ -70,38 +69,40 @@ impl Store {
                 self.push_series(tier, id, precomputed);
             }
         }
+
         if begins_segment {
             self.log_unchanged(tier);
         }
         let slowest = std::mem::take(&mut self.tiers[tier].slowest.pending);
         if let Some(log) = &mut self.log {
-            log.end(tier, self.axis.without_gaps(time), &slowest);
+            log.end(tier, self.timeline.without_gaps(time), &slowest);
         }
-        self.keep_slowest(tier, time, slowest);
+        self.store_slowest(tier, time, slowest);
+
         self.end_row(tier);
-        self.tiers[tier].stored_generation = self.counts.generations;
+        self.tiers[tier].last_snapshot = self.stats.snapshots;
         if closes_block {
             self.close_block(tier);
         }
-        holds_histograms
+        defers_histograms
     }
 
-    /// Starts a row, which has all series that [follow](super::staged) the tier.
+    /// Starts a row, which has all [active](super::staged) series.
     pub(crate) fn begin_row(&mut self, tier: usize, time: i64) {
-        self.flush_held(tier, usize::MAX);
+        self.flush_deferred(tier, usize::MAX);
         self.tiers[tier].push(time);
     }
 
-    /// Sets the value of a scalar in the row that was started. Returns `false` if the series does
-    /// not follow the tier.
+    /// Sets the value of a scalar in the row that was started. Returns `false` if the series is
+    /// inactive.
     #[inline]
     fn stage(&mut self, tier: usize, id: u32, value: u64) -> bool {
         let slot = match self.tiers[tier].staged.state(id) {
             State::Slot(slot) => slot,
-            State::Stopped => return false,
+            State::Inactive => return false,
             State::Idle => {
-                self.tiers[tier].create_columns(id, self.classes[id as usize]);
-                self.catch_up(tier, id);
+                self.tiers[tier].create_columns(id, self.value_types[id as usize]);
+                self.flush_staged(tier, id);
                 self.tiers[tier].staged.assign_slot(id)
             }
         };
@@ -109,63 +110,67 @@ impl Store {
         true
     }
 
-    /// Holds the current value of a histogram. Returns `false` if the series is not a histogram
-    /// that has columns and follows the tier.
-    fn hold(&mut self, tier: usize, id: u32) -> bool {
-        let Tier { staged, tracks, .. } = &mut self.tiers[tier];
+    /// Defers writing the current value of a histogram. Returns `false` unless the series is an
+    /// active histogram with columns.
+    fn defer(&mut self, tier: usize, id: u32) -> bool {
+        let Tier { staged, storage, .. } = &mut self.tiers[tier];
         let Some(Series { histogram: Some(now), .. }) = &self.series[id as usize] else {
             return false;
         };
-        let can_hold = staged.state(id) == State::Idle && tracks.columns(id).is_some();
-        if can_hold {
-            staged.hold(id, now.clone());
+        let can_defer = staged.state(id) == State::Idle && storage.columns(id).is_some();
+        if can_defer {
+            staged.defer(id, now.clone());
         }
-        can_hold
+        can_defer
     }
 
-    /// Adds the current value of a series directly to its column and to the log. The series follows
-    /// the tier from then on.
+    /// Adds the current value of a series directly to its column and to the log. The series is
+    /// active from then on.
     fn push_series(&mut self, tier_index: usize, id: u32, precomputed: &Gains) {
-        self.catch_up(tier_index, id);
-        let Store { series, tiers, gain, log, .. } = self;
+        self.flush_staged(tier_index, id);
+        let Store { series, tiers, delta, log, .. } = self;
         let Some(series) = &series[id as usize] else { return };
-        let (tier, class) = (&mut tiers[tier_index], series.class);
-        let (mut origin, should_log_origin) = tier.tracks.take_origin(id, tier.rows - 1);
+        let tier = &mut tiers[tier_index];
+        let value_type = series.value_type;
+        let (mut origin, should_log_origin) = tier.storage.take_origin(id, tier.rows - 1);
+
         let value = if let Some(now) = &series.histogram {
-            let is_empty = tier.tracks.columns(id).is_none() && explicit::is_zero(now);
+            let is_empty = tier.storage.columns(id).is_none() && float_histogram::is_zero(now);
             if is_empty && tier.push_constant(id, origin, 0) {
-                gain.clear();
+                delta.clear();
             } else {
-                tier.append(id, class, |columns, tier| {
+                tier.append(id, value_type, |columns, tier| {
                     let precomputed = Some((precomputed, series.snapshot_index as usize));
-                    origin = columns.compute_gain(origin, now, gain, precomputed);
-                    columns.push_histogram(tier, id, origin, now.clone(), gain);
+                    origin = columns.compute_delta(origin, now, delta, precomputed);
+                    columns.push_histogram(tier, id, origin, now.clone(), delta);
                 });
             }
-            Value::Histogram(now, gain)
+            Value::Histogram(now, delta)
         } else {
-            tier.push_scalar(id, class, origin, self.values[id as usize]);
-            Value::Scalar { bits: self.values[id as usize], is_float: class.is_float() }
+            tier.push_scalar(id, value_type, origin, self.values[id as usize]);
+            Value::Scalar { bits: self.values[id as usize], is_float: value_type.is_float() }
         };
+
         if let Some(log) = log {
             let logged_origin = should_log_origin.then_some(origin);
             log.encoders[tier_index].add_series(id, || Some(&series.key), value, logged_origin);
         }
-        tier.staged.set_follows(id, true);
+        tier.staged.set_active(id, true);
     }
 
     /// Logs the series that did not change. The first row of a log segment must list them too.
     fn log_unchanged(&mut self, tier: usize) {
         let Some(log) = &mut self.log else { return };
-        self.gain.clear();
+        self.delta.clear();
         for series in self.series.iter().flatten() {
-            let (id, encoder) = (series.id, &mut log.encoders[tier]);
-            if self.tiers[tier].staged.state(id) != State::Stopped && !encoder.has(id) {
+            let id = series.id;
+            let encoder = &mut log.encoders[tier];
+            if self.tiers[tier].staged.state(id) != State::Inactive && !encoder.has(id) {
                 let value = match &series.histogram {
-                    Some(now) => Value::Histogram(now, &self.gain),
+                    Some(now) => Value::Histogram(now, &self.delta),
                     None => Value::Scalar {
                         bits: self.values[id as usize],
-                        is_float: series.class.is_float(),
+                        is_float: series.value_type.is_float(),
                     },
                 };
                 encoder.add_series(id, || Some(&series.key), value, Some(Origin::Continues));
@@ -186,7 +191,8 @@ impl Store {
         };
         let rows = budget / (size_of::<u64>() * staged.slot_count()).max(1);
         // Each slot is flushed once in `flush_period` rows. Round that down to a power of two.
-        let flush_period = 1 << rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS).ilog2();
+        let flush_period = 1 << rows.clamp(MIN_STAGED_ROWS, MAX_STAGED_ROWS).ilog2();
+
         let staged = &mut self.tiers[tier].staged;
         staged.complete_row();
         if staged.is_sparse() {
@@ -211,24 +217,27 @@ impl Store {
     /// more pointer, so that the cache misses of all series overlap. Set `with_buckets` if the
     /// increases of histograms will be computed, which reads their buckets.
     fn prefetch(&self, tier: usize, ids: impl Iterator<Item = u32> + Clone, with_buckets: bool) {
-        let Tier { staged, tracks, .. } = &self.tiers[tier];
-        let histogram_ids = ids.clone().filter(|&id| self.classes[id as usize] == Class::Histogram);
+        let Tier { staged, storage, .. } = &self.tiers[tier];
+        let histogram_ids =
+            ids.clone().filter(|&id| self.value_types[id as usize] == ValueType::Histogram);
         for id in ids.clone() {
-            tracks.prefetch(id);
+            storage.prefetch(id);
         }
         for id in histogram_ids.clone() {
             prefetch::value(&self.series[id as usize]);
         }
-        let all_columns = ids.filter_map(|id| tracks.columns(id));
+
+        let all_columns = ids.filter_map(|id| storage.columns(id));
         for columns in all_columns.clone() {
             prefetch::value(columns);
         }
         for columns in all_columns {
             columns.head.prefetch();
         }
+
         let histograms = histogram_ids.flat_map(|id| {
-            let next = staged.held(id).or_else(|| self.get(id)?.histogram.as_ref());
-            let last = tracks.columns(id).and_then(|columns| columns.last_histogram.as_ref());
+            let next = staged.deferred(id).or_else(|| self.get(id)?.histogram.as_ref());
+            let last = storage.columns(id).and_then(|columns| columns.last_histogram.as_ref());
             next.into_iter().chain(last)
         });
         for histogram in histograms.clone() {
@@ -250,16 +259,16 @@ impl Store {
     /// Adds the rows of a slot to its series' column, and releases the slot if the value did not
     /// change in those rows.
     fn flush_slot(&mut self, tier: usize, slot: usize) {
-        let Tier { staged, tracks, .. } = &self.tiers[tier];
+        let Tier { staged, storage, .. } = &self.tiers[tier];
         let Some(id) = staged.owner(slot) else { return };
-        let is_idle = tracks.columns(id).is_some_and(|columns| {
+        let is_idle = storage.columns(id).is_some_and(|columns| {
             columns.end < staged.end
                 && (columns.end..staged.end).all(|row| staged.value(slot, row) == columns.value)
         });
         if is_idle {
             self.tiers[tier].staged.release(id);
         } else {
-            self.catch_up(tier, id);
+            self.flush_staged(tier, id);
         }
     }
 
@@ -267,20 +276,20 @@ impl Store {
     fn release_slots(&mut self, tier: usize) {
         for slot in 0..self.tiers[tier].staged.slot_count() {
             if let Some(id) = self.tiers[tier].staged.owner(slot) {
-                self.catch_up(tier, id);
+                self.flush_staged(tier, id);
                 self.tiers[tier].staged.release(id);
             }
         }
         self.tiers[tier].staged.drop_slots();
     }
 
-    /// Adds up to `max_count` held histograms to their columns.
-    pub(super) fn flush_held(&mut self, tier: usize, max_count: usize) {
-        let held: Vec<u32> = self.tiers[tier].staged.held_ids().take(max_count).collect();
-        for ids in held.chunks(PREFETCH_BATCH) {
+    /// Adds up to `max_count` deferred histograms to their columns.
+    pub(super) fn flush_deferred(&mut self, tier: usize, max_count: usize) {
+        let deferred: Vec<u32> = self.tiers[tier].staged.deferred_ids().take(max_count).collect();
+        for ids in deferred.chunks(PREFETCH_BATCH) {
             self.prefetch(tier, ids.iter().copied(), true);
             for &id in ids {
-                self.catch_up(tier, id);
+                self.flush_staged(tier, id);
             }
         }
     }
@@ -288,36 +297,37 @@ impl Store {
     /// Writes all of a series' completed staged rows to its columns. For a
     /// [constant](super::constant) series, only records that the rows contain the series.
     #[inline]
-    pub(crate) fn catch_up(&mut self, tier_index: usize, id: u32) {
-        let Store { classes, tiers, gain, .. } = self;
+    pub(crate) fn flush_staged(&mut self, tier_index: usize, id: u32) {
+        let Store { value_types, tiers, delta, .. } = self;
         let tier = &mut tiers[tier_index];
-        let Some(columns) = tier.tracks.columns(id) else { return tier.catch_up_constant(id) };
+        let Some(columns) = tier.storage.columns(id) else { return tier.flush_constant(id) };
         if columns.end >= tier.staged.end {
             return;
         }
-        let (class, state) = (classes[id as usize], tier.staged.state(id));
-        let held = tier.staged.take_held(id);
-        tier.append(id, class, |columns, tier| {
-            columns.catch_up(staged_end(tier, class, state), tier, class, state);
-            if let Some(now) = held {
-                let origin = columns.compute_gain(Origin::Continues, &now, gain, None);
-                columns.push_histogram(tier, id, origin, now, gain);
+        let value_type = value_types[id as usize];
+        let state = tier.staged.state(id);
+        let deferred = tier.staged.take_deferred(id);
+        tier.append(id, value_type, |columns, tier| {
+            columns.flush_staged(staged_end(tier, value_type, state), tier, value_type, state);
+            if let Some(now) = deferred {
+                let origin = columns.compute_delta(Origin::Continues, &now, delta, None);
+                columns.push_histogram(tier, id, origin, now, delta);
             }
         });
     }
 
-    /// Brings the columns of a series up to date, and stops it from following the tier.
-    pub(crate) fn stop_following(&mut self, tier: usize, id: u32) {
-        if self.tiers[tier].staged.state(id) != State::Stopped {
-            self.catch_up(tier, id);
+    /// Brings the columns of a series up to date, and leaves it out of the next rows.
+    pub(crate) fn deactivate(&mut self, tier: usize, id: u32) {
+        if self.tiers[tier].staged.state(id) != State::Inactive {
+            self.flush_staged(tier, id);
             self.tiers[tier].staged.release(id);
-            self.tiers[tier].staged.set_follows(id, false);
+            self.tiers[tier].staged.set_active(id, false);
         }
     }
 
     /// Leaves a series out of the next rows of a tier.
     pub(super) fn end_in_tier(&mut self, tier: usize, id: u32) {
-        self.stop_following(tier, id);
+        self.deactivate(tier, id);
         self.tiers[tier].changed.remove(id);
         if let Some(log) = &mut self.log {
             log.encoders[tier].remove(id);
@@ -328,15 +338,15 @@ impl Store {
     /// from zero there.
     pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
         for tier in 0..self.tiers.len() {
-            self.stop_following(tier, id);
+            self.deactivate(tier, id);
             self.tiers[tier].changed.insert(id);
-            self.tiers[tier].tracks.restart(id, origin);
+            self.tiers[tier].storage.restart(id, origin);
         }
     }
 
     /// Makes sure that a series is in the next row of each tier.
     pub(super) fn include_in_next_row(&mut self, id: u32) {
-        for tier in self.tiers.iter_mut().filter(|tier| tier.staged.state(id) == State::Stopped) {
+        for tier in self.tiers.iter_mut().filter(|tier| tier.staged.state(id) == State::Inactive) {
             tier.changed.insert(id);
         }
     }
@@ -352,27 +362,29 @@ impl Store {
     }
 
     /// Closes the open block of a tier. Its columns are closed when they get their next row, or
-    /// when they are packed.
+    /// when they are compressed.
     pub(crate) fn close_block(&mut self, tier_index: usize) {
         let tier = &mut self.tiers[tier_index];
         let block = tier.close();
         let scalar_work = scalars_work(tier.block_len(block), tier.is_dense);
+
         // Estimate the work of compressing the block, so that it can be spread evenly.
-        let mut work = Packing::VISIT * self.series.len();
-        for (id, &class) in (0..).zip(&self.classes) {
-            work += match tier.tracks.columns(id) {
-                Some(columns) if class == Class::Histogram => {
+        let mut work = CompressionJob::VISIT * self.series.len();
+        for (id, &value_type) in (0..).zip(&self.value_types) {
+            work += match tier.storage.columns(id) {
+                Some(columns) if value_type == ValueType::Histogram => {
                     columns.head.histogram_work(tier.is_dense)
                 }
                 Some(_) => scalar_work,
                 None => 0,
             };
         }
-        let generations = self.counts.generations - tier.closed_generation;
-        tier.closed_generation = self.counts.generations;
-        for packing in self.packing.iter_mut().filter(|packing| packing.tier == tier_index) {
-            packing.raise_quota();
+
+        let snapshots = self.stats.snapshots - tier.last_close_snapshot;
+        tier.last_close_snapshot = self.stats.snapshots;
+        for job in self.compression_jobs.iter_mut().filter(|job| job.tier == tier_index) {
+            job.raise_quota();
         }
-        self.packing.push_back(Packing::new(tier_index, block, work, generations));
+        self.compression_jobs.push_back(CompressionJob::new(tier_index, block, work, snapshots));
     }
 }

@@ -1,10 +1,10 @@
-//! One series: its name and labels, and its state. Each tier stores its [rows](super::track).
+//! One series: its name and labels, and its state. Each tier stores its [rows](super::storage).
 
 use crate::column::{ALLOCATION_OVERHEAD, ARC_OVERHEAD};
-use crate::explicit;
+use crate::float_histogram;
 use crate::store::staged::State;
+use crate::store::storage::ValueType;
 use crate::store::tier::Tier;
-use crate::store::track::Class;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use tachometer_engine::columns::{Identity, is_histogram};
@@ -101,17 +101,17 @@ pub(crate) struct Series {
     pub(crate) has_resumed: bool,
     /// The ID of the series that holds the times at which this series was scraped.
     #[cfg(feature = "promql")]
-    pub(crate) clock: crate::promql::scrapes::Clock,
-    /// Whether the series is in the engine's latest list of series (its *layout*). This is `false`
+    pub(crate) clock: crate::promql::scrapes::ClockId,
+    /// Whether the series is in the engine's latest list of series (its layout). This is `false`
     /// for the output of a recording rule.
     pub(crate) in_layout: bool,
-    pub(crate) class: Class,
+    pub(crate) value_type: ValueType,
     /// The engine's identifier for the series, which changes if the series expires and returns.
     pub(crate) identity: Identity,
     /// Whether the series is in the latest snapshot.
     pub(crate) is_live: bool,
-    /// The generation (sequence number) of the last snapshot that contained the series. Valid only
-    /// once the series is no longer live.
+    /// The sequence number of the last snapshot that contained the series. Valid only once the
+    /// series is no longer live.
     pub(crate) last_seen: u64,
     /// The current value of a histogram.
     pub(crate) histogram: Option<Arc<HistogramSnapshot>>,
@@ -120,25 +120,27 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    /// Whether the series has ended, and is in no snapshot after `generation`.
-    pub(super) fn has_ended_by(&self, generation: u64) -> bool {
-        !self.is_live && self.last_seen <= generation
+    /// Whether the series has ended, and is in no snapshot after `snapshot`.
+    pub(super) fn has_ended_by(&self, snapshot: u64) -> bool {
+        !self.is_live && self.last_seen <= snapshot
     }
 
     /// The value of a histogram in the last row of `tier`, if the store still has that value as a
     /// [`HistogramSnapshot`].
     pub(crate) fn latest(&self, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
         // See the `staged` module for these states.
-        let latest = match (tier.staged.state(self.id), tier.tracks.columns(self.id)) {
-            (State::Slot(_), _) => tier.staged.held(self.id),
+        let latest = match (tier.staged.state(self.id), tier.storage.columns(self.id)) {
+            (State::Slot(_), _) => tier.staged.deferred(self.id),
             (State::Idle, Some(columns)) => columns.last_histogram.as_ref(),
             // A histogram without columns is empty in all rows. Its current value equals the last
             // row's only if it is still empty.
-            (State::Idle, None) => self.histogram.as_ref().filter(|now| explicit::is_zero(now)),
-            (State::Stopped, Some(columns)) if columns.end == tier.rows => {
+            (State::Idle, None) => {
+                self.histogram.as_ref().filter(|now| float_histogram::is_zero(now))
+            }
+            (State::Inactive, Some(columns)) if columns.end == tier.rows => {
                 columns.last_histogram.as_ref()
             }
-            (State::Stopped, _) => None,
+            (State::Inactive, _) => None,
         };
         if self.in_layout { latest.cloned() } else { None }
     }

@@ -2,11 +2,11 @@
 //!
 //! Each snapshot lists its slowest timed operations. A tier stores only some snapshots as rows, so
 //! it collects the operations of all snapshots since its last row, and stores the slowest of each
-//! metric with its next row. Start times are stored on the store's [time axis](super::axis).
+//! metric with its next row. Start times are stored on the store's [timeline](super::timeline).
 
 use crate::limits::{COARSE_SLOWEST_OPERATIONS, SLOWEST_DIVISOR};
 use crate::store::Store;
-use crate::store::axis::{duration_from_millis, millis};
+use crate::store::timeline::{duration_from_millis, millis};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,13 +20,13 @@ pub(crate) struct Slowest {
     /// The operations for the next row, sorted by metric and then slowest first.
     pub(super) pending: Vec<SlowOperation>,
     /// The operations of earlier rows, oldest first, with the time of the row.
-    kept: VecDeque<(i64, SlowOperation)>,
-    /// The estimated size of `kept`, in bytes.
+    stored: VecDeque<(i64, SlowOperation)>,
+    /// The estimated size of `stored`, in bytes.
     pub(super) bytes: usize,
 }
 
-/// Estimates the size of a kept operation in bytes, assuming that its labels are not shared and
-/// that only half of the capacity of `kept` is in use.
+/// Estimates the size of a stored operation in bytes, assuming that its labels are not shared and
+/// that only half of the capacity of `stored` is in use.
 fn bytes_of(operation: &SlowOperation) -> usize {
     let label_bytes =
         |(name, value): (&str, &str)| name.len() + value.len() + 2 * size_of::<String>();
@@ -46,7 +46,7 @@ fn shifted(operation: &SlowOperation, shift_ms: i64) -> SlowOperation {
 
 impl Slowest {
     /// Adds operations to the next row, which keeps the `max_count` slowest of each metric.
-    fn offer(&mut self, operations: impl Iterator<Item = SlowOperation>, max_count: usize) {
+    fn add(&mut self, operations: impl Iterator<Item = SlowOperation>, max_count: usize) {
         let mut all = std::mem::take(&mut self.pending);
         all.extend(operations);
         all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
@@ -56,51 +56,54 @@ impl Slowest {
     }
 
     /// Drops operations, oldest first, while `should_drop` returns `true`. Its arguments are the
-    /// time of the oldest operation's row, and the size of all kept operations in bytes.
+    /// time of the oldest operation's row, and the size of all stored operations in bytes.
     pub(crate) fn drop_while(&mut self, should_drop: impl Fn(i64, usize) -> bool) {
-        while let Some((time, operation)) = self.kept.front()
+        while let Some((time, operation)) = self.stored.front()
             && should_drop(*time, self.bytes)
         {
             self.bytes -= bytes_of(operation);
-            self.kept.pop_front();
+            self.stored.pop_front();
         }
-        if self.kept.capacity() > 2 * self.kept.len() {
-            self.kept.shrink_to(self.kept.len() * 3 / 2);
+        if self.stored.capacity() > 2 * self.stored.len() {
+            self.stored.shrink_to(self.stored.len() * 3 / 2);
         }
     }
 }
 
 impl Store {
     /// Adds the operations of a snapshot to the next row of each tier.
-    pub(crate) fn offer_slowest(&mut self, operations: &[SlowOperation]) {
+    pub(crate) fn add_slowest(&mut self, operations: &[SlowOperation]) {
         if operations.is_empty() {
             return;
         }
         for (index, tier) in self.tiers.iter_mut().enumerate() {
             let max_count = if index == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
-            let on_axis = operations.iter().map(|operation| shifted(operation, self.axis.ahead_ms));
-            tier.slowest.offer(on_axis, max_count);
+            let with_stored_times =
+                operations.iter().map(|operation| shifted(operation, self.timeline.ahead_ms));
+            tier.slowest.add(with_stored_times, max_count);
         }
     }
 
-    /// Keeps the operations of the row at `time`, and drops those that are too old or do not fit.
-    pub(crate) fn keep_slowest(&mut self, tier: usize, time: i64, operations: Vec<SlowOperation>) {
+    /// Stores the operations of the row at `time`, and drops those that are too old or do not fit.
+    pub(crate) fn store_slowest(&mut self, tier: usize, time: i64, operations: Vec<SlowOperation>) {
         let limit = self.max_bytes / SLOWEST_DIVISOR / self.tiers.len();
-        let (axis, tier) = (&self.axis, &mut self.tiers[tier]);
+        let timeline = &self.timeline;
+        let tier = &mut self.tiers[tier];
         for operation in operations {
             tier.slowest.bytes += bytes_of(&operation);
-            tier.slowest.kept.push_back((time, operation));
+            tier.slowest.stored.push_back((time, operation));
         }
-        let oldest = axis.without_gaps(time).saturating_sub(tier.span);
-        tier.slowest.drop_while(|time, bytes| bytes > limit || axis.without_gaps(time) < oldest);
+        let oldest = timeline.without_gaps(time).saturating_sub(tier.span_ms);
+        tier.slowest
+            .drop_while(|time, bytes| bytes > limit || timeline.without_gaps(time) < oldest);
     }
 
     /// Returns the operations that overlap `from..=to`, slowest first.
     pub(crate) fn slowest(&self, from: Duration, to: Duration) -> Vec<SlowOperation> {
-        let kept = self.tiers.iter().flat_map(|tier| &tier.slowest.kept);
-        let overlapping = kept.filter_map(|(_, operation)| {
+        let stored = self.tiers.iter().flat_map(|tier| &tier.slowest.stored);
+        let overlapping = stored.filter_map(|(_, operation)| {
             let start = millis(operation.start());
-            let shift_ms = self.axis.to_reader_time(start) - start;
+            let shift_ms = self.timeline.to_engine_time(start) - start;
             let start = operation.start().saturating_sub(duration_from_millis(-shift_ms));
             let overlaps = start <= to && start.saturating_add(operation.duration()) >= from;
             overlaps.then(|| shifted(operation, shift_ms))

@@ -1,23 +1,22 @@
-//! Buffers the newest rows (stored snapshots) of a tier, before their values are written to the
-//! compressed columns of each series.
+//! A tier's write buffer, which stages the newest rows before they are flushed to the compressed
+//! columns of each series.
 //!
 //! Visiting a series costs three cache misses, whether it receives one value or 32, and most series
-//! do not change from one row to the next. A series therefore *follows* its tier: it is implicitly
-//! in every new row until it is stopped, and its column is brought up to date later.
+//! do not change from one row to the next. An active series is therefore implicitly in every new
+//! row, and its column is brought up to date later.
 //!
-//! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows
+//! - A series that does not change is idle. Nothing is stored for it, because its missing rows
 //!   repeat its last value.
-//! - A scalar that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
-//!   kept side by side, and each new row flushes a fraction of the slots to the columns. A slot
-//!   whose value did not change since its last flush is released.
-//! - The histograms of a coarser tier's last row are *held*: their cumulative values are kept
-//!   uncompressed. The work of computing their increases and writing those to the columns is spread
-//!   over the next several snapshots.
+//! - A scalar that changes gets a slot. The last [`MAX_STAGED_ROWS`] rows of all slots are kept
+//!   side by side, and each new row flushes a fraction of the slots to the columns. A slot whose
+//!   value did not change since its last flush is released.
+//! - A coarser tier defers the histograms of its last row. It keeps their cumulative values
+//!   uncompressed, and computes and writes their deltas over the next several snapshots.
 //!
 //! Readers and the memory accounting include all of these rows.
 
 use crate::column::{ALLOCATION_OVERHEAD, histogram_bytes};
-use crate::limits::HISTORY_STAGED_ROWS;
+use crate::limits::MAX_STAGED_ROWS;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
@@ -28,8 +27,8 @@ const SLOTS_PER_LINE: usize = 8;
 /// slots.
 const MAX_FREE_SLOTS: usize = 64;
 
-/// The encoding of [`State::Stopped`].
-const STOPPED: u32 = u32::MAX;
+/// The encoding of [`State::Inactive`].
+const INACTIVE: u32 = u32::MAX;
 /// Marks an idle series. The bits of [`IDLE_ROW`] hold the number of the row at which it became
 /// idle.
 const IDLE: u32 = 1 << 31;
@@ -40,19 +39,19 @@ const FREE: u32 = u32::MAX;
 /// The location of the rows that have not yet been written to a series' column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// The series does not follow the tier, so it has no unwritten rows.
-    Stopped,
+    /// The series is left out of new rows, so it has no unwritten rows.
+    Inactive,
     /// The unwritten rows repeat the series' last value.
     Idle,
-    /// The unwritten rows are in this slot. For a histogram, this is an index into `held`.
+    /// The unwritten rows are in this slot. For a histogram, this is an index into `deferred`.
     Slot(usize),
 }
 
 /// The unwritten rows of all series of one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Staged {
-    /// The encoded [`State`] of each series, by ID: [`STOPPED`], [`IDLE`] with a row number, or the
-    /// index of a slot.
+    /// The encoded [`State`] of each series, by ID: [`INACTIVE`], [`IDLE`] with a row number, or
+    /// the index of a slot.
     states: Vec<u32>,
     /// The ID of each slot's series.
     owners: Vec<u32>,
@@ -68,22 +67,22 @@ pub(crate) struct Staged {
     /// Each slot is flushed once in this many rows.
     pub(crate) flush_period: usize,
     /// The histograms that changed in the last row, with their IDs.
-    held: Vec<Option<(u32, Arc<HistogramSnapshot>)>>,
-    /// The size of the held histograms in bytes, counting shared data in full.
-    held_bytes: usize,
+    deferred: Vec<Option<(u32, Arc<HistogramSnapshot>)>>,
+    /// The size of the deferred histograms in bytes, counting shared data in full.
+    deferred_bytes: usize,
 }
 
 impl Staged {
     /// Grows the table of states to `series` entries.
     pub(crate) fn grow(&mut self, series: usize) {
         self.states.reserve_exact(series - self.states.len());
-        self.states.resize(series, STOPPED);
+        self.states.resize(series, INACTIVE);
     }
 
     #[inline]
     pub(crate) fn state(&self, id: u32) -> State {
         match self.states[id as usize] {
-            STOPPED => State::Stopped,
+            INACTIVE => State::Inactive,
             IDLE.. => State::Idle,
             slot => State::Slot(slot as usize),
         }
@@ -104,11 +103,11 @@ impl Staged {
         self.state(id) == State::Idle && u64::from(idle_rows) > self.end - row
     }
 
-    /// Makes a series idle if `follows` is set, and stops it otherwise. The series must have no
+    /// Makes a series idle if `is_active` is set, and inactive otherwise. The series must have no
     /// slot.
-    pub(crate) fn set_follows(&mut self, id: u32, follows: bool) {
+    pub(crate) fn set_active(&mut self, id: u32, is_active: bool) {
         debug_assert!(!matches!(self.state(id), State::Slot(_)));
-        self.states[id as usize] = if follows { self.idle_state() } else { STOPPED };
+        self.states[id as usize] = if is_active { self.idle_state() } else { INACTIVE };
     }
 
     /// Assigns a slot to an idle scalar series whose column is up to date.
@@ -123,10 +122,10 @@ impl Staged {
         slot as usize
     }
 
-    /// Makes a series idle, and drops its slot or held histogram.
+    /// Makes a series idle, and drops its slot or deferred histogram.
     pub(crate) fn release(&mut self, id: u32) {
         let State::Slot(slot) = self.state(id) else { return };
-        if self.take_held(id).is_none() {
+        if self.take_deferred(id).is_none() {
             self.states[id as usize] = self.idle_state();
             self.owners[slot] = FREE;
             self.free.push(slot as u32);
@@ -166,7 +165,8 @@ impl Staged {
     /// The slots to flush after the last row. The slots are grouped into cache lines, and each row
     /// takes every `flush_period`-th line, so that each slot is due once in `flush_period` rows.
     pub(crate) fn due_slots(&self) -> impl Iterator<Item = usize> + use<> {
-        let (slots, flush_period) = (self.slot_count(), self.flush_period.max(1));
+        let slots = self.slot_count();
+        let flush_period = self.flush_period.max(1);
         let first = (self.end % flush_period as u64) as usize * SLOTS_PER_LINE;
         let lines = (first..slots).step_by(flush_period * SLOTS_PER_LINE);
         lines.flat_map(move |line| line..slots.min(line + SLOTS_PER_LINE))
@@ -194,7 +194,7 @@ impl Staged {
         &self,
         slot: usize,
         rows: std::ops::Range<u64>,
-        buffer: &'a mut [u64; HISTORY_STAGED_ROWS],
+        buffer: &'a mut [u64; MAX_STAGED_ROWS],
     ) -> &'a [u64] {
         let values = &mut buffer[..(rows.end - rows.start) as usize];
         let rows = self.rows.range(self.rows.len() - (self.end - rows.start) as usize..);
@@ -204,38 +204,42 @@ impl Staged {
         values
     }
 
-    /// Holds `histogram` as the value of the idle series `id` in the next row.
-    pub(crate) fn hold(&mut self, id: u32, histogram: Arc<HistogramSnapshot>) {
-        self.states[id as usize] = self.held.len() as u32;
-        self.held_bytes += histogram_bytes(&histogram);
-        self.held.push(Some((id, histogram)));
+    /// Defers writing `histogram`, the value of the idle series `id` in the next row.
+    pub(crate) fn defer(&mut self, id: u32, histogram: Arc<HistogramSnapshot>) {
+        self.states[id as usize] = self.deferred.len() as u32;
+        self.deferred_bytes += histogram_bytes(&histogram);
+        self.deferred.push(Some((id, histogram)));
     }
 
-    /// The value of a histogram in the last row, if it is held.
-    pub(crate) fn held(&self, id: u32) -> Option<&Arc<HistogramSnapshot>> {
+    /// The value of a histogram in the last row, if it is deferred.
+    pub(crate) fn deferred(&self, id: u32) -> Option<&Arc<HistogramSnapshot>> {
         let State::Slot(index) = self.state(id) else { return None };
-        self.held.get(index)?.as_ref().filter(|held| held.0 == id).map(|held| &held.1)
+        self.deferred
+            .get(index)?
+            .as_ref()
+            .filter(|deferred| deferred.0 == id)
+            .map(|deferred| &deferred.1)
     }
 
-    /// Removes and returns the held histogram of a series, and makes the series idle.
-    pub(crate) fn take_held(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
+    /// Removes and returns the deferred histogram of a series, and makes the series idle.
+    pub(crate) fn take_deferred(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
         let State::Slot(index) = self.state(id) else { return None };
-        let (_, histogram) = self.held.get_mut(index)?.take_if(|held| held.0 == id)?;
+        let (_, histogram) = self.deferred.get_mut(index)?.take_if(|deferred| deferred.0 == id)?;
         self.states[id as usize] = self.idle_state();
-        self.held_bytes -= histogram_bytes(&histogram);
-        while self.held.pop_if(|held| held.is_none()).is_some() {}
+        self.deferred_bytes -= histogram_bytes(&histogram);
+        while self.deferred.pop_if(|deferred| deferred.is_none()).is_some() {}
         Some(histogram)
     }
 
-    /// Returns the IDs of the held histograms, beginning with the one that was held last.
-    pub(crate) fn held_ids(&self) -> impl Iterator<Item = u32> {
-        self.held.iter().rev().flatten().map(|held| held.0)
+    /// Returns the IDs of the deferred histograms, beginning with the one that was deferred last.
+    pub(crate) fn deferred_ids(&self) -> impl Iterator<Item = u32> {
+        self.deferred.iter().rev().flatten().map(|deferred| deferred.0)
     }
 
-    /// Stops all series and drops their rows.
+    /// Deactivates all series and drops their rows.
     pub(crate) fn clear(&mut self) {
         let mut states = std::mem::take(&mut self.states);
-        states.fill(STOPPED);
+        states.fill(INACTIVE);
         *self = Staged { states, end: self.end, ..Staged::default() };
     }
 
@@ -247,8 +251,8 @@ impl Staged {
         let rows: usize = self.rows.iter().chain([&self.next]).map(row_bytes).sum();
         rows + self.rows.capacity() * size_of::<Vec<u64>>()
             + size_of::<u32>() * (self.owners.capacity() + self.free.capacity())
-            + self.held.capacity() * size_of::<(u32, Arc<HistogramSnapshot>)>()
-            + self.held_bytes
+            + self.deferred.capacity() * size_of::<(u32, Arc<HistogramSnapshot>)>()
+            + self.deferred_bytes
     }
 }
 

@@ -1,13 +1,14 @@
-//! A tier, which stores the history at one resolution. A *row* holds the values of the series at
-//! one time. Consecutive rows form *blocks*, of which only the newest is open. All series share the
-//! times of the rows.
+//! A tier, which stores the history at one resolution.
+//!
+//! Each row holds the values of all series at one time. Consecutive rows form blocks, of which only
+//! the newest is open for writing.
 
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::limits::{HISTORY_STAGED_ROWS, MIN_DEFERRAL_SNAPSHOTS};
-use crate::packing::numbers;
+use crate::encoding::numbers;
+use crate::limits::{MAX_STAGED_ROWS, MIN_DEFERRAL_SNAPSHOTS};
 use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
-use crate::store::track::Tracks;
+use crate::store::storage::TierStorage;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,21 +19,21 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 const MIN_BLOCK_ROWS: usize = 60;
 /// The minimum size of a block that closes early.
 const MIN_BLOCK_BYTES: isize = 1 << 20;
-const _: () = assert!(MIN_BLOCK_ROWS > HISTORY_STAGED_ROWS);
+const _: () = assert!(MIN_BLOCK_ROWS > MAX_STAGED_ROWS);
 
-/// The rows of one resolution. Each series has one *column* of values per block.
+/// The rows of one resolution. Each series has one column of values per block.
 #[derive(Debug, Default)]
 pub(crate) struct Tier {
     /// The minimum time between rows, in milliseconds. The finest tier has a row for every
     /// snapshot.
-    pub(crate) step: i64,
+    pub(crate) step_ms: i64,
     /// The retention, in milliseconds.
-    pub(crate) span: i64,
+    pub(crate) span_ms: i64,
     /// Whether the columns of closed blocks are fully compressed. This is `false` for the finest of
     /// several tiers, whose columns expire soon and are read most often.
     pub(crate) is_dense: bool,
     /// The rows of each series.
-    pub(crate) tracks: Tracks,
+    pub(crate) storage: TierStorage,
     /// Closed blocks.
     blocks: VecDeque<ClosedBlock>,
     /// The size of the closed blocks, in bytes.
@@ -45,10 +46,10 @@ pub(crate) struct Tier {
     pub(crate) open_bytes: isize,
     /// The total number of rows ever appended.
     pub(crate) rows: u64,
-    /// The generation (sequence number) of the snapshot in the last row.
-    pub(crate) stored_generation: u64,
-    /// The generation of the snapshot at which the last block closed.
-    pub(crate) closed_generation: u64,
+    /// The sequence number of the snapshot in the last row.
+    pub(crate) last_snapshot: u64,
+    /// The sequence number of the snapshot at which the last block closed.
+    pub(crate) last_close_snapshot: u64,
     /// The number of snapshots between the last two rows.
     pub(crate) snapshots_per_row: u64,
     /// Rows that have not yet been written to the columns of their series.
@@ -85,7 +86,7 @@ impl ClosedBlock {
     }
 
     fn times(&self) -> Arc<[i64]> {
-        numbers::unpack(&self.times, self.rows).into_iter().map(|time| time as i64).collect()
+        numbers::decompress(&self.times, self.rows).into_iter().map(|time| time as i64).collect()
     }
 }
 
@@ -117,21 +118,21 @@ impl BlockRows {
 
 /// The rows of one block that a reader has selected.
 #[derive(Clone, Debug)]
-pub(crate) struct Part {
+pub(crate) struct BlockSlice {
     /// The index of the tier in the store.
     pub(crate) tier: usize,
     pub(crate) block: u32,
     /// Times of all rows of the block.
     pub(crate) times: Arc<[i64]>,
-    /// The selected rows are `lo..hi`.
-    pub(crate) lo: usize,
-    pub(crate) hi: usize,
+    /// The selected rows are `start..end`.
+    pub(crate) start: usize,
+    pub(crate) end: usize,
 }
 
-impl Part {
+impl BlockSlice {
     /// The time of the last selected row.
     pub(crate) fn last_time(&self) -> i64 {
-        self.times[self.hi - 1]
+        self.times[self.end - 1]
     }
 
     /// Returns the selected rows that are later than `after`, up to and including `to`.
@@ -141,14 +142,14 @@ impl Part {
 
     /// Returns the exclusive end of the selected rows whose time is at most `to`.
     pub(crate) fn end_at(&self, to: i64) -> usize {
-        self.hi.min(self.times.partition_point(|&time| time <= to))
+        self.end.min(self.times.partition_point(|&time| time <= to))
     }
 }
 
 impl Tier {
-    pub(crate) fn new(step: i64, span: i64, is_coarse: bool, is_dense: bool) -> Self {
-        let mut tier = Tier { step, span, is_dense, snapshots_per_row: 1, ..Tier::default() };
-        tier.tracks.is_coarse = is_coarse;
+    pub(crate) fn new(step_ms: i64, span_ms: i64, is_coarse: bool, is_dense: bool) -> Self {
+        let mut tier = Tier { step_ms, span_ms, is_dense, snapshots_per_row: 1, ..Tier::default() };
+        tier.storage.is_coarse = is_coarse;
         tier
     }
 
@@ -235,7 +236,8 @@ impl Tier {
 
     /// Closes the open block, which must have rows, and returns its number.
     pub(crate) fn close(&mut self) -> u32 {
-        let (number, times) = (self.open_block(), std::mem::take(&mut self.open_times));
+        let number = self.open_block();
+        let times = std::mem::take(&mut self.open_times);
         let is_float = false;
         let integers: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let closed = ClosedBlock {
@@ -243,7 +245,7 @@ impl Tier {
             last_ms: times[times.len() - 1],
             start: self.rows - times.len() as u64,
             rows: times.len(),
-            times: numbers::pack(&integers, is_float).into(),
+            times: numbers::compress(&integers, is_float).into(),
         };
         self.open_bytes = 0;
         self.closed_bytes += closed.bytes();
@@ -266,7 +268,7 @@ impl Tier {
         }
     }
 
-    /// Drops all blocks, staged rows and slowest operations. The caller must clear `tracks`.
+    /// Drops all blocks, staged rows and slowest operations. The caller must clear `storage`.
     pub(crate) fn clear(&mut self) {
         self.first_block = self.open_block() + 1;
         self.blocks.clear();
@@ -286,14 +288,14 @@ impl Tier {
             + size_of::<i64>() * self.open_times.capacity()
             + spare_bytes
             + self.staged.heap_bytes()
-            + self.tracks.bytes
-            + self.tracks.presences.heap_bytes()
+            + self.storage.bytes
+            + self.storage.row_sets.heap_bytes()
             + self.slowest.bytes
     }
 
     /// Returns the number of the step that contains `time`.
     pub(crate) fn step_of(&self, time: i64) -> i64 {
-        time.div_euclid(self.step)
+        time.div_euclid(self.step_ms)
     }
 
     /// The time of the oldest retained row.
@@ -330,16 +332,16 @@ impl Tier {
         }
     }
 
-    /// Appends the rows later than `after`, up to and including `to`, to `parts`, newest first. If
+    /// Appends the rows later than `after`, up to and including `to`, to `slices`, newest first. If
     /// `with_preceding` is set, also includes the last row at or before `after`. `tier` is the
     /// index of this tier in the store.
-    pub(crate) fn parts(
+    pub(crate) fn slices(
         &self,
         tier: usize,
         after: i64,
         to: i64,
         with_preceding: bool,
-        parts: &mut Vec<Part>,
+        slices: &mut Vec<BlockSlice>,
     ) {
         // The index after the closed blocks stands for the open block.
         for index in (0..=self.blocks.len()).rev() {
@@ -352,10 +354,16 @@ impl Tier {
             let times: Arc<[i64]> =
                 block.map_or_else(|| self.open_times.as_slice().into(), ClosedBlock::times);
             let earlier_rows = times.partition_point(|&time| time <= after);
-            let lo = earlier_rows.saturating_sub(usize::from(with_preceding));
-            let hi = times.partition_point(|&time| time <= to);
-            if lo < hi {
-                parts.push(Part { tier, block: self.first_block + index as u32, times, lo, hi });
+            let start = earlier_rows.saturating_sub(usize::from(with_preceding));
+            let end = times.partition_point(|&time| time <= to);
+            if start < end {
+                slices.push(BlockSlice {
+                    tier,
+                    block: self.first_block + index as u32,
+                    times,
+                    start,
+                    end,
+                });
             }
             if earlier_rows > 0 {
                 break;

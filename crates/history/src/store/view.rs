@@ -1,19 +1,15 @@
 //! Views, which read a column in place instead of copying it. The store stays locked while a view
 //! exists.
-//!
-//! A *row* is one stored snapshot, a *block* is a group of consecutive rows, and a *column* holds
-//! the values of one series in one block. The newest rows are [staged](super::staged): they are
-//! buffered by the tier, and written to the columns later.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Origin, Run};
 use crate::store::columns::staged_end;
-use crate::store::constant::Presence;
+use crate::store::constant::RowSet;
 use crate::store::series::Series;
 use crate::store::staged::{Staged, State};
+use crate::store::storage::SeriesStorage;
 use crate::store::tier::Tier;
-use crate::store::track::Track;
 
 /// The values of one series in one block.
 #[derive(Clone, Copy, Debug)]
@@ -27,10 +23,10 @@ pub(crate) enum View<'a> {
     Constant {
         value: u64,
         /// The rows that contain the series.
-        presence: &'a Presence,
+        row_set: &'a RowSet,
         tier: &'a Tier,
-        /// Whether the series is also in the tier's staged rows, which `presence` leaves out.
-        follows: bool,
+        /// Whether the series is also in the tier's staged rows, which `row_set` leaves out.
+        is_active: bool,
     },
 }
 
@@ -48,7 +44,7 @@ pub(crate) struct StagedRows<'a> {
 #[derive(Clone, Copy, Debug)]
 enum Values<'a> {
     /// All rows repeat this value.
-    Same(u64),
+    Constant(u64),
     /// The values are in the series' `slot` in `staged`, from the tier's row number `first_row` on.
     Staged { staged: &'a Staged, slot: usize, first_row: u64 },
 }
@@ -56,29 +52,31 @@ enum Values<'a> {
 impl Series {
     /// Returns this series' column in a block of `tier`, or `None` if it has no rows there.
     ///
-    /// If the series is a [held](super::staged) histogram, whose increase in the tier's last row
-    /// has not been computed yet, the view leaves out that row.
+    /// If the series is a [deferred](super::staged) histogram, whose increase in the tier's last
+    /// row has not been computed yet, the view leaves out that row.
     pub(crate) fn view<'a>(&self, block: u32, tier: &'a Tier) -> Option<View<'a>> {
-        let (staged, state) = (&tier.staged, tier.staged.state(self.id));
-        let columns = match *tier.tracks.get(self.id) {
-            Track::Columns { ref columns, .. } => columns,
-            Track::Constant { value, presence, .. } => {
-                let presence = tier.tracks.presences.get(presence);
-                let follows = state == State::Idle;
-                let has_rows = presence.in_block(tier, block, follows).next().is_some();
-                return has_rows.then_some(View::Constant { value, presence, tier, follows });
+        let staged = &tier.staged;
+        let state = tier.staged.state(self.id);
+        let columns = match *tier.storage.get(self.id) {
+            SeriesStorage::Columns { ref columns, .. } => columns,
+            SeriesStorage::Constant { value, row_set, .. } => {
+                let row_set = tier.storage.row_sets.get(row_set);
+                let is_active = state == State::Idle;
+                let has_rows = row_set.in_block(tier, block, is_active).next().is_some();
+                return has_rows.then_some(View::Constant { value, row_set, tier, is_active });
             }
         };
         if let Some(chunk) = columns.closed(block) {
             return Some(View::Closed(chunk));
         }
+
         let block_rows =
-            tier.rows_in_block(block, columns.end..staged_end(tier, self.class, state));
+            tier.rows_in_block(block, columns.end..staged_end(tier, self.value_type, state));
         let values = match (state, &block_rows) {
             (State::Slot(slot), Some(block_rows)) => {
                 Values::Staged { staged, slot, first_row: block_rows.rows.start }
             }
-            _ => Values::Same(columns.value),
+            _ => Values::Constant(columns.value),
         };
         let (start, rows) =
             block_rows.map_or((0, 0), |block_rows| (block_rows.index, block_rows.len()));
@@ -93,8 +91,8 @@ impl View<'_> {
     pub(crate) fn for_each_run(self, block: u32, rows: usize, mut each: impl FnMut(Run)) {
         match self {
             View::Closed(chunk) => chunk.runs(block, rows).for_each(each),
-            View::Constant { presence, tier, follows, .. } => {
-                presence.in_block(tier, block, follows).for_each(each);
+            View::Constant { row_set, tier, is_active, .. } => {
+                row_set.in_block(tier, block, is_active).for_each(each);
             }
             View::Open(head, staged_rows) => {
                 for run in head.iter().flat_map(|head| head.runs.iter()) {
@@ -115,7 +113,7 @@ impl View<'_> {
             View::Constant { value, .. } => value,
             View::Open(Some(head), _) if index < head.runs.row_count() => head.value(index),
             View::Open(head, staged_rows) => match staged_rows.values {
-                Values::Same(value) => value,
+                Values::Constant(value) => value,
                 Values::Staged { staged, slot, first_row } => {
                     let written_rows = head.map_or(0, |head| head.runs.row_count());
                     staged.value(slot, first_row + (index - written_rows) as u64)

@@ -1,7 +1,7 @@
 //! The series that rules read. The store admits them first and retains them longest.
 //!
-//! A selector's *lookback* is how far into the past it reads. The lookback of a series is the
-//! longest one among the selectors that match that series.
+//! A selector's lookback is how far into the past it reads. The lookback of a series is the longest
+//! one among the selectors that match that series.
 
 use crate::store::Store;
 use std::collections::HashMap;
@@ -77,7 +77,7 @@ pub(super) fn is_selected<'a>(
 
 /// The selectors of all rule managers that read a history.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Interests {
+pub(crate) struct RuleInputs {
     /// The selectors of each manager, and the [`Priority`] that keeps them in effect.
     all: Vec<(Arc<Interest>, Weak<()>)>,
     /// Whether the next [`Store::apply_rule_changes`] must recompute the lookback of all series,
@@ -85,7 +85,7 @@ pub(crate) struct Interests {
     has_changed: bool,
 }
 
-impl Interests {
+impl RuleInputs {
     /// Adds selectors, which stay in effect until the returned [`Priority`] is dropped.
     pub(crate) fn add(&mut self, selectors: Interest) -> Priority {
         let owner = Arc::new(());
@@ -124,8 +124,8 @@ impl Interests {
     }
 
     /// Returns a copy that is marked as changed, so that a new store applies it to its series.
-    pub(crate) fn for_another_store(&self) -> Interests {
-        Interests { has_changed: true, ..self.clone() }
+    pub(crate) fn for_another_store(&self) -> RuleInputs {
+        RuleInputs { has_changed: true, ..self.clone() }
     }
 }
 
@@ -140,10 +140,10 @@ impl Store {
     /// Updates the lookback of all series if rules were added or removed, and returns `true` in
     /// that case.
     pub(crate) fn apply_rule_changes(&mut self) -> bool {
-        let interests = &mut self.admission.interests;
-        let len_before = interests.all.len();
-        interests.all.retain(|(_, owner)| owner.strong_count() > 0);
-        if !std::mem::take(&mut interests.has_changed) && interests.all.len() == len_before {
+        let rule_inputs = &mut self.admission.rule_inputs;
+        let len_before = rule_inputs.all.len();
+        rule_inputs.all.retain(|(_, owner)| owner.strong_count() > 0);
+        if !std::mem::take(&mut rule_inputs.has_changed) && rule_inputs.all.len() == len_before {
             return false;
         }
         for id in 0..self.series.len() {

@@ -2,19 +2,19 @@
 //!
 //! 1. Floats with few decimal digits are scaled to integers. Other floats keep their bits.
 //! 2. The integers are delta-encoded zero, one or two times, whichever takes the fewest bits. That
-//!    number is the *order*.
-//! 3. A *frame* stores a group of numbers as their distances from the group's minimum. The
-//!    distances are divided by their greatest common divisor, and all take as many bits as the
-//!    largest one. Using several short frames instead of one limits the effect of outliers.
+//!    number is the order.
+//! 3. A frame stores a group of numbers as their distances from the group's minimum. The distances
+//!    are divided by their greatest common divisor, and all take as many bits as the largest one.
+//!    Using several short frames instead of one limits the effect of outliers.
 //! 4. Alternatively, each distance from the median is divided by the common divisor and stored as a
 //!    Rice code. This replaces the frames if it takes fewer bits.
 //!
-//! The output begins with seven bits: three for the scale, two for the order, and two
-//! for the encoding. One initial value follows for each round of delta encoding.
+//! The output begins with seven bits: three for the scale, two for the order, and two for the
+//! encoding. One initial value follows for each round of delta encoding.
 //!
 //! `docs/decisions/history.md` compares this encoding with the `pco` crate.
 
-use crate::packing::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
+use crate::encoding::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
 
 /// The number of values in a short frame.
 const SHORT_FRAME: usize = 48;
@@ -29,7 +29,7 @@ const UNSCALED: u64 = SCALES.len() as u64;
 ///
 /// Frames are tried with every order. The size of a Rice code takes several times longer to
 /// compute, so it is tried only with the order that is best for frames, which also suits it best.
-pub fn pack(values: &[u64], is_float: bool) -> Vec<u8> {
+pub fn compress(values: &[u64], is_float: bool) -> Vec<u8> {
     let mut numbers = vec![0; values.len()];
     let scale_code = to_integers(values, is_float, &mut numbers);
     let differences = |numbers: &[i64]| -> Vec<i64> {
@@ -68,19 +68,19 @@ pub fn pack(values: &[u64], is_float: bool) -> Vec<u8> {
     out.finish()
 }
 
-/// Decodes the first `count` values that [`pack`] wrote.
-pub fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
+/// Decodes the first `count` values that [`compress`] wrote.
+pub fn decompress(bytes: &[u8], count: usize) -> Vec<u64> {
     let mut values = vec![0; count];
-    unpack_into(bytes, &mut values);
+    decompress_into(bytes, &mut values);
     values
 }
 
-/// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` must
-/// be as long as `values`.
+/// Like [`compress`], but appends a single frame to `out`, and allocates nothing else. `scratch`
+/// must be as long as `values`.
 ///
 /// `out` grows by exactly the required size. The frame is preceded by the result of `header`, which
 /// receives the frame's length in bytes.
-pub(crate) fn pack_frame<const N: usize>(
+pub(crate) fn compress_frame<const N: usize>(
     values: &[u64],
     is_float: bool,
     scratch: &mut [i64],
@@ -88,8 +88,10 @@ pub(crate) fn pack_frame<const N: usize>(
     header: impl FnOnce(usize) -> [u8; N],
 ) {
     let scale_code = to_integers(values, is_float, scratch);
-    let (mut order, mut initial_values) = (0, [0; 2]);
+    let mut order = 0;
+    let mut initial_values = [0; 2];
     let mut range = range_of(scratch);
+
     while order < 2 && order + 1 < scratch.len() {
         let numbers = &mut scratch[order..];
         let differences = numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0]));
@@ -107,11 +109,14 @@ pub(crate) fn pack_frame<const N: usize>(
         order += 1;
         range = next_range;
     }
-    let (initial_values, numbers) = (&initial_values[..order], &scratch[order..]);
+
+    let initial_values = &initial_values[..order];
+    let numbers = &scratch[order..];
     let frame = Frame::within(numbers, range);
     let initial_bits: usize = initial_values.iter().map(|value| varint_bits(*value)).sum();
     // The first seven bits hold the scale, the order and the encoding.
     let bytes = (7 + initial_bits + frame.bits(numbers.len())).div_ceil(8);
+
     out.reserve_exact(N + bytes);
     out.extend_from_slice(&header(bytes));
     let mut writer = BitWriter::appending(std::mem::take(out));
@@ -123,16 +128,17 @@ pub(crate) fn pack_frame<const N: usize>(
     *out = writer.finish();
 }
 
-/// Returns the value at `index` among those that [`pack_frame`] packed.
-pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
+/// Returns the value at `index` among those that [`compress_frame`] compressed.
+pub(crate) fn value_in_frame(bytes: &[u8], index: usize) -> u64 {
     let mut reader = BitReader::new(bytes);
     let Header { scale_code, order, initial_values, .. } = Header::read(&mut reader);
     let min = unzigzag(reader.varint());
     let divisor = reader.varint();
     let width = reader.take(7);
-    // Each stored number is `min + distance * divisor`. With order 0, the value is the last
-    // number read. With order 1 it needs the sum of the numbers, and with order 2 the sum of their
-    // running sums. The distances are summed first, and `min` and `divisor` are applied once.
+
+    // Each stored number is `min + distance * divisor`. With order 0, the value is the last number
+    // read. With order 1 it needs the sum of the numbers, and with order 2 the sum of their running
+    // sums. The distances are summed first, and `min` and `divisor` are applied once.
     let count = (index + 1).saturating_sub(order) as u64;
     let (mut distance, mut sum, mut sum_of_sums) = (0, 0u64, 0u64);
     let stored_count = if width == 0 { 0 } else { count };
@@ -141,6 +147,7 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
         sum = sum.wrapping_add(distance);
         sum_of_sums = sum_of_sums.wrapping_add(sum);
     }
+
     let (min_count, distances) = match order {
         0 => (1, distance),
         1 => (count, sum),
@@ -151,11 +158,12 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     from_integer(scale_code, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
-/// Fills `values` with the first values that [`pack`] or [`pack_frame`] wrote.
-pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
+/// Fills `values` with the first values that [`compress`] or [`compress_frame`] wrote.
+pub(crate) fn decompress_into(bytes: &[u8], values: &mut [u64]) {
     let mut reader = BitReader::new(bytes);
     let Header { scale_code, order, encoding, initial_values } = Header::read(&mut reader);
     let order = order.min(values.len());
+
     // 2 is the code of `Encoding::Rice`, and 3 is unused.
     if encoding >= 2 {
         let median = unzigzag(reader.varint());
@@ -168,13 +176,15 @@ pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
     } else {
         let is_short = encoding == Encoding::ShortFrames.code();
         for frame in values[order..].chunks_mut(if is_short { SHORT_FRAME } else { usize::MAX }) {
-            let (min, divisor) = (unzigzag(reader.varint()), reader.varint());
+            let min = unzigzag(reader.varint());
+            let divisor = reader.varint();
             let width = reader.take(7).min(64) as u32;
             for value in frame {
                 *value = reader.take(width).wrapping_mul(divisor).wrapping_add_signed(min);
             }
         }
     }
+
     // Undo each round of delta encoding.
     for depth in (0..order).rev() {
         let mut sum = initial_values[depth] as u64;
@@ -203,8 +213,9 @@ struct Header {
 impl Header {
     #[inline]
     fn read(reader: &mut BitReader<'_>) -> Header {
-        let (scale_code, order, encoding) =
-            (reader.take(3), reader.take(2) as usize, reader.take(2));
+        let scale_code = reader.take(3);
+        let order = reader.take(2) as usize;
+        let encoding = reader.take(2);
         let mut initial_values = [0; 3];
         for value in &mut initial_values[..order] {
             *value = unzigzag(reader.varint());
@@ -303,6 +314,7 @@ impl Encoding {
         let distances =
             numbers.iter().map(|&number| u128::from(scaled_distance(number, median, divisor)));
         let mean = distances.sum::<u128>() / numbers.len().max(1) as u128;
+
         // Try `k = log2(mean)` and `k - 1`, and keep whichever gives fewer bits.
         let k = (63 - (mean as u64 | 1).leading_zeros()).min(56);
         let (mut lower_k_bits, mut k_bits) = (0, 0);
@@ -313,6 +325,7 @@ impl Encoding {
         }
         let (k, bits) =
             if lower_k_bits < k_bits { (k.saturating_sub(1), lower_k_bits) } else { (k, k_bits) };
+
         // The parameters precede the codes, and `k` takes 6 bits.
         let parameter_bits = varint_bits(zigzag(median)) + varint_bits(divisor) + 6;
         (Encoding::Rice { median, divisor, k }, parameter_bits + bits)
@@ -413,7 +426,8 @@ impl Frame {
     }
 
     fn write(self, numbers: &[i64], out: &mut BitWriter) {
-        let (divisor, width) = (self.divisor.max(1), self.width());
+        let divisor = self.divisor.max(1);
+        let width = self.width();
         out.varint(zigzag(self.min));
         out.varint(divisor);
         out.put(width.into(), 7);

@@ -4,11 +4,9 @@
 //! 0?", "is it above 1?", and so on. Their probabilities start from a Poisson or binomial
 //! distribution. If the expectation is large, the count's distance from it is coded instead. All
 //! probabilities adapt to the counts that were coded before.
-//!
-//! The [parent module](super) defines the terms *code*, *segment* and *stretch*.
 
-use crate::packing::bits::{unzigzag, zigzag};
-use crate::packing::dense::range::{Coder, Numbers, Probability, code_length, code_mantissa};
+use crate::encoding::bits::{unzigzag, zigzag};
+use crate::encoding::dense::range::{Coder, NumberModel, Probability, code_length, code_mantissa};
 use std::ops::RangeInclusive;
 
 /// The smallest expected count is 2 to this power, in units of 2⁻¹⁶. That is a count of 2⁻¹⁰, and
@@ -21,7 +19,7 @@ const LARGE_CLASSES: usize = 36;
 /// Counts below this are coded in unary.
 const UNARY_COUNTS: usize = 14;
 
-/// Returns the *class* of an expected count, given in units of 2⁻¹⁶. Each power of two is divided
+/// Returns the class of an expected count, given in units of 2⁻¹⁶. Each power of two is divided
 /// into four classes, and counts of one class share their probabilities.
 pub(crate) const fn class(expected: u64) -> usize {
     let expected = if expected >> MIN_EXPONENT == 0 { 1 << MIN_EXPONENT } else { expected };
@@ -56,14 +54,14 @@ const fn exp_neg(x: f64) -> f64 {
 /// Converts a `fraction` between 0 and 1 to a probability. The more `observations` it is given, the
 /// more slowly it adapts.
 const fn probability(fraction: f64, observations: u32) -> Probability {
-    Probability::of((fraction * 65_536.0) as u32, observations)
+    Probability::new((fraction * 65_536.0) as u32, observations)
 }
 
 /// The number of coding phases, each of which has its own probabilities.
 ///
-/// A row takes some fraction of its segment's remaining values, so its count in each bucket follows
-/// a binomial distribution. That fraction selects the [`phase`]. In phase 0, the fraction is small
-/// enough for the Poisson approximation.
+/// A row takes some fraction of its sub-block's remaining values, so its count in each bucket
+/// follows a binomial distribution. That fraction selects the [`phase`]. In phase 0, the fraction
+/// is small enough for the Poisson approximation.
 pub(crate) const PHASES: usize = 3;
 /// An extra phase for buckets that have always been empty. It starts from Poisson probabilities and
 /// adapts separately.
@@ -72,7 +70,7 @@ pub(crate) const ALWAYS_EMPTY: usize = PHASES;
 const PHASE_FRACTIONS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
 
-/// The phase of a row that takes `taken` of its segment's `rest` remaining values: 0 below an
+/// The phase of a row that takes `taken` of its sub-block's `rest` remaining values: 0 below an
 /// eighth, 1 below three eighths, and otherwise 2.
 pub(crate) fn phase(taken: u64, rest: u64) -> usize {
     match (8 * u128::from(taken), u128::from(rest)) {
@@ -123,13 +121,13 @@ const fn probabilities_of(class: usize, phase: usize) -> [Probability; UNARY_COU
     all
 }
 
-/// A stretch with a low expected count starts with a flag for whether it has any values. If the
-/// expected count is at least this, in units of 2⁻¹⁶, the flag is omitted.
+/// A bucket group with a low expected count starts with a flag for whether it has any values. If
+/// the expected count is at least this, in units of 2⁻¹⁶, the flag is omitted.
 pub(crate) const MIN_UNFLAGGED_COUNT: u64 = 2 << 16;
 /// The number of inner indices of [`FIRST_NON_EMPTY`].
 pub(crate) const RATIOS: usize = 40;
 
-/// For each phase and class, the probability that a stretch is not empty.
+/// For each phase and class, the probability that a bucket group is not empty.
 pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES] = {
     let mut all = [[Probability::EVEN; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES];
     let mut index = 0;
@@ -141,8 +139,8 @@ pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHAS
     all
 };
 
-/// The probability that a bucket is the first non-empty one of its stretch. The outer index grows
-/// with the stretch's expected count. The inner index is the class of the rest of the stretch,
+/// The probability that a bucket is the first non-empty one of its group. The outer index grows
+/// with the group's expected count. The inner index is the class of the rest of the group,
 /// including the bucket, minus the bucket's class. It measures the ratio of their expected counts.
 pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
     let mut all = [[Probability::EVEN; RATIOS]; 4];
@@ -158,22 +156,22 @@ pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
 
 /// The adaptive probabilities for counts.
 #[derive(Clone, Debug)]
-pub(crate) struct Counts {
+pub(crate) struct CountModel {
     /// For a small expectation: the unary decisions. See [`SMALL_PROBABILITIES`].
     small: [[[Probability; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1],
     /// Codes the part of a count that exceeds the unary range.
-    escaped: Numbers,
+    escaped: NumberModel,
     /// For a large expectation: the bit length of the count's distance from it, by phase and class.
     large: [[[Probability; 24]; LARGE_CLASSES]; PHASES + 1],
     /// The two bits after the leading one of that distance, by bit length.
     top_bits: [[Probability; 3]; 65],
 }
 
-impl Counts {
-    pub(crate) fn new() -> Counts {
-        Counts {
+impl CountModel {
+    pub(crate) fn new() -> CountModel {
+        CountModel {
             small: SMALL_PROBABILITIES,
-            escaped: Numbers::NEW,
+            escaped: NumberModel::NEW,
             large: [[[Probability::EVEN; 24]; LARGE_CLASSES]; PHASES + 1],
             top_bits: [[Probability::EVEN; 3]; 65],
         }
@@ -189,7 +187,7 @@ impl Counts {
         range: RangeInclusive<u64>,
         count: u64,
     ) -> u64 {
-        let (least, most) = range.into_inner();
+        let (min, max) = range.into_inner();
         let class = class(expected);
         if class >= SMALL_CLASSES {
             let predicted = (expected >> 16) as i64;
@@ -199,20 +197,22 @@ impl Counts {
             let length = code_length(coder, probabilities, offset);
             let offset = code_mantissa(coder, &mut self.top_bits[length as usize], length, offset);
             let count = predicted.wrapping_add(unzigzag(offset)).max(0) as u64;
-            return count.clamp(least, most);
+            return count.clamp(min, max);
         }
-        let unary_end = (UNARY_COUNTS as u64).min(most);
+
+        let unary_end = (UNARY_COUNTS as u64).min(max);
         let probabilities = &mut self.small[phase][class];
-        for index in least..unary_end {
+        for index in min..unary_end {
             if !coder.bit(&mut probabilities[index as usize], count > index) {
                 return index;
             }
         }
-        let lower_bound = least.max(unary_end);
-        if lower_bound == most {
-            return most;
+
+        let lower_bound = min.max(unary_end);
+        if lower_bound == max {
+            return max;
         }
         let more = self.escaped.code(coder, count.wrapping_sub(lower_bound));
-        lower_bound.saturating_add(more).min(most)
+        lower_bound.saturating_add(more).min(max)
     }
 }

@@ -1,15 +1,14 @@
-//! Reads the latest value of float series, and the [`Ends`] of their windows: the first and last
-//! samples, which are all that functions such as `rate` need.
+//! Reads the latest value of float series, or their first and last samples in a window ([`Ends`]).
+//! Functions such as `rate` need nothing else.
 //!
 //! Stored values are read in place, under the store's lock. If a series has not changed during the
 //! window, only its current value is read.
 
-use super::entries::Entry;
-use crate::reading::{Cell, Rows, Stretch, stretches};
+use super::entries::SelectedEntry;
+use crate::reading::{ContinuousRange, Rows, SampleRef, continuous_ranges};
 use crate::store::Store;
 use crate::store::series::Series;
-use crate::store::tier::Part;
-use crate::store::view::View;
+use crate::store::tier::BlockSlice;
 use std::ops::Range;
 use tachometer_engine::columns::{is_counter, is_histogram};
 use tachometer_query::Ends;
@@ -24,17 +23,18 @@ impl Store {
     pub(super) fn current_time(&self, from_ms: i64, to_ms: i64) -> Option<i64> {
         // The layout's ID is 0 until a snapshot is appended. Until then, the store has only rows
         // that were loaded from disk, and no current values.
-        self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
+        self.timeline.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
-    /// Calls `each` with the [`Entry::index`], time and value of each series that is present in the
-    /// window's last row. Series that are absent from that row have ended, and are skipped.
+    /// Calls `each` with the [`SelectedEntry::index`], time and value of each series that is
+    /// present in the window's last row. Series that are absent from that row have ended, and are
+    /// skipped.
     ///
     /// Returns whether any series had a value, or `None` if the caller must fall back to
     /// `Source::select`.
     pub(super) fn for_each_latest(
         &self,
-        entries: &[Entry],
+        entries: &[SelectedEntry],
         from_ms: i64,
         to_ms: i64,
         mut each: impl FnMut(u32, i64, f64),
@@ -42,10 +42,11 @@ impl Store {
         let Some(row_ms) = self.current_time(from_ms, to_ms) else {
             // The current values do not apply, so read a window of just the last stored row.
             let rows = self.single_tier_rows(from_ms, to_ms);
-            let part = rows.parts.last().filter(|part| part.last_time() >= from_ms)?;
-            let window = WindowReader::new(self, vec![(part, part.hi - 1..part.hi)], None);
+            let slice = rows.slices.last().filter(|slice| slice.last_time() >= from_ms)?;
+            let window = WindowReader::new(self, vec![(slice, slice.end - 1..slice.end)], None);
             return window.read_all(entries, |index, ends| each(index, ends.last.0, ends.last.1));
         };
+
         let mut has_data = false;
         for entry in entries {
             if !self.is_float(entry) {
@@ -67,7 +68,7 @@ impl Store {
     /// Like [`Store::for_each_latest`], for the ends of each series that has samples in the window.
     pub(super) fn for_each_ends(
         &self,
-        entries: &[Entry],
+        entries: &[SelectedEntry],
         from_ms: i64,
         to_ms: i64,
         each: impl FnMut(u32, &Ends),
@@ -77,14 +78,17 @@ impl Store {
     }
 
     #[inline]
-    fn is_float(&self, entry: &Entry) -> bool {
-        debug_assert_eq!(Some(*entry), self.get(entry.id).map(|now| Entry::new(now, entry.index)));
+    fn is_float(&self, entry: &SelectedEntry) -> bool {
+        debug_assert_eq!(
+            Some(*entry),
+            self.get(entry.id).map(|now| SelectedEntry::new(now, entry.index))
+        );
         !is_histogram(entry.kind)
     }
 
     /// Returns the entry's series if it may come from a scrape, whose time differs from the row's.
     #[inline]
-    fn scraped_series(&self, entry: &Entry) -> Option<&Series> {
+    fn scraped_series(&self, entry: &SelectedEntry) -> Option<&Series> {
         if !self.has_scrapes {
             return None;
         }
@@ -96,14 +100,14 @@ impl Store {
 pub(super) struct WindowReader<'a> {
     store: &'a Store,
     /// The window's blocks, each with the indices of the rows that are in the window.
-    parts: Vec<(&'a Part, Range<usize>)>,
+    slices: Vec<(&'a BlockSlice, Range<usize>)>,
     /// The rows in which to look for the initial zero of a counter. `None` unless the query treats
     /// that zero as a sample.
     pub(super) zeros: Option<&'a Rows>,
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
-    /// The result of the last call of [`WindowReader::find_stretches`].
-    pub(super) stretches: Vec<Stretch<'a>>,
+    /// The result of the last call of [`WindowReader::find_ranges`].
+    pub(super) ranges: Vec<ContinuousRange<'a>>,
 }
 
 /// The position of a window in the finest tier.
@@ -117,12 +121,15 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    fn of(store: &Store, parts: &[(&Part, Range<usize>)]) -> Option<Extent> {
-        let has_rows = |(part, rows): &&(&Part, Range<usize>)| part.tier == 0 && !rows.is_empty();
-        let (first, start) = parts.iter().find(has_rows).map(|(part, rows)| (part, rows.start))?;
-        let (last, end) = parts.iter().rfind(has_rows).map(|(part, rows)| (part, rows.end))?;
-        let first_row =
-            |part: &Part| Some(store.tiers[0].rows_in_block(part.block, 0..u64::MAX)?.rows.start);
+    fn of(store: &Store, slices: &[(&BlockSlice, Range<usize>)]) -> Option<Extent> {
+        let has_rows =
+            |(slice, rows): &&(&BlockSlice, Range<usize>)| slice.tier == 0 && !rows.is_empty();
+        let (first, start) =
+            slices.iter().find(has_rows).map(|(slice, rows)| (slice, rows.start))?;
+        let (last, end) = slices.iter().rfind(has_rows).map(|(slice, rows)| (slice, rows.end))?;
+        let first_row = |slice: &BlockSlice| {
+            Some(store.tiers[0].rows_in_block(slice.block, 0..u64::MAX)?.rows.start)
+        };
         let rows = first_row(first)? + start as u64..first_row(last)? + end as u64;
         let (first_ms, last_ms) = (first.times[start], last.times[end - 1]);
         Some(Extent { rows, first_block: first.block, first_ms, last_ms })
@@ -130,7 +137,7 @@ impl Extent {
 
     /// Returns the ends of a series that has the value `bits` in all rows.
     #[inline]
-    fn constant(&self, entry: &Entry, bits: u64) -> Ends {
+    fn constant(&self, entry: &SelectedEntry, bits: u64) -> Ends {
         let value = entry.exported(bits);
         Ends {
             first: (self.first_ms, value),
@@ -143,46 +150,54 @@ impl Extent {
 
 impl<'a> WindowReader<'a> {
     pub(super) fn of(store: &'a Store, rows: &'a Rows) -> WindowReader<'a> {
-        let parts = rows.parts.iter().map(|part| (part, part.within(rows.after, i64::MAX)));
-        WindowReader::new(store, parts.collect(), counts_from_zero().then_some(rows))
+        let slices = rows.slices.iter().map(|slice| (slice, slice.within(rows.after, i64::MAX)));
+        WindowReader::new(store, slices.collect(), counts_from_zero().then_some(rows))
     }
 
     fn new(
         store: &'a Store,
-        parts: Vec<(&'a Part, Range<usize>)>,
+        slices: Vec<(&'a BlockSlice, Range<usize>)>,
         zeros: Option<&'a Rows>,
     ) -> WindowReader<'a> {
-        let extent = Extent::of(store, &parts);
-        WindowReader { store, extent, parts, zeros, stretches: Vec::new() }
+        let extent = Extent::of(store, &slices);
+        WindowReader { store, extent, slices, zeros, ranges: Vec::new() }
     }
 
     /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
     /// entry had samples, or `None` if the caller must fall back to `Source::select`.
-    fn read_all(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
+    fn read_all(
+        mut self,
+        entries: &[SelectedEntry],
+        mut each: impl FnMut(u32, &Ends),
+    ) -> Option<bool> {
         let store = self.store;
         // A store at its memory limit drops the older rows of some series. Only a window that
         // starts at or after `trimmed_before_ms` is known to have all rows of every series.
         let trimmed_before_ms =
-            store.trimmed_before_ms.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
+            store.trimmed_before_ms.map_or(i64::MIN, |time| store.timeline.to_engine_time(time));
         let untrimmed_extent =
             self.extent.clone().filter(|extent| trimmed_before_ms <= extent.first_ms);
+
         // Returns the extent if a series has had its current value since before the window. The
         // series of recording rules (which are not `in_layout`) never qualify, because their
         // current value is not in a row yet.
-        let constant_extent = |entry: &Entry| {
+        let constant_extent = |entry: &SelectedEntry| {
             let staged = &store.tiers[0].staged;
             let is_idle = |extent: &Extent| staged.is_idle_before(entry.id, extent.rows.start);
             untrimmed_extent.as_ref().filter(|extent| entry.in_layout && is_idle(extent))
         };
-        let (mut previous_index, mut changed) = (None, Vec::new());
+
+        let mut previous_index = None;
+        let mut changed = Vec::new();
         for batch in entries.chunks(PREFETCH_BATCH) {
             if let Some(extent) = &self.extent {
                 changed.clear();
                 changed.extend(batch.iter().filter(|entry| constant_extent(entry).is_none()));
                 // The read positions are not known yet, so prefetch from offset 0.
-                let series = changed.iter().map(|entry: &&Entry| (entry.id, [0; 2]));
+                let series = changed.iter().map(|entry: &&SelectedEntry| (entry.id, [0; 2]));
                 store.prefetch_columns(extent.first_block, series);
             }
+
             for entry in batch {
                 // Fall back for histograms, for scraped series, and for a series that has samples
                 // under both an old and a new definition (two entries with the same index).
@@ -205,33 +220,34 @@ impl<'a> WindowReader<'a> {
         Some(previous_index.is_some())
     }
 
-    /// Sets `self.stretches` to the ranges of rows in which `series` is present and is not reset.
-    pub(super) fn find_stretches(&mut self, series: &'a Series) {
+    /// Sets `self.ranges` to the ranges of rows in which `series` is present and is not reset.
+    pub(super) fn find_ranges(&mut self, series: &'a Series) {
         let tiers = &self.store.tiers;
-        let parts = self.parts.iter().filter_map(|(part, rows)| {
-            Some((*part, rows.clone(), series.view(part.block, &tiers[part.tier])?))
+        let slices = self.slices.iter().filter_map(|(slice, rows)| {
+            Some((*slice, rows.clone(), series.view(slice.block, &tiers[slice.tier])?))
         });
-        self.stretches.clear();
-        stretches(parts, &mut self.stretches);
+        self.ranges.clear();
+        continuous_ranges(slices, &mut self.ranges);
     }
 
     /// Reads the ends of a series from its columns, in the exported unit. Returns `None` if it has
     /// no samples.
     fn read(&mut self, series: &'a Series) -> Option<Ends> {
-        self.find_stretches(series);
-        let (ranges, zeros) = (&self.stretches, self.zeros);
-        let exported = |cell: Cell<'_>| series.key.exported(cell.value());
-        let zero_before = |stretch: &Stretch<'a>| {
-            let zero = zeros?.zero_before(stretch)?;
-            (series.has_zero_samples() && series.key.needs_zero(stretch.first.value()))
+        self.find_ranges(series);
+        let WindowReader { ranges, zeros, .. } = &*self;
+        let exported = |sample: SampleRef<'_>| series.key.exported(sample.value());
+        let zero_before = |range: &ContinuousRange<'a>| {
+            let zero = zeros.as_ref()?.zero_before(range)?;
+            (series.has_zero_samples() && series.key.needs_zero(range.first.value()))
                 .then_some(zero)
         };
-        // The time and value of a stretch's first sample, which may be a synthetic zero.
-        let first_sample = |stretch: &Stretch<'a>| match zero_before(stretch) {
+        // The time and value of a range's first sample, which may be a synthetic zero.
+        let first_sample = |range: &ContinuousRange<'a>| match zero_before(range) {
             Some(zero) => (zero, 0.0),
-            None => (stretch.first.time, exported(stretch.first)),
+            None => (range.first.time, exported(range.first)),
         };
         let (first, last) = (first_sample(ranges.first()?), ranges.last()?.last);
+
         // The total of the counter's values just before each of its resets.
         let lost = is_counter(series.key.definition.kind).then(|| {
             ranges.windows(2).fold(0.0, |lost, pair| {
@@ -239,7 +255,8 @@ impl<'a> WindowReader<'a> {
                 if first_sample(&pair[1]).1 < before_gap { lost + before_gap } else { lost }
             })
         });
-        let samples = |stretch| u64::from(zero_before(stretch).is_some()) + stretch.rows as u64;
+
+        let samples = |range| u64::from(zero_before(range).is_some()) + range.rows as u64;
         let samples = ranges.iter().map(samples).sum();
         let last = if samples == 1 { first } else { (last.time, exported(last)) };
         Some(Ends { first, last, samples, lost })

@@ -1,6 +1,6 @@
-//! The *track* of a series holds its rows (stored snapshots) in one tier (resolution), as either a
-//! [constant](super::constant) or [columns](super::columns). The newest rows may be missing from
-//! the track, because they are still [staged](super::staged) in a buffer of the tier.
+//! Stores the values of each series in one tier, as either a [constant](super::constant) or
+//! [columns](super::columns). The newest rows may still be in the tier's
+//! [write buffer](super::staged).
 //!
 //! A series starts as a constant, and gets columns with its first change. It becomes a constant
 //! again when the tier has dropped all rows in which the series changed.
@@ -9,7 +9,7 @@ use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Base, Origin};
 use crate::store::columns::{Columns, staged_end};
-use crate::store::constant::{ABSENT, Presences, TierRun};
+use crate::store::constant::{ABSENT, RowSets, TierRun};
 use crate::store::staged::State;
 use crate::store::tier::Tier;
 use tachometer_engine::Kind;
@@ -17,7 +17,7 @@ use tachometer_engine::columns::{Gain, is_gauge, prefetch};
 
 /// The type of the values in a series' columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Class {
+pub(crate) enum ValueType {
     Counter,
     Integer,
     /// The bits of floats.
@@ -27,24 +27,24 @@ pub(crate) enum Class {
     Histogram,
 }
 
-impl Class {
-    pub(crate) fn of(kind: Kind) -> Class {
+impl ValueType {
+    pub(crate) fn of(kind: Kind) -> ValueType {
         match kind {
-            Kind::Counter => Class::Counter,
-            Kind::FloatCounter => Class::FloatCounter,
-            Kind::Histogram | Kind::FloatHistogram => Class::Histogram,
-            kind if is_gauge(kind) => Class::Float,
-            _ => Class::Integer,
+            Kind::Counter => ValueType::Counter,
+            Kind::FloatCounter => ValueType::FloatCounter,
+            Kind::Histogram | Kind::FloatHistogram => ValueType::Histogram,
+            kind if is_gauge(kind) => ValueType::Float,
+            _ => ValueType::Integer,
         }
     }
 
-    /// Returns `value`, or `None` for [`Class::Histogram`], which has no scalar value.
+    /// Returns `value`, or `None` for [`ValueType::Histogram`], which has no scalar value.
     pub(super) fn scalar(self, value: u64) -> Option<u64> {
-        (self != Class::Histogram).then_some(value)
+        (self != ValueType::Histogram).then_some(value)
     }
 
     pub(crate) fn is_float(self) -> bool {
-        matches!(self, Class::Float | Class::FloatCounter)
+        matches!(self, ValueType::Float | ValueType::FloatCounter)
     }
 }
 
@@ -66,12 +66,13 @@ impl NextOrigin {
 }
 
 #[derive(Debug)]
-pub(super) enum Track {
+pub(super) enum SeriesStorage {
     /// A series that has the same `value` in all of its rows. `value` is 0 for a histogram.
-    /// `presence` is an ID in [`Tracks::presences`], and identifies the rows that have the series.
+    /// `row_set` is an ID in [`TierStorage::row_sets`], and identifies the rows that have the
+    /// series.
     Constant {
         value: u64,
-        presence: u32,
+        row_set: u32,
         next: NextOrigin,
     },
     Columns {
@@ -80,17 +81,17 @@ pub(super) enum Track {
     },
 }
 
-impl Track {
-    fn without_rows(next: NextOrigin) -> Track {
-        Track::Constant { value: 0, presence: ABSENT, next }
+impl SeriesStorage {
+    fn without_rows(next: NextOrigin) -> SeriesStorage {
+        SeriesStorage::Constant { value: 0, row_set: ABSENT, next }
     }
 
-    fn unused() -> Track {
-        Track::without_rows(NextOrigin::restart(Origin::New))
+    fn unused() -> SeriesStorage {
+        SeriesStorage::without_rows(NextOrigin::restart(Origin::New))
     }
 
     fn next_origin_mut(&mut self) -> &mut NextOrigin {
-        let (Track::Constant { next, .. } | Track::Columns { next, .. }) = self;
+        let (SeriesStorage::Constant { next, .. } | SeriesStorage::Columns { next, .. }) = self;
         next
     }
 
@@ -98,21 +99,21 @@ impl Track {
     /// rows of a constant together.
     fn chunks(&self) -> u64 {
         match self {
-            Track::Constant { presence, .. } => u64::from(*presence != ABSENT),
-            Track::Columns { columns, .. } => {
+            SeriesStorage::Constant { row_set, .. } => u64::from(*row_set != ABSENT),
+            SeriesStorage::Columns { columns, .. } => {
                 columns.chunks.len() as u64 + u64::from(!columns.head.is_empty())
             }
         }
     }
 }
 
-/// The tracks of all series in one tier.
+/// The storage of all series in one tier.
 #[derive(Debug, Default)]
-pub(crate) struct Tracks {
-    /// The tracks, indexed by series ID.
-    all: Vec<Track>,
-    /// The *presence* of each constant series: the set of rows that contain the series.
-    pub(super) presences: Presences,
+pub(crate) struct TierStorage {
+    /// Indexed by series ID.
+    all: Vec<SeriesStorage>,
+    /// The rows that contain each constant series.
+    pub(super) row_sets: RowSets,
     /// The number of series that have columns.
     pub(super) with_columns: usize,
     /// The sum of [`Columns::bytes`].
@@ -123,15 +124,15 @@ pub(crate) struct Tracks {
     pub(super) is_coarse: bool,
 }
 
-impl Tracks {
+impl TierStorage {
     /// Grows the table to `series` entries.
     pub(super) fn grow(&mut self, series: usize) {
         self.all.reserve_exact(series - self.all.len());
-        self.all.resize_with(series, Track::unused);
+        self.all.resize_with(series, SeriesStorage::unused);
     }
 
     #[inline]
-    pub(super) fn get(&self, id: u32) -> &Track {
+    pub(super) fn get(&self, id: u32) -> &SeriesStorage {
         &self.all[id as usize]
     }
 
@@ -139,8 +140,8 @@ impl Tracks {
     #[inline]
     pub(crate) fn columns(&self, id: u32) -> Option<&Columns> {
         match self.get(id) {
-            Track::Constant { .. } => None,
-            Track::Columns { columns, .. } => Some(columns),
+            SeriesStorage::Constant { .. } => None,
+            SeriesStorage::Columns { columns, .. } => Some(columns),
         }
     }
 
@@ -149,11 +150,11 @@ impl Tracks {
         prefetch::value(self.get(id));
     }
 
-    /// The number of the row after the last one in the series' track. Staged rows do not count.
+    /// The number of the row after the last one stored for the series. Staged rows do not count.
     pub(crate) fn end(&self, id: u32) -> u64 {
         match self.get(id) {
-            Track::Constant { presence, .. } => self.presences.get(*presence).end(),
-            Track::Columns { columns, .. } => columns.end,
+            SeriesStorage::Constant { row_set, .. } => self.row_sets.get(*row_set).end(),
+            SeriesStorage::Columns { columns, .. } => columns.end,
         }
     }
 
@@ -172,7 +173,7 @@ impl Tracks {
         (next.origin.take().unwrap_or(default_origin), should_log)
     }
 
-    /// Like [`Tracks::take_origin`], for a row that was loaded from the log with `origin`. A
+    /// Like [`TierStorage::take_origin`], for a row that was loaded from the log with `origin`. A
     /// pending restart replaces the logged `origin` only if that is [`Origin::Continues`].
     pub(crate) fn take_logged_origin(&mut self, id: u32, origin: Origin) -> Origin {
         let next = self.all[id as usize].next_origin_mut();
@@ -181,13 +182,14 @@ impl Tracks {
         if origin == Origin::Continues { restart.unwrap_or(origin) } else { origin }
     }
 
-    /// Replaces the track of a series, and returns the old track. This subtracts the old track from
-    /// the totals (`with_columns`, `bytes` and `chunks`), but does not add the new track.
-    fn replace(&mut self, id: u32, track: Track) -> Track {
-        let old = std::mem::replace(&mut self.all[id as usize], track);
+    /// Replaces the storage of a series, and returns the old storage. This subtracts the old
+    /// storage from the totals (`with_columns`, `bytes` and `chunks`), but does not add the new
+    /// storage.
+    fn replace(&mut self, id: u32, storage: SeriesStorage) -> SeriesStorage {
+        let old = std::mem::replace(&mut self.all[id as usize], storage);
         match &old {
-            Track::Constant { presence, .. } => self.presences.release(*presence),
-            Track::Columns { columns, .. } => self.subtract(columns),
+            SeriesStorage::Constant { row_set, .. } => self.row_sets.release(*row_set),
+            SeriesStorage::Columns { columns, .. } => self.subtract(columns),
         }
         old
     }
@@ -200,7 +202,7 @@ impl Tracks {
         self.chunks += columns.chunks.len();
     }
 
-    /// Undoes [`Tracks::add`].
+    /// Undoes [`TierStorage::add`].
     #[inline]
     fn subtract(&mut self, columns: &Columns) {
         self.with_columns -= 1;
@@ -211,7 +213,7 @@ impl Tracks {
     /// Drops the rows of a series, so that its ID can be reused. Returns the number of chunks
     /// that were dropped.
     pub(super) fn remove(&mut self, id: u32) -> u64 {
-        self.replace(id, Track::unused()).chunks()
+        self.replace(id, SeriesStorage::unused()).chunks()
     }
 
     /// Drops the rows of all series, and returns the number of dropped chunks. The next row of each
@@ -223,21 +225,23 @@ impl Tracks {
             if next.origin.is_none() {
                 next = NextOrigin { origin: Some(Origin::Unknown), is_due_to_clearing: true };
             }
-            chunks += self.replace(id, Track::without_rows(next)).chunks();
+            chunks += self.replace(id, SeriesStorage::without_rows(next)).chunks();
         }
-        self.presences = Presences::default();
+        self.row_sets = RowSets::default();
         chunks
     }
 
-    /// Checks the totals and the reference counts of the presences against the tracks.
+    /// Checks the totals and the reference counts of the row sets against a recount.
     #[cfg(test)]
     pub(super) fn check_counts(&self) {
-        let mut recount = Tracks { is_coarse: self.is_coarse, ..Tracks::default() };
-        let mut users = 0;
-        for track in &self.all {
-            match track {
-                Track::Constant { presence, .. } => users += usize::from(*presence != ABSENT),
-                Track::Columns { columns, .. } => {
+        let mut recount = TierStorage { is_coarse: self.is_coarse, ..TierStorage::default() };
+        let mut ref_count = 0;
+        for storage in &self.all {
+            match storage {
+                SeriesStorage::Constant { row_set, .. } => {
+                    ref_count += usize::from(*row_set != ABSENT)
+                }
+                SeriesStorage::Columns { columns, .. } => {
                     let chunk_bytes: usize = columns.chunks.iter().map(Chunk::heap_bytes).sum();
                     assert_eq!(columns.chunk_bytes, chunk_bytes);
                     recount.add(columns);
@@ -246,7 +250,7 @@ impl Tracks {
         }
         assert_eq!(self.with_columns, recount.with_columns);
         assert_eq!((self.bytes, self.chunks), (recount.bytes, recount.chunks));
-        assert_eq!(self.presences.users(), users);
+        assert_eq!(self.row_sets.ref_count(), ref_count);
     }
 }
 
@@ -255,32 +259,41 @@ impl Tier {
     /// the series is constant.
     #[inline]
     pub(crate) fn edit_columns(&mut self, id: u32, edit: impl FnOnce(&mut Columns, &Tier)) {
-        // The track is taken out of the tier, so that `edit` can borrow the columns and the tier.
-        let mut track = std::mem::replace(&mut self.tracks.all[id as usize], Track::unused());
-        if let Track::Columns { columns, .. } = &mut track {
-            self.tracks.subtract(columns);
+        // The storage is taken out of the tier, so that `edit` can borrow the columns and the tier.
+        let mut storage =
+            std::mem::replace(&mut self.storage.all[id as usize], SeriesStorage::unused());
+        if let SeriesStorage::Columns { columns, .. } = &mut storage {
+            self.storage.subtract(columns);
             edit(columns, self);
-            self.tracks.add(columns);
+            self.storage.add(columns);
         }
-        self.tracks.all[id as usize] = track;
+        self.storage.all[id as usize] = storage;
     }
 
     /// Like [`Tier::edit_columns`], for adding rows. A constant series gets columns first.
     #[inline]
-    pub(crate) fn append(&mut self, id: u32, class: Class, add: impl FnOnce(&mut Columns, &Tier)) {
-        self.create_columns(id, class);
-        let bytes_before = self.tracks.bytes;
+    pub(crate) fn append(
+        &mut self,
+        id: u32,
+        value_type: ValueType,
+        add: impl FnOnce(&mut Columns, &Tier),
+    ) {
+        self.create_columns(id, value_type);
+        let bytes_before = self.storage.bytes;
         self.edit_columns(id, add);
-        self.open_bytes += self.tracks.bytes as isize - bytes_before as isize;
+        self.open_bytes += self.storage.bytes as isize - bytes_before as isize;
     }
 
     /// Gives a series columns, unless it has them already.
-    pub(crate) fn create_columns(&mut self, id: u32, class: Class) {
-        let Track::Constant { value, presence, next } = *self.tracks.get(id) else { return };
-        let columns = Columns::of_constant(self, class, value, self.tracks.presences.get(presence));
-        self.open_bytes += columns.bytes(self.tracks.is_coarse) as isize;
-        self.tracks.add(&columns);
-        self.tracks.replace(id, Track::Columns { columns: Box::new(columns), next });
+    pub(crate) fn create_columns(&mut self, id: u32, value_type: ValueType) {
+        let SeriesStorage::Constant { value, row_set, next } = *self.storage.get(id) else {
+            return;
+        };
+        let columns =
+            Columns::of_constant(self, value_type, value, self.storage.row_sets.get(row_set));
+        self.open_bytes += columns.bytes(self.storage.is_coarse) as isize;
+        self.storage.add(&columns);
+        self.storage.replace(id, SeriesStorage::Columns { columns: Box::new(columns), next });
     }
 
     /// Adds the tier's last row to a constant series, which must have no staged rows. `value` is 0
@@ -291,24 +304,30 @@ impl Tier {
     }
 
     /// Adds the tier's last row to a scalar series, which must have no staged rows.
-    pub(crate) fn push_scalar(&mut self, id: u32, class: Class, origin: Origin, value: u64) {
+    pub(crate) fn push_scalar(
+        &mut self,
+        id: u32,
+        value_type: ValueType,
+        origin: Origin,
+        value: u64,
+    ) {
         if !self.push_constant(id, origin, value) {
-            self.append(id, class, |columns, tier| {
+            self.append(id, value_type, |columns, tier| {
                 columns.begin_row(tier, tier.last_row());
-                columns.head.push_scalar(tier.last_row(), value, origin, class.is_float());
+                columns.head.push_scalar(tier.last_row(), value, origin, value_type.is_float());
                 columns.value = value;
             });
         }
     }
 
-    /// Adds the staged rows of a constant series to its presence (the rows that have the series).
-    pub(super) fn catch_up_constant(&mut self, id: u32) {
-        if let Track::Constant { value, .. } = *self.tracks.get(id)
+    /// Adds the staged rows of a constant series to its row set.
+    pub(super) fn flush_constant(&mut self, id: u32) {
+        if let SeriesStorage::Constant { value, .. } = *self.storage.get(id)
             && self.staged.state(id) == State::Idle
         {
-            let (start, end) = (self.tracks.end(id), self.staged.end);
+            let (start, end) = (self.storage.end(id), self.staged.end);
             if start < end {
-                // The new run extends or replaces the last run of the presence. The number of runs
+                // The new run extends or replaces the last run of the row set. The number of runs
                 // does not grow, so the call cannot fail.
                 self.append_constant(id, TierRun { start, end, origin: Origin::Continues }, value);
             }
@@ -319,29 +338,31 @@ impl Tier {
     /// needs columns because `new_value` differs from its value or it would have too many runs.
     fn append_constant(&mut self, id: u32, run: TierRun, new_value: u64) -> bool {
         let first_row = self.first_row();
-        let Tracks { all, presences, .. } = &mut self.tracks;
-        let Track::Constant { value, presence, .. } = &mut all[id as usize] else { return false };
-        if *presence != ABSENT && *value != new_value {
+        let TierStorage { all, row_sets, .. } = &mut self.storage;
+        let SeriesStorage::Constant { value, row_set, .. } = &mut all[id as usize] else {
+            return false;
+        };
+        if *row_set != ABSENT && *value != new_value {
             return false;
         }
-        let Some(appended) = presences.append(*presence, run, first_row) else { return false };
+        let Some(appended) = row_sets.append(*row_set, run, first_row) else { return false };
         *value = new_value;
-        *presence = appended;
+        *row_set = appended;
         true
     }
 
     /// Replaces the columns of a series by a constant in two cases: the series has ended and has no
     /// rows left, or it is a scalar that has not changed in any retained row. The staged rows of
     /// the series must have been written to the columns.
-    pub(super) fn drop_unneeded_columns(&mut self, id: u32, class: Class) {
+    pub(super) fn drop_unneeded_columns(&mut self, id: u32, value_type: ValueType) {
         let start = self.first_row();
-        let &Track::Columns { ref columns, next } = self.tracks.get(id) else { return };
-        if self.staged.state(id) == State::Stopped {
+        let &SeriesStorage::Columns { ref columns, next } = self.storage.get(id) else { return };
+        if self.staged.state(id) == State::Inactive {
             // A series that is in the tier's last row can still continue, so it keeps its columns.
             if columns.end < self.rows && columns.last_histogram.is_none() && columns.is_empty() {
-                self.tracks.replace(id, Track::without_rows(next));
+                self.storage.replace(id, SeriesStorage::without_rows(next));
             }
-        } else if class != Class::Histogram
+        } else if value_type != ValueType::Histogram
             && start < self.staged.end
             && self.staged.is_idle_before(id, start)
         {
@@ -349,30 +370,31 @@ impl Tier {
             // A run of one row is enough, because the last run of an idle series extends implicitly
             // to the tier's newest row.
             let run = TierRun { start, end: start + 1, origin: Origin::Continues };
-            let presence = self.tracks.presences.acquire(&[run]);
-            self.tracks.replace(id, Track::Constant { value, presence, next });
+            let row_set = self.storage.row_sets.acquire(&[run]);
+            self.storage.replace(id, SeriesStorage::Constant { value, row_set, next });
         }
     }
 
     /// Returns `true` if a retained row may contain the series.
     pub(super) fn contains(&self, id: u32) -> bool {
-        match self.tracks.columns(id) {
+        match self.storage.columns(id) {
             Some(columns) => !columns.is_empty(),
             None if self.staged.state(id) == State::Idle => self.first_row() < self.rows,
-            None => self.first_row() < self.tracks.end(id),
+            None => self.first_row() < self.storage.end(id),
         }
     }
 
     /// Returns a copy of the column of a series in `block`, including its staged rows. Returns
     /// `None` if the series has no rows in that block.
-    pub(crate) fn column(&self, id: u32, class: Class, block: u32) -> Option<Chunk> {
-        let (mut head, state) = (Head::EMPTY, self.staged.state(id));
-        let columns = match self.tracks.get(id) {
-            Track::Columns { columns, .. } => columns,
-            Track::Constant { value, presence, .. } => {
-                let presence = self.tracks.presences.get(*presence);
-                for run in presence.in_block(self, block, state == State::Idle) {
-                    head.push_constant(block, run, class.scalar(*value));
+    pub(crate) fn column(&self, id: u32, value_type: ValueType, block: u32) -> Option<Chunk> {
+        let mut head = Head::EMPTY;
+        let state = self.staged.state(id);
+        let columns = match self.storage.get(id) {
+            SeriesStorage::Columns { columns, .. } => columns,
+            SeriesStorage::Constant { value, row_set, .. } => {
+                let row_set = self.storage.row_sets.get(*row_set);
+                for run in row_set.in_block(self, block, state == State::Idle) {
+                    head.push_constant(block, run, value_type.scalar(*value));
                 }
                 return head.finish();
             }
@@ -380,23 +402,25 @@ impl Tier {
         if let Some(chunk) = columns.closed(block) {
             return Some(chunk.clone());
         }
+
         if let Some(open) = columns.open(block) {
             head = open.clone();
         }
-        let staged_rows = columns.end..staged_end(self, class, state);
+        let staged_rows = columns.end..staged_end(self, value_type, state);
         if let Some(block_rows) = self.rows_in_block(block, staged_rows) {
             let is_read_only = true;
-            columns.extend(&mut head, self, &block_rows, class, state, is_read_only);
+            columns.extend(&mut head, self, &block_rows, value_type, state, is_read_only);
         }
-        // A *held* histogram has a cumulative value for the last row, but its increase in that row
-        // has not been computed yet. Compute the increase for this copy.
-        if let Some(held) = self.staged.held(id)
+
+        // A deferred histogram has a cumulative value for the last row, but its increase in that
+        // row has not been computed yet. Compute the increase for this copy.
+        if let Some(deferred) = self.staged.deferred(id)
             && block == self.open_block()
         {
-            let mut gain = Gain::default();
-            let origin = columns.compute_gain(Origin::Continues, held, &mut gain, None);
+            let mut delta = Gain::default();
+            let origin = columns.compute_delta(Origin::Continues, deferred, &mut delta, None);
             let base = || Base::of(columns.last_histogram.clone());
-            head.push_histogram(self.last_row(), id, &gain, origin, base);
+            head.push_histogram(self.last_row(), id, &delta, origin, base);
         }
         head.finish()
     }

@@ -1,42 +1,43 @@
-//! The numbers of one series in one block of rows, packed (compressed) in short pieces.
+//! An appendable list of scalars, compressed in short frames.
 //!
-//! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more
-//! space than packing the block as a whole. They are therefore used only while a block is still
-//! growing, and in the finest tier, whose blocks are read most often.
+//! A frame is quick to compress, and reading a number decodes only its frame. Frames take somewhat
+//! more space than compressing the block as a whole. They are therefore used only while a block is
+//! still growing, and in the finest tier, whose blocks are read most often.
 
 use crate::column::allocated;
-use crate::limits::HISTORY_STAGED_ROWS;
-use crate::packing::numbers;
+use crate::encoding::numbers;
+use crate::limits::MAX_STAGED_ROWS;
 use tachometer_engine::columns::prefetch;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// The size of a piece's header, which has its number of values and its length in bytes.
+/// The size of a frame's header, which has its number of values and its length in bytes.
 const HEADER_BYTES: usize = 4;
 
-/// A piece with this many numbers is not extended any more. Numbers mostly arrive in batches of up
-/// to [`HISTORY_STAGED_ROWS`], and a nearly full batch becomes a piece of its own.
-const FULL_PIECE: usize = HISTORY_STAGED_ROWS * 3 / 4;
+/// A frame with this many numbers is not extended any more. Numbers mostly arrive in batches of up
+/// to [`MAX_STAGED_ROWS`], and a nearly full batch becomes a frame of its own.
+const FULL_FRAME: usize = MAX_STAGED_ROWS * 3 / 4;
 
-/// A growable list of numbers, stored as independently packed pieces.
+/// A growable list of numbers, stored as independently compressed frames.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pieces {
-    /// The pieces, concatenated.
-    pub(crate) packed: Vec<u8>,
-    /// The number of values in all pieces.
+pub(crate) struct FrameList {
+    /// The frames, concatenated.
+    pub(crate) compressed: Vec<u8>,
+    /// The number of values in all frames.
     count: u16,
-    /// The offset of the last piece in `packed`.
+    /// The offset of the last frame in `compressed`.
     last_offset: u16,
-    /// The number of values in the last piece.
+    /// The number of values in the last frame.
     last_count: u16,
-    /// Unpacked values that follow the pieces. Only a copy that was made for reading has any.
+    /// Uncompressed values that follow the frames. Only a copy that was made for reading has any.
     tail: Option<Box<Tail>>,
 }
 
-/// Unpacked values. [`Pieces`] boxes them, so that the usually absent tail takes only one word.
+/// Uncompressed values. [`FrameList`] boxes them, so that the usually absent tail takes only one
+/// word.
 #[derive(Clone, Debug)]
 struct Tail(Vec<u64>);
 
-impl Pieces {
+impl FrameList {
     fn tail(&self) -> &[u64] {
         self.tail.as_ref().map_or(&[], |tail| &tail.0)
     }
@@ -46,10 +47,10 @@ impl Pieces {
         self.extend(&[value; HISTORY_BLOCK_ROWS][..times], is_float);
     }
 
-    /// Adds and packs `values`. `is_float` is whether they are the bits of floats.
+    /// Adds and compresses `values`. `is_float` is whether they are the bits of floats.
     ///
-    /// If there are only a few values and the last piece is short, they are merged into that piece.
-    /// Keeping them unpacked until a piece is full would take more memory than all pieces of a
+    /// If there are only a few values and the last frame is short, they are merged into that frame.
+    /// Keeping them uncompressed until a frame is full would take more memory than all frames of a
     /// slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], is_float: bool) {
         debug_assert!(self.tail().is_empty(), "no frame may follow the uncompressed values");
@@ -58,16 +59,19 @@ impl Pieces {
         if values.is_empty() {
             return;
         }
-        if last_count == 0 || last_count.max(values.len()) >= FULL_PIECE {
-            return self.pack(values, is_float);
+        if last_count == 0 || last_count.max(values.len()) >= FULL_FRAME {
+            return self.compress(values, is_float);
         }
-        let mut buffer = [0; 2 * FULL_PIECE];
+        let mut buffer = [0; 2 * FULL_FRAME];
         let joined = &mut buffer[..last_count + values.len()];
-        numbers::unpack_into(&self.packed[offset + HEADER_BYTES..], &mut joined[..last_count]);
+        numbers::decompress_into(
+            &self.compressed[offset + HEADER_BYTES..],
+            &mut joined[..last_count],
+        );
         joined[last_count..].copy_from_slice(values);
-        self.packed.truncate(offset);
+        self.compressed.truncate(offset);
         self.count -= self.last_count;
-        self.pack(joined, is_float);
+        self.compress(joined, is_float);
     }
 
     /// Appends values without compressing them, for a column that is about to be read.
@@ -75,23 +79,29 @@ impl Pieces {
         self.tail = Some(Box::new(Tail([self.tail(), values].concat())));
     }
 
-    /// Compresses `values` into a new piece.
-    fn pack(&mut self, values: &[u64], is_float: bool) {
-        let (mut stack_buffer, mut heap_buffer) = ([0; 2 * FULL_PIECE], Vec::new());
+    /// Compresses `values` into a new frame.
+    fn compress(&mut self, values: &[u64], is_float: bool) {
+        let (mut stack_buffer, mut heap_buffer) = ([0; 2 * FULL_FRAME], Vec::new());
         let scratch = stack_buffer.get_mut(..values.len()).unwrap_or_else(|| {
             heap_buffer.resize(values.len(), 0);
             &mut heap_buffer
         });
-        self.last_offset = self.packed.len() as u16;
+        self.last_offset = self.compressed.len() as u16;
         self.last_count = values.len() as u16;
         let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
-        numbers::pack_frame::<HEADER_BYTES>(values, is_float, scratch, &mut self.packed, header);
+        numbers::compress_frame::<HEADER_BYTES>(
+            values,
+            is_float,
+            scratch,
+            &mut self.compressed,
+            header,
+        );
         self.count += values.len() as u16;
     }
 
-    /// Prefetches the last piece.
+    /// Prefetches the last frame.
     pub(crate) fn prefetch(&self) {
-        prefetch::slice(&self.packed[self.last_offset.into()..]);
+        prefetch::slice(&self.compressed[self.last_offset.into()..]);
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -99,7 +109,7 @@ impl Pieces {
     }
 
     pub(crate) fn values(&self) -> Vec<u64> {
-        let mut values = values(&self.packed, self.len());
+        let mut values = values(&self.compressed, self.len());
         values.extend_from_slice(self.tail());
         values
     }
@@ -107,51 +117,51 @@ impl Pieces {
     pub(crate) fn value(&self, index: usize) -> Option<u64> {
         match index.checked_sub(self.count.into()) {
             Some(index) => self.tail().get(index).copied(),
-            None => value(&self.packed, index),
+            None => value(&self.compressed, index),
         }
     }
 
     /// The heap memory used, in bytes.
     pub(crate) fn heap_bytes(&self) -> usize {
         let tail = |tail: &Tail| allocated(size_of::<Tail>()) + allocated(8 * tail.0.capacity());
-        allocated(self.packed.capacity()) + self.tail.as_deref().map_or(0, tail)
+        allocated(self.compressed.capacity()) + self.tail.as_deref().map_or(0, tail)
     }
 }
 
-/// Iterates over the pieces in `packed`, each with its number of values.
-fn pieces(mut packed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+/// Iterates over the frames in `compressed`, each with its number of values.
+fn frames(mut compressed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     std::iter::from_fn(move || {
-        let (header, rest) = packed.split_first_chunk::<HEADER_BYTES>()?;
+        let (header, rest) = compressed.split_first_chunk::<HEADER_BYTES>()?;
         let header = u32::from_le_bytes(*header) as usize;
-        let (piece, rest) = rest.split_at_checked(header >> 16)?;
-        packed = rest;
-        Some((header & 0xffff, piece))
+        let (frame, rest) = rest.split_at_checked(header >> 16)?;
+        compressed = rest;
+        Some((header & 0xffff, frame))
     })
 }
 
-/// Unpacks all pieces into a vector with this `capacity`.
-pub(crate) fn values(packed: &[u8], capacity: usize) -> Vec<u64> {
+/// Decompresses all frames into a vector with this `capacity`.
+pub(crate) fn values(compressed: &[u8], capacity: usize) -> Vec<u64> {
     let mut values = Vec::with_capacity(capacity);
-    for (count, piece) in pieces(packed) {
+    for (count, frame) in frames(compressed) {
         let start = values.len();
         values.resize(start + count, 0);
-        numbers::unpack_into(piece, &mut values[start..]);
+        numbers::decompress_into(frame, &mut values[start..]);
     }
     values
 }
 
-/// Returns one number, and decodes only its piece.
-pub(crate) fn value(packed: &[u8], mut index: usize) -> Option<u64> {
-    for (count, piece) in pieces(packed) {
+/// Returns one number, and decodes only its frame.
+pub(crate) fn value(compressed: &[u8], mut index: usize) -> Option<u64> {
+    for (count, frame) in frames(compressed) {
         if index < count {
-            return Some(numbers::unpack_from_frame(piece, index));
+            return Some(numbers::value_in_frame(frame, index));
         }
         index -= count;
     }
     None
 }
 
-/// Offsets fit in 16 bits. In the worst case each number is a piece of its own and takes 64 bytes:
+/// Offsets fit in 16 bits. In the worst case each number is a frame of its own and takes 64 bytes:
 /// eight for the number, and less than 56 for the headers.
 const _: () = assert!(64 * HISTORY_BLOCK_ROWS < u16::MAX as usize);
 
@@ -171,12 +181,12 @@ mod tests {
         fn appended_values_round_trip(
             values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
             (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
-            batch_lens in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
+            batch_lens in proptest::collection::vec(1..=MAX_STAGED_ROWS, 1..8),
             is_float in any::<bool>(),
             order in 0..3,
         ) {
-            let mut pieces = Pieces::default();
-            pieces.repeat(same, times, is_float);
+            let mut frames = FrameList::default();
+            frames.repeat(same, times, is_float);
             let mut expected = vec![same; times];
             // With an `order` above 0, small random numbers are summed that many times, which gives
             // values that suit delta encoding of that order.
@@ -198,34 +208,34 @@ mod tests {
                     break;
                 }
                 let (batch, remainder) = rest.split_at(batch_len.min(rest.len()));
-                pieces.extend(batch, is_float);
+                frames.extend(batch, is_float);
                 expected.extend_from_slice(batch);
                 if batch_len % 4 == 0 {
-                    pieces.repeat(batch[0], times, is_float);
+                    frames.repeat(batch[0], times, is_float);
                     expected.resize(expected.len() + times, batch[0]);
                 }
-                prop_assert_eq!(pieces.len(), expected.len());
+                prop_assert_eq!(frames.len(), expected.len());
                 rest = remainder;
             }
-            prop_assert_eq!(pieces.values(), &expected[..]);
-            let compacted = pieces.packed.clone();
+            prop_assert_eq!(frames.values(), &expected[..]);
+            let compacted = frames.compressed.clone();
             prop_assert_eq!(super::values(&compacted, 0), &expected[..]);
             for index in 0..=expected.len() {
                 prop_assert_eq!(value(&compacted, index), expected.get(index).copied());
             }
-            pieces.extend_uncompressed(&values);
+            frames.extend_uncompressed(&values);
             expected.extend_from_slice(&values);
             for (index, value) in expected.iter().enumerate() {
-                prop_assert_eq!(pieces.value(index), Some(*value));
+                prop_assert_eq!(frames.value(index), Some(*value));
             }
-            prop_assert_eq!(pieces.values(), expected);
+            prop_assert_eq!(frames.values(), expected);
         }
     }
 
     #[test]
     fn a_noisy_column_compresses_to_at_most_half_its_size() {
         for is_float in [true, false] {
-            let mut pieces = Pieces::default();
+            let mut frames = FrameList::default();
             for index in 0..HISTORY_BLOCK_ROWS as u64 {
                 // A multiplicative hash gives pseudo-random noise of about 11 bits.
                 let noise = index * index * 2_654_435_761 % 2_003;
@@ -234,11 +244,11 @@ mod tests {
                 } else {
                     index * 15_000 + noise
                 };
-                pieces.extend(&[value], is_float);
+                frames.extend(&[value], is_float);
                 // Two bytes per value, plus an allowance for the headers and the allocation.
-                assert!(pieces.heap_bytes() <= 2 * pieces.len() + 96);
+                assert!(frames.heap_bytes() <= 2 * frames.len() + 96);
             }
-            assert!(pieces.heap_bytes() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", pieces.heap_bytes());
+            assert!(frames.heap_bytes() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", frames.heap_bytes());
         }
     }
 }

@@ -1,11 +1,11 @@
 //! A writer and a reader of single bits, varints and Rice codes.
 //!
-//! A Rice code with parameter `k` stores the *quotient* `value >> k` in unary (that many ones, then
-//! a zero), followed by the lowest `k` bits of the value.
+//! A Rice code with parameter `k` stores the quotient `value >> k` in unary (that many ones, then a
+//! zero), followed by the lowest `k` bits of the value.
 //!
 //! A reader returns zeros past the end of its input, so no input can make it panic.
 
-/// A Rice code whose quotient is at least this large is *escaped*: it is written as this many ones,
+/// A Rice code whose quotient is at least this large is escaped: it is written as this many ones,
 /// followed by the full 64-bit value.
 const UNARY_LIMIT: u64 = 24;
 

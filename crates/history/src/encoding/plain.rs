@@ -1,12 +1,11 @@
-//! A byte-aligned encoding of a histogram's increase in each row: the populated buckets and the
-//! exact sum.
+//! A byte-aligned encoding of histogram deltas: the populated buckets and the exact sum of each
+//! row.
 //!
-//! A row is one stored snapshot, and its increase is called a *gain*. Rows without an increase are
-//! omitted. Each other row starts with its distance from the previous stored row and its length in
-//! bytes, so that a reader can skip the rows that it does not need.
+//! Rows without an increase are omitted. Each other row starts with its distance from the previous
+//! stored row and its length in bytes, so that a reader can skip the rows that it does not need.
 //!
-//! Most buckets take one byte. The upper bits hold the *gap*, which is the number of *ordinals*
-//! (bucket indices) skipped since the previous bucket. The lower bits hold a small, *inline* count.
+//! Most buckets take one byte. The upper bits hold the gap (the number of empty buckets) since the
+//! previous bucket. The lower bits hold the count inline, if it is small.
 
 use std::ops::Range;
 use tachometer_engine::columns::Gain;
@@ -22,7 +21,7 @@ const BUFFER_BYTES: usize = 64;
 /// An increase whose buckets after the first are close together and have small counts, as in nearly
 /// all rows. It borrows its bytes from a record of the on-disk log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ShortGain<'a> {
+pub(crate) struct SmallDelta<'a> {
     /// The index of the first bucket.
     pub(crate) first_bucket: u32,
     pub(crate) first_count: u64,
@@ -31,24 +30,24 @@ pub(crate) struct ShortGain<'a> {
     pub(crate) sum: u64,
 }
 
-/// Appends the increase `gain`, which comes `distance` rows after the previous non-empty row.
-pub(crate) fn push(out: &mut Vec<u8>, distance: u32, gain: &Gain) {
-    push_with(out, distance, |out| put::<ROW_COUNT_BITS>(out, gain));
+/// Appends the increase `delta`, which comes `distance` rows after the previous non-empty row.
+pub(crate) fn push(out: &mut Vec<u8>, distance: u32, delta: &Gain) {
+    push_with(out, distance, |out| put::<ROW_COUNT_BITS>(out, delta));
 }
 
-/// Like [`push`], but faster for a [`ShortGain`]. Both functions write the same bytes.
+/// Like [`push`], but faster for a [`SmallDelta`]. Both functions write the same bytes.
 #[inline]
-pub(crate) fn push_short(out: &mut Vec<u8>, distance: u32, gain: &ShortGain<'_>) {
+pub(crate) fn push_small(out: &mut Vec<u8>, distance: u32, delta: &SmallDelta<'_>) {
     const MAX_INLINE: u8 = (1 << ROW_COUNT_BITS) - 1;
     push_with(out, distance, |out| {
-        varint(out, gain.sum.into());
-        put_bucket::<ROW_COUNT_BITS>(out, gain.first_bucket, gain.first_count);
+        varint(out, delta.sum.into());
+        put_bucket::<ROW_COUNT_BITS>(out, delta.first_bucket, delta.first_count);
         let mut used = out.len();
         // A bucket takes at most three bytes: two for the gap and inline count, and one for the
         // rest of the count.
-        out.resize(used + 3 * gain.rest.len(), 0);
+        out.resize(used + 3 * delta.rest.len(), 0);
         let bytes = out.as_mut_slice();
-        for &[gap, count] in gain.rest {
+        for &[gap, count] in delta.rest {
             let inline_count = u32::from((count - 1).min(MAX_INLINE));
             let (encoded, length) =
                 two_byte_varint(u32::from(gap) << ROW_COUNT_BITS | inline_count);
@@ -76,6 +75,7 @@ fn push_with(out: &mut Vec<u8>, distance: u32, write: impl FnOnce(&mut Vec<u8>))
         out[start] = length as u8;
         return;
     }
+
     // The length needs more than one byte, so move the row to make space for it.
     let extra_bytes = (64 - (length as u64).leading_zeros() as usize).div_ceil(7) - 1;
     out.extend_from_slice(&[0; 9][..extra_bytes]);
@@ -109,7 +109,8 @@ pub(crate) fn rows_from(
     if cursor.row >= rows.start || cursor.offset > bytes.len() {
         *cursor = Cursor::default();
     }
-    let (mut rest, mut gain) = (&bytes[cursor.offset..], Gain::default());
+    let mut rest = &bytes[cursor.offset..];
+    let mut delta = Gain::default();
     while !rest.is_empty() {
         let (distance, body) = take_row(&mut rest);
         let row = cursor.row.wrapping_add(distance);
@@ -118,15 +119,16 @@ pub(crate) fn rows_from(
         }
         *cursor = Cursor { offset: bytes.len() - rest.len(), row };
         if row >= rows.start {
-            take_gain(body, ROW_COUNT_BITS, &mut gain);
-            each(row, &gain);
+            take_delta(body, ROW_COUNT_BITS, &mut delta);
+            each(row, &delta);
         }
     }
 }
 
 /// Adds up the sums of the rows in `rows`, without decoding their buckets.
 pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
-    let (mut row, mut sum) = (0_u32, 0_u128);
+    let mut row = 0_u32;
+    let mut sum = 0_u128;
     while !bytes.is_empty() {
         let (distance, mut body) = take_row(&mut bytes);
         row = row.wrapping_add(distance);
@@ -140,17 +142,17 @@ pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
     sum
 }
 
-/// Reads the next row into `gain`, and returns its distance from the previous row.
-pub(crate) fn take_next_row(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
+/// Reads the next row into `delta`, and returns its distance from the previous row.
+pub(crate) fn take_next_row(bytes: &mut &[u8], delta: &mut Gain) -> u32 {
     let (distance, body) = take_row(bytes);
-    take_gain(body, ROW_COUNT_BITS, gain);
+    take_delta(body, ROW_COUNT_BITS, delta);
     distance
 }
 
 /// Encodes a histogram's cumulative value before its first row.
-pub(crate) fn encode_cumulative(gain: &Gain) -> Vec<u8> {
-    let mut out = Vec::with_capacity(16 + 2 * gain.buckets.len());
-    put::<CUMULATIVE_COUNT_BITS>(&mut out, gain);
+pub(crate) fn encode_cumulative(delta: &Gain) -> Vec<u8> {
+    let mut out = Vec::with_capacity(16 + 2 * delta.buckets.len());
+    put::<CUMULATIVE_COUNT_BITS>(&mut out, delta);
     out.shrink_to_fit();
     out
 }
@@ -158,9 +160,9 @@ pub(crate) fn encode_cumulative(gain: &Gain) -> Vec<u8> {
 /// Decodes the output of [`encode_cumulative`].
 pub(crate) fn decode_cumulative(bytes: &[u8]) -> Gain {
     // A bucket mostly takes two bytes.
-    let mut gain = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
-    take_gain(bytes, CUMULATIVE_COUNT_BITS, &mut gain);
-    gain
+    let mut delta = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
+    take_delta(bytes, CUMULATIVE_COUNT_BITS, &mut delta);
+    delta
 }
 
 /// Removes the next row from `bytes`. Returns its distance from the previous row, and its encoded
@@ -176,16 +178,18 @@ fn take_row<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
 /// Writes the sum, followed by one varint per bucket. The varint's upper bits hold the gap to the
 /// previous bucket, and its lower `BITS` bits hold the count minus one. If the lower bits are all
 /// ones, a second varint holds the rest of the count.
-fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
-    varint(out, gain.sum);
-    let (mut next_ordinal, max_inline) = (0, (1 << BITS) - 1);
-    let mut rest = gain.buckets.as_slice();
+fn put<const BITS: u32>(out: &mut Vec<u8>, delta: &Gain) {
+    varint(out, delta.sum);
+    let mut next_bucket = 0;
+    let max_inline = (1 << BITS) - 1;
+    let mut rest = delta.buckets.as_slice();
     while !rest.is_empty() {
         // Collect buckets in the buffer for as long as each fits a varint of two bytes (14 bits).
         let mut buffer = [0; BUFFER_BYTES + 1];
         let (mut used_bytes, mut buckets_done) = (0, 0);
-        for &(ordinal, count) in rest.iter().take(BUFFER_BYTES / 2) {
-            let (gap, count_minus_one) = (ordinal - next_ordinal, count - 1);
+        for &(bucket_index, count) in rest.iter().take(BUFFER_BYTES / 2) {
+            let gap = bucket_index - next_bucket;
+            let count_minus_one = count - 1;
             if count_minus_one >= max_inline || gap >= 1 << (14 - BITS) {
                 break;
             }
@@ -194,15 +198,16 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
             buffer[used_bytes % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
             used_bytes += length;
             buckets_done += 1;
-            next_ordinal = ordinal + 1;
+            next_bucket = bucket_index + 1;
         }
         out.extend_from_slice(&buffer[..used_bytes]);
+
         // If the loop stopped early, the next bucket needs the general encoding.
         let stopped_early = buckets_done < BUFFER_BYTES / 2;
-        if stopped_early && let Some(&(ordinal, count)) = rest.get(buckets_done) {
-            put_bucket::<BITS>(out, ordinal - next_ordinal, count);
+        if stopped_early && let Some(&(bucket_index, count)) = rest.get(buckets_done) {
+            put_bucket::<BITS>(out, bucket_index - next_bucket, count);
             buckets_done += 1;
-            next_ordinal = ordinal + 1;
+            next_bucket = bucket_index + 1;
         }
         rest = &rest[buckets_done..];
     }
@@ -211,7 +216,8 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
 /// Writes one bucket in the format of [`put`], for any gap and count.
 #[inline]
 fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
-    let (count_minus_one, max_inline) = (count - 1, (1 << BITS) - 1);
+    let count_minus_one = count - 1;
+    let max_inline = (1 << BITS) - 1;
     varint(out, (u64::from(gap) << BITS | count_minus_one.min(max_inline)).into());
     if count_minus_one >= max_inline {
         varint(out, (count_minus_one - max_inline).into());
@@ -227,24 +233,25 @@ fn two_byte_varint(value: u32) -> ([u8; 2], usize) {
     (((value + (value & !0x7f) + (is_long << 7)) as u16).to_le_bytes(), 1 + is_long as usize)
 }
 
-/// Reads what [`put`] wrote into `gain`. `bits` is the number of bits for an inline count.
-fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
-    gain.buckets.clear();
-    gain.sum = take_varint(&mut bytes);
+/// Reads what [`put`] wrote into `delta`. `bits` is the number of bits for an inline count.
+fn take_delta(mut bytes: &[u8], bits: u32, delta: &mut Gain) {
+    delta.buckets.clear();
+    delta.sum = take_varint(&mut bytes);
     if bits == ROW_COUNT_BITS {
         // Most buckets take one byte. This avoids growing the list in several steps.
-        gain.buckets.reserve(bytes.len());
+        delta.buckets.reserve(bytes.len());
     }
-    let (mut next_ordinal, max_inline) = (0u32, (1 << bits) - 1);
+    let mut next_bucket = 0u32;
+    let max_inline = (1 << bits) - 1;
     while !bytes.is_empty() {
         let combined = take_short_varint(&mut bytes);
-        let ordinal = next_ordinal.wrapping_add((combined >> bits) as u32);
+        let bucket_index = next_bucket.wrapping_add((combined >> bits) as u32);
         let mut count_minus_one = combined & max_inline;
         if count_minus_one == max_inline {
             count_minus_one = count_minus_one.wrapping_add(take_short_varint(&mut bytes));
         }
-        gain.buckets.push((ordinal, count_minus_one.wrapping_add(1)));
-        next_ordinal = ordinal.wrapping_add(1);
+        delta.buckets.push((bucket_index, count_minus_one.wrapping_add(1)));
+        next_bucket = bucket_index.wrapping_add(1);
     }
 }
 

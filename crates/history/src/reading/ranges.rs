@@ -1,27 +1,27 @@
-//! Divides the rows (stored snapshots) of a series into *stretches*: consecutive rows without a
-//! reset of the series. Unlike a [`Run`], a stretch can span several blocks of rows.
+//! Splits the samples of a series at its resets. Unlike a [`Run`](crate::column::Run), the
+//! resulting ranges can span several blocks.
 
 use crate::column::Origin;
-use crate::store::tier::Part;
+use crate::store::tier::BlockSlice;
 use crate::store::view::View;
 use std::ops::Range;
 
 /// Consecutive rows in which a series is present, without a restart or reset.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stretch<'a> {
+pub(crate) struct ContinuousRange<'a> {
     /// How the first row relates to the series' earlier values.
     pub(crate) origin: Origin,
     /// The last earlier row in which the series is present.
-    pub(crate) before: Option<Cell<'a>>,
-    pub(crate) first: Cell<'a>,
-    pub(crate) last: Cell<'a>,
+    pub(crate) before: Option<SampleRef<'a>>,
+    pub(crate) first: SampleRef<'a>,
+    pub(crate) last: SampleRef<'a>,
     /// The number of rows from `first` to `last`, inclusive.
     pub(crate) rows: usize,
 }
 
-impl<'a> Stretch<'a> {
+impl<'a> ContinuousRange<'a> {
     /// The row from which a cumulative value increases, or `None` if it starts from zero.
-    pub(super) fn baseline(&self) -> Option<Cell<'a>> {
+    pub(super) fn baseline(&self) -> Option<SampleRef<'a>> {
         match self.origin {
             Origin::New => None,
             Origin::Continues => Some(self.before.unwrap_or(self.first)),
@@ -32,55 +32,57 @@ impl<'a> Stretch<'a> {
 
 /// A series in one row. Its value is decoded on demand.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Cell<'a> {
+pub(crate) struct SampleRef<'a> {
     pub(crate) time: i64,
     column: View<'a>,
     /// The index of the value in the column.
     index: usize,
 }
 
-impl Cell<'_> {
+impl SampleRef<'_> {
     pub(crate) fn value(self) -> u64 {
         self.column.value(self.index)
     }
 }
 
-/// Appends the stretches of a series to `found`. There is usually only one. A counter reset starts
-/// a new stretch, so increases and rates need only the first and last row of each stretch.
+/// Appends the ranges of a series to `found`. There is usually only one. A counter reset starts a
+/// new range, so increases and rates need only the first and last row of each range.
 ///
-/// `parts` yields, for each block, its rows, the range of those rows to examine, and the series'
+/// `slices` yields, for each block, its rows, the range of those rows to examine, and the series'
 /// column.
-pub(crate) fn stretches<'a>(
-    parts: impl Iterator<Item = (&'a Part, Range<usize>, View<'a>)>,
-    found: &mut Vec<Stretch<'a>>,
+pub(crate) fn continuous_ranges<'a>(
+    slices: impl Iterator<Item = (&'a BlockSlice, Range<usize>, View<'a>)>,
+    found: &mut Vec<ContinuousRange<'a>>,
 ) {
     // The latest row so far that contains the series, even if it precedes the examined range.
     let mut last = None;
-    for (part, within, column) in parts {
+    for (slice, within, column) in slices {
         let mut values_before = 0;
-        column.for_each_run(part.block, part.times.len(), |run| {
-            let cell = |row: usize| Cell {
-                time: part.times[row],
+        column.for_each_run(slice.block, slice.times.len(), |run| {
+            let sample = |row: usize| SampleRef {
+                time: slice.times[row],
                 column,
                 index: values_before + row - usize::from(run.start),
             };
-            let rows = usize::from(run.start).max(part.lo)..run.end().min(within.end);
+            let rows = usize::from(run.start).max(slice.start)..run.end().min(within.end);
             let first = rows.start.max(within.start);
+
             if first < rows.end {
                 let starts_run = first == usize::from(run.start);
                 let origin = if starts_run { run.origin } else { Origin::Continues };
                 if found.is_empty() || origin != Origin::Continues {
-                    let before = if first > rows.start { Some(cell(first - 1)) } else { last };
-                    let first = cell(first);
-                    found.push(Stretch { origin, before, first, last: first, rows: 0 });
+                    let before = if first > rows.start { Some(sample(first - 1)) } else { last };
+                    let first = sample(first);
+                    found.push(ContinuousRange { origin, before, first, last: first, rows: 0 });
                 }
-                if let Some(stretch) = found.last_mut() {
-                    stretch.last = cell(rows.end - 1);
-                    stretch.rows += rows.end - first;
+                if let Some(range) = found.last_mut() {
+                    range.last = sample(rows.end - 1);
+                    range.rows += rows.end - first;
                 }
             }
+
             if !rows.is_empty() {
-                last = Some(cell(rows.end - 1));
+                last = Some(sample(rows.end - 1));
             }
             values_before += usize::from(run.len);
         });

@@ -1,14 +1,13 @@
-//! The time axis: the engine's time, made monotonic, with a record of the gaps in which nothing was
-//! stored.
+//! Assigns strictly increasing timestamps to snapshots, and records the gaps between them.
 //!
-//! The engine's time can be behind the last snapshot, if a process starts with a different clock
-//! than its predecessor or a fast clock is corrected. Axis time then continues from the last
-//! snapshot, so rows (stored snapshots) stay in arrival order in memory and on disk. Once the
-//! engine's time passes the axis time, the two agree again.
+//! The engine's clock can be behind the last snapshot, if a process starts with a different clock
+//! than its predecessor or a fast clock is corrected. Stored times then continue from the last
+//! snapshot, so rows stay in arrival order in memory and on disk. Once the engine's clock passes
+//! the stored time, the two agree again.
 //!
-//! Readers see the engine's time. If the axis is an hour ahead, all rows appear an hour earlier
-//! than their axis time. A gap reduces that shift by its length: the rows before a gap of 20
-//! minutes appear only 40 minutes earlier.
+//! Readers see the engine's time. If stored times are an hour ahead, all rows appear an hour
+//! earlier than their stored time. A gap reduces that shift by its length: the rows before a gap of
+//! 20 minutes appear only 40 minutes earlier.
 //!
 //! A gap is an interval longer than [`HISTORY_GAP`], caused by a stopped process, a suspended
 //! machine or a clock jump. However long a gap is, it adds only one step of the coarsest tier to
@@ -23,16 +22,16 @@ use tachometer_support::limits::HISTORY_GAP;
 const TOLERANCE_MS: i64 = 10_000;
 
 #[derive(Debug, Default)]
-pub(crate) struct Axis {
-    /// The engine's time and the axis time of the last snapshot.
+pub(crate) struct Timeline {
+    /// The engine's time and the stored time of the last snapshot.
     last: Option<(Moment, i64)>,
-    /// How many milliseconds the last snapshot's axis time is ahead of the engine's time, or 0 if
+    /// How many milliseconds the last snapshot's stored time is ahead of the engine's time, or 0 if
     /// that is within [`TOLERANCE_MS`].
     pub(crate) ahead_ms: i64,
     /// Sorted by time.
     gaps: Vec<Gap>,
     /// The step of the coarsest tier, in milliseconds.
-    step: i64,
+    step_ms: i64,
 }
 
 /// A long interval between two consecutive snapshots. All times are in milliseconds.
@@ -41,15 +40,15 @@ struct Gap {
     from: i64,
     to: i64,
     /// The total time, in this and all earlier gaps, that does not count towards the age of rows.
-    excluded: i64,
+    excluded_ms: i64,
 }
 
-impl Axis {
-    pub(crate) fn new(step: i64) -> Axis {
-        Axis { step, ..Axis::default() }
+impl Timeline {
+    pub(crate) fn new(step_ms: i64) -> Timeline {
+        Timeline { step_ms, ..Timeline::default() }
     }
 
-    /// Assigns an axis time to a snapshot taken at `moment`, in milliseconds since the Unix epoch.
+    /// Assigns a stored time to a snapshot taken at `moment`, in milliseconds since the Unix epoch.
     /// Snapshots are at least a millisecond apart.
     pub(crate) fn assign(&mut self, moment: Moment) -> i64 {
         let now = millis(moment.unix);
@@ -67,13 +66,14 @@ impl Axis {
         if let Some((_, last)) = self.last {
             self.record_gap(last, time);
         }
+
         let ahead_ms = time - now;
         self.ahead_ms = if ahead_ms > TOLERANCE_MS { ahead_ms } else { 0 };
         self.last = Some((moment, time));
         time
     }
 
-    /// Resumes the axis at the moment `now`, after another process's last snapshot at `time`.
+    /// Resumes the timeline at the moment `now`, after another process's last snapshot at `time`.
     pub(crate) fn resume(&mut self, now: Moment, time: i64) {
         self.last = Some((now, time));
     }
@@ -82,27 +82,30 @@ impl Axis {
     /// its bounds are narrowed. That happens when a finer tier is loaded after a coarser one.
     pub(crate) fn record_gap(&mut self, from: i64, to: i64) {
         // The rows of consecutive steps can be up to two steps apart, which is not a gap.
-        if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step) {
+        if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step_ms) {
             return;
         }
+
         let index = self.gaps.partition_point(|gap| gap.to <= from);
         match self.gaps.get_mut(index).filter(|gap| gap.from < to) {
             Some(gap) => {
                 gap.from = gap.from.max(from);
                 gap.to = gap.to.min(to);
             }
-            None => self.gaps.insert(index, Gap { from, to, excluded: 0 }),
+            None => self.gaps.insert(index, Gap { from, to, excluded_ms: 0 }),
         }
-        let mut excluded = index.checked_sub(1).map_or(0, |before| self.gaps[before].excluded);
+
+        let mut excluded_ms =
+            index.checked_sub(1).map_or(0, |before| self.gaps[before].excluded_ms);
         for gap in &mut self.gaps[index..] {
-            excluded += (gap.to - gap.from - self.step).max(0);
-            gap.excluded = excluded;
+            excluded_ms += (gap.to - gap.from - self.step_ms).max(0);
+            gap.excluded_ms = excluded_ms;
         }
     }
 
     /// Forgets gaps before the oldest row that is kept.
     pub(crate) fn forget_gaps_before(&mut self, oldest: i64) {
-        // Keep the newest of those gaps, because its `excluded` holds the total for all of them.
+        // Keep the newest of those gaps, because its `excluded_ms` holds the total for all of them.
         let past = self.gaps.partition_point(|gap| gap.to <= oldest);
         self.gaps.drain(..past.saturating_sub(1));
     }
@@ -111,32 +114,32 @@ impl Axis {
     /// this scale.
     pub(crate) fn without_gaps(&self, time: i64) -> i64 {
         let next = self.gaps.partition_point(|gap| gap.to <= time);
-        let excluded = next.checked_sub(1).map_or(0, |last| self.gaps[last].excluded);
+        let excluded_ms = next.checked_sub(1).map_or(0, |last| self.gaps[last].excluded_ms);
         // Within a gap, time stops one step after the start of the gap.
-        let max_time = self.gaps.get(next).map_or(time, |gap| gap.from + self.step);
-        time.min(max_time) - excluded
+        let max_time = self.gaps.get(next).map_or(time, |gap| gap.from + self.step_ms);
+        time.min(max_time) - excluded_ms
     }
 
-    /// Converts an axis time to the time that readers see.
-    pub(crate) fn to_reader_time(&self, time: i64) -> i64 {
+    /// Converts a stored time to the engine's time, which readers see.
+    pub(crate) fn to_engine_time(&self, time: i64) -> i64 {
         time - self.shift(|_| time)
     }
 
-    /// Converts a time that readers see to an axis time.
-    pub(crate) fn to_axis_time(&self, reader_time: i64) -> i64 {
-        reader_time.saturating_add(self.shift(|shift_ms| reader_time.saturating_add(shift_ms)))
+    /// Converts the engine's time to a stored time.
+    pub(crate) fn to_stored_time(&self, engine_time: i64) -> i64 {
+        engine_time.saturating_add(self.shift(|shift_ms| engine_time.saturating_add(shift_ms)))
     }
 
-    /// Returns how many milliseconds a reader's time is behind the corresponding axis time. The
-    /// shift starts as `self.ahead_ms`, and each gap that ends after the axis time reduces it,
+    /// Returns how many milliseconds an engine time is behind the corresponding stored time. The
+    /// shift starts as `self.ahead_ms`, and each gap that ends after the stored time reduces it,
     /// newest gap first.
     ///
-    /// When a reader's time is converted, the axis time itself depends on the shift. `axis_time`
-    /// therefore computes the axis time from the shift so far.
-    fn shift(&self, axis_time: impl Fn(i64) -> i64) -> i64 {
+    /// When an engine time is converted, the stored time itself depends on the shift. `stored_time`
+    /// therefore computes the stored time from the shift so far.
+    fn shift(&self, stored_time: impl Fn(i64) -> i64) -> i64 {
         let mut shift_ms = self.ahead_ms;
         for gap in self.gaps.iter().rev() {
-            if shift_ms == 0 || axis_time(shift_ms) >= gap.to {
+            if shift_ms == 0 || stored_time(shift_ms) >= gap.to {
                 break;
             }
             // The rows on both sides of the gap stay at least a millisecond apart.
@@ -150,7 +153,7 @@ impl Axis {
         self.last.map(|(_, time)| time - self.ahead_ms)
     }
 
-    /// The axis time of the last snapshot.
+    /// The stored time of the last snapshot.
     pub(crate) fn last(&self) -> Option<i64> {
         self.last.map(|(_, time)| time)
     }
@@ -165,6 +168,6 @@ pub(crate) fn duration_from_millis(time: i64) -> Duration {
     Duration::from_millis(time.max(0) as u64)
 }
 
-pub(crate) fn millis(span: Duration) -> i64 {
-    i64::try_from(span.as_millis()).unwrap_or(i64::MAX)
+pub(crate) fn millis(span_ms: Duration) -> i64 {
+    i64::try_from(span_ms.as_millis()).unwrap_or(i64::MAX)
 }

@@ -2,9 +2,9 @@
 
 use crate::conditions::Conditions;
 use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
-use crate::metrics::OwnMetrics;
+use crate::metrics::SelfMetrics;
 use crate::owner::{Backlog, StartState, StoreOwner};
-use crate::store::axis::millis;
+use crate::store::timeline::millis;
 use crate::store::{StartTime, Store};
 use crate::{History, SharedStore, panic_hook};
 use std::path::PathBuf;
@@ -103,9 +103,11 @@ impl HistoryBuilder {
         let store = Store::new(&tiers, claim.limit());
         #[cfg(feature = "promql")]
         request_scrape_times(engine.registry());
+
         // The ID of a registry is random. The directory records it, which shows whether the stored
         // rows come from this same registry.
-        let (handle, registry_id) = (engine.handle(), registry_id(engine.registry()));
+        let handle = engine.handle();
+        let registry_id = registry_id(engine.registry());
         // An inner error is a temporary failure, such as a full disk. The history starts anyway.
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let open_directory = directory.as_ref().and_then(|directory| directory.as_ref().ok());
@@ -115,6 +117,7 @@ impl HistoryBuilder {
         if let Some(Err(reason)) = &directory {
             conditions.report_open_failure(reason);
         }
+
         // All series were zero when the registry was created. A manual clock cannot measure how
         // long ago that was, so the engine's start is used instead.
         let start_time = if handle.is_manual() {
@@ -125,16 +128,18 @@ impl HistoryBuilder {
         let shared = Arc::new(SharedStore {
             conditions: Some(conditions),
             owner: Arc::new(StoreOwner::new(store)),
-            metrics: OwnMetrics::register(engine.registry(), directory.is_some())?,
+            metrics: SelfMetrics::register(engine.registry(), directory.is_some())?,
             log: OnceLock::new(),
             is_manual: handle.is_manual(),
             claim,
             pace: Pace::new(Work::History),
         });
+
         // Each tier stores one snapshot per step, so consecutive rows are less than two steps
         // apart. Keeping peaks for two of the longest steps thus gets every peak into a row.
         let coarsest_step_ms = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
+
         let subscriber = Arc::downgrade(&shared);
         handle.subscribe(subscriber, |latest, is_first_engine| {
             let latest = latest.map(|_| handle.latest());
@@ -142,10 +147,11 @@ impl HistoryBuilder {
             let start = StartState { now, latest, is_first_engine, start_time, is_same_registry };
             let mut store = shared.owner.lock();
             store.attach_to_engine(&start);
-            let (engine, items) = (handle.clone(), Vec::new());
+            let engine = handle.clone();
             // Snapshots that arrive while the directory loads are kept for the loaded store.
-            store.backlog = open_directory.map(|_| Backlog { engine, start, items });
+            store.backlog = open_directory.map(|_| Backlog { engine, start, items: Vec::new() });
         });
+
         if let Some((path, directory)) = self.directory.zip(directory) {
             let queue = Arc::new(Queue::new(tiers.len()));
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
@@ -220,6 +226,7 @@ impl HistoryBuilder {
         check(memory >= MIN_HISTORY_BYTES, "max_bytes", reason)?;
         let reason = format!("{disk} is below the minimum of {MIN_HISTORY_DISK_BYTES}");
         check(disk >= MIN_HISTORY_DISK_BYTES, "disk_bytes", reason)?;
+
         let tiers = if self.tiers.is_empty() { &DEFAULT_HISTORY_TIERS[..] } else { &self.tiers };
         let reason = format!("{} tiers exceed the limit of {MAX_HISTORY_TIERS}", tiers.len());
         check(tiers.len() <= MAX_HISTORY_TIERS, "tier", reason)?;
@@ -231,6 +238,7 @@ impl HistoryBuilder {
             );
             check((step..=MAX_HISTORY_SPAN).contains(&span), "tier", reason)?;
         }
+
         for pair in tiers.windows(2) {
             let ((finer, span), (step, longer)) = (pair[0], pair[1]);
             let reason = format!(

@@ -1,6 +1,6 @@
 //! A binary range coder with adaptive probabilities.
 //!
-//! The output is one long binary fraction. Each coded symbol narrows the *range* in which that
+//! The output is one long binary fraction. Each coded symbol narrows the range in which that
 //! fraction must lie, in proportion to the symbol's probability.
 //!
 //! The writer and the reader both implement [`Coder`]. One function can therefore encode or decode,
@@ -8,7 +8,7 @@
 //! integer arithmetic is used, so the result is the same on every machine. A reader returns zeros
 //! past the end of its input, so no input can make it panic.
 
-use crate::packing::bits::mask;
+use crate::encoding::bits::mask;
 
 /// An adaptive estimate of the probability that a coded bit is set. The upper 22 bits of the word
 /// hold the probability, and the lower 10 hold the number of observations.
@@ -36,7 +36,7 @@ impl Probability {
     pub(crate) const EVEN: Probability = Probability(1 << 31);
 
     /// A probability in units of 2⁻¹⁶, with the confidence of `observations` observations.
-    pub(crate) const fn of(probability: u32, observations: u32) -> Probability {
+    pub(crate) const fn new(probability: u32, observations: u32) -> Probability {
         let probability = if probability > 0xffff { 0xffff } else { probability };
         Probability(probability << 16 | observations)
     }
@@ -79,12 +79,12 @@ pub(crate) trait Coder {
         coded
     }
 
-    /// Codes a uniformly distributed number in `0..=most`. If the input is damaged, a reader may
-    /// return a number above `most`.
-    fn up_to(&mut self, most: u128, value: u128) -> u128 {
+    /// Codes a uniformly distributed number in `0..=max`. If the input is damaged, a reader may
+    /// return a number above `max`.
+    fn up_to(&mut self, max: u128, value: u128) -> u128 {
         // Code the top 16 bits as one choice, and the `shift` bits below them in two words.
-        let shift = (128 - most.leading_zeros()).saturating_sub(16);
-        let high = self.one_of((most >> shift) as u32 + 1, (value >> shift) as u32);
+        let shift = (128 - max.leading_zeros()).saturating_sub(16);
+        let high = self.one_of((max >> shift) as u32 + 1, (value >> shift) as u32);
         let low = self.bits(shift.min(64), value as u64 & mask(shift.min(64)));
         let width = shift.saturating_sub(64);
         let middle = self.bits(width, (value >> 64) as u64 & mask(width));
@@ -94,7 +94,7 @@ pub(crate) trait Coder {
 
 /// When the range falls below this, it is widened by shifting out whole bytes.
 const MIN_RANGE: u32 = 1 << 24;
-/// The maximum number of *pending* bytes: those that are shifted out, but not yet written.
+/// The maximum number of pending bytes: those that are shifted out, but not yet written.
 const MAX_PENDING: u32 = 3;
 
 #[derive(Debug)]
@@ -164,9 +164,9 @@ impl RangeWriter {
     /// Returns the output. Trailing zeros are omitted, because a reader supplies them.
     pub(crate) fn finish(mut self) -> Vec<u8> {
         // Choose the number in the final range that has the most trailing zeros.
-        let most = self.low + u64::from(self.range) - 1;
-        let zeros = (0..=32).rev().find(|bits| most >> bits << bits >= self.low).unwrap_or(0);
-        self.low = most >> zeros << zeros;
+        let max = self.low + u64::from(self.range) - 1;
+        let zeros = (0..=32).rev().find(|bits| max >> bits << bits >= self.low).unwrap_or(0);
+        self.low = max >> zeros << zeros;
         self.write_pending();
         // Write the four bytes of that number by making all of them pending.
         self.low <<= 32;
@@ -259,16 +259,16 @@ impl Coder for RangeReader<'_> {
 /// An adaptive code for mostly small numbers. It models their bit length and the two bits after the
 /// leading one.
 #[derive(Clone, Debug)]
-pub(crate) struct Numbers {
+pub(crate) struct NumberModel {
     /// The probabilities of the unary code of the bit length, which is 0 to 64.
     lengths: [Probability; 65],
     /// For each bit length, the probabilities of the two bits after the leading one.
     top_bits: [[Probability; 3]; 65],
 }
 
-impl Numbers {
-    pub(crate) const NEW: Numbers =
-        Numbers { lengths: [Probability::EVEN; 65], top_bits: [[Probability::EVEN; 3]; 65] };
+impl NumberModel {
+    pub(crate) const NEW: NumberModel =
+        NumberModel { lengths: [Probability::EVEN; 65], top_bits: [[Probability::EVEN; 3]; 65] };
 
     pub(crate) fn code(&mut self, coder: &mut impl Coder, value: u64) -> u64 {
         let length = code_length(coder, &mut self.lengths, value);

@@ -1,18 +1,17 @@
-//! A cache of the *gain* of histograms (the increase of their buckets and sum) in recently queried
-//! windows.
+//! Caches the increase of histograms over recently queried windows.
 //!
 //! A rule queries a window of the same length repeatedly, each time a second later, and a graph
-//! queries many overlapping windows. Nearly all rows (stored snapshots) of such a window were
-//! already summed for the previous window. The total is therefore cached, and only the rows that
-//! left or entered the window are read.
+//! queries many overlapping windows. Nearly all rows of such a window were already summed for the
+//! previous window. The total is therefore cached, and only the rows that left or entered the
+//! window are read.
 
 use super::distribution::distribution;
 use crate::column::ALLOCATION_OVERHEAD;
 use crate::column::chunk::Chunk;
-use crate::explicit;
-use crate::packing::plain::Cursor;
+use crate::encoding::plain::Cursor;
+use crate::float_histogram;
 use crate::reading::SeriesData;
-use crate::store::tier::Part;
+use crate::store::tier::BlockSlice;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -40,12 +39,12 @@ struct Cache {
     len_after_eviction: usize,
 }
 
-/// The rows of a window, and their total gain.
+/// The rows of a window, and their total delta.
 #[derive(Debug)]
 struct CachedWindow {
     rows: Vec<RowRange>,
-    /// The total gain. Unlike other gains, it may contain empty buckets.
-    gained: Gain,
+    /// The total delta. Unlike other deltas, it may contain empty buckets.
+    increase: Gain,
     /// The end time, in milliseconds.
     to: i64,
 }
@@ -64,37 +63,38 @@ struct RowRange {
 const MAX_IDLE_MS: i64 = 60_000;
 
 impl WindowCache {
-    /// Returns the result of [`SeriesData::gained`] for the rows later than `after`, up to and
-    /// including `to`. `span` is the length of the query's window in milliseconds, and is part of
-    /// the cache key.
+    /// Returns the result of [`SeriesData::histogram_increase`] for the rows later than `after`, up
+    /// to and including `to`. `span_ms` is the length of the query's window in milliseconds, and is
+    /// part of the cache key.
     pub(crate) fn increase(
         &self,
         data: &SeriesData,
-        span: i64,
+        span_ms: i64,
         after: i64,
         to: i64,
     ) -> Distribution {
-        let key = (data.serial, span);
+        let key = (data.serial, span_ms);
         let cached = self.cache.lock().remove(key);
         let mut rows = data.counted_rows(after, to);
-        let gained = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
+        let increase = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
             // A float histogram's sum cannot be updated row by row, because each row stores only
             // the change in the sum's bits.
-            Some(gained) if data.key.definition.kind == Kind::FloatHistogram => {
-                Gain { sum: explicit::bits(data.float_sum(after, to)), ..gained }
+            Some(increase) if data.key.definition.kind == Kind::FloatHistogram => {
+                Gain { sum: float_histogram::encode_sum(data.float_sum(after, to)), ..increase }
             }
-            Some(gained) => gained,
-            None => data.gained(after, to).to_gain(),
+            Some(increase) => increase,
+            None => data.histogram_increase(after, to).to_delta(),
         };
+
         // Leaves out the empty buckets without a branch, which would often be mispredicted.
-        let (mut populated, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
-        for &(ordinal, count) in &gained.buckets {
-            populated[len] = (ordinal as usize, count);
+        let (mut populated, mut len) = (vec![(0, 0); increase.buckets.len()], 0);
+        for &(bucket_index, count) in &increase.buckets {
+            populated[len] = (bucket_index as usize, count);
             len += usize::from(count > 0);
         }
         let buckets = populated[..len].iter().copied();
-        let distribution = distribution(buckets, gained.sum, &data.key.definition);
-        self.cache.lock().insert(key, CachedWindow { rows, gained, to }, self.max_bytes);
+        let distribution = distribution(buckets, increase.sum, &data.key.definition);
+        self.cache.lock().insert(key, CachedWindow { rows, increase, to }, self.max_bytes);
         distribution
     }
 
@@ -137,25 +137,30 @@ impl Cache {
 impl CachedWindow {
     fn bytes(&self) -> usize {
         let rows = self.rows.capacity() * size_of::<RowRange>();
-        let gained = self.gained.buckets.capacity() * size_of::<(u32, u64)>();
-        size_of::<CachedWindow>() + rows + gained + 3 * ALLOCATION_OVERHEAD
+        let increase = self.increase.buckets.capacity() * size_of::<(u32, u64)>();
+        size_of::<CachedWindow>() + rows + increase + 3 * ALLOCATION_OVERHEAD
     }
 }
 
 impl SeriesData {
-    /// The rows that [`SeriesData::gained`] sums for this time range.
+    /// The rows that [`SeriesData::histogram_increase`] sums for this time range.
     fn counted_rows(&self, after: i64, to: i64) -> Vec<RowRange> {
-        let rows = |(index, (part, chunk)): (usize, (&Part, Option<&Chunk>))| {
+        let rows = |(index, (slice, chunk)): (usize, (&BlockSlice, Option<&Chunk>))| {
             chunk?;
-            let hi = part.end_at(to);
-            let rows = self.first_counted_row(index, after)..hi;
-            let (tier, block, cursors) = (part.tier, part.block, Default::default());
-            (!rows.is_empty()).then_some(RowRange { tier, block, rows, cursors })
+            let end = slice.end_at(to);
+            let rows = self.first_counted_row(index, after)..end;
+            let BlockSlice { tier, block, .. } = *slice;
+            (!rows.is_empty()).then_some(RowRange {
+                tier,
+                block,
+                rows,
+                cursors: Default::default(),
+            })
         };
-        self.parts().enumerate().filter_map(rows).collect()
+        self.slices().enumerate().filter_map(rows).collect()
     }
 
-    /// Computes the gain of the `current` rows from the cached window `previous`, reading only the
+    /// Computes the delta of the `current` rows from the cached window `previous`, reading only the
     /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, or if
     /// the window moved backwards. Also returns `None` if updating would save little, because the
     /// number of rows to read is more than half the number of rows in `current`.
@@ -174,59 +179,64 @@ impl SeriesData {
         if 2 * (old_rows + new_rows - 2 * shared_rows) > new_rows {
             return None;
         }
-        let (mut gained, mut new_buckets) = (previous.gained, Vec::new());
+
+        let mut increase = previous.increase;
+        let mut new_buckets = Vec::new();
         let precision = self.key.definition.precision;
         for new in current {
-            let (_, chunk) =
-                self.parts().find(|(part, _)| (part.tier, part.block) == (new.tier, new.block))?;
+            let (_, chunk) = self
+                .slices()
+                .find(|(slice, _)| (slice.tier, slice.block) == (new.tier, new.block))?;
             let (mut removed, mut added) = (0..0, new.rows.clone());
             if let Some(old) = previous.rows.iter().find(|old| is_same(new, old)) {
                 removed = old.rows.start..new.rows.start.min(old.rows.end);
                 added.start = added.start.max(old.rows.end);
                 new.cursors = old.cursors;
             }
+
             let [start_cursor, end_cursor] = &mut new.cursors;
             let edges = [(removed, start_cursor, false), (added, end_cursor, true)];
             for (rows, cursor, is_added) in edges {
                 if rows.is_empty() {
                     continue;
                 }
-                chunk?.for_each_gain_from(cursor, new.block, precision, rows, |_, gain| {
+                chunk?.for_each_delta_from(cursor, new.block, precision, rows, |_, delta| {
                     // A linear search is faster than a binary one here, because the list is not in
                     // the CPU's cache.
-                    let mut buckets = gained.buckets.iter_mut().peekable();
-                    for &(ordinal, count) in &gain.buckets {
+                    let mut buckets = increase.buckets.iter_mut().peekable();
+                    for &(bucket_index, count) in &delta.buckets {
                         let count = if is_added { count } else { count.wrapping_neg() };
-                        while buckets.next_if(|bucket| bucket.0 < ordinal).is_some() {}
-                        match buckets.next_if(|bucket| bucket.0 == ordinal) {
+                        while buckets.next_if(|bucket| bucket.0 < bucket_index).is_some() {}
+                        match buckets.next_if(|bucket| bucket.0 == bucket_index) {
                             Some(bucket) => bucket.1 = bucket.1.wrapping_add(count),
-                            None => new_buckets.push((ordinal, count)),
+                            None => new_buckets.push((bucket_index, count)),
                         }
                     }
-                    let sum = if is_added { gain.sum } else { gain.sum.wrapping_neg() };
-                    gained.sum = gained.sum.wrapping_add(sum);
+                    let sum = if is_added { delta.sum } else { delta.sum.wrapping_neg() };
+                    increase.sum = increase.sum.wrapping_add(sum);
                 });
             }
         }
+
         // Merge in the new buckets. Empty buckets are removed only once they exceed a quarter of
         // the list, because most are soon filled again.
         if !new_buckets.is_empty() {
-            gained.buckets.reserve_exact(new_buckets.len());
-            gained.buckets.append(&mut new_buckets);
-            gained.buckets.sort_by_key(|bucket| bucket.0);
-            gained.buckets.dedup_by(|later, earlier| {
+            increase.buckets.reserve_exact(new_buckets.len());
+            increase.buckets.append(&mut new_buckets);
+            increase.buckets.sort_by_key(|bucket| bucket.0);
+            increase.buckets.dedup_by(|later, earlier| {
                 let is_same = later.0 == earlier.0;
                 if is_same {
                     earlier.1 = earlier.1.wrapping_add(later.1);
                 }
                 is_same
             });
-            let empty = gained.buckets.iter().filter(|bucket| bucket.1 == 0).count();
-            if empty > gained.buckets.len() / 4 {
-                gained.buckets.retain(|bucket| bucket.1 > 0);
+            let empty = increase.buckets.iter().filter(|bucket| bucket.1 == 0).count();
+            if empty > increase.buckets.len() / 4 {
+                increase.buckets.retain(|bucket| bucket.1 > 0);
             }
         }
-        Some(gained)
+        Some(increase)
     }
 }
 
@@ -241,7 +251,7 @@ mod tests {
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
             let window =
-                CachedWindow { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
+                CachedWindow { rows: Vec::new(), increase: Gain::default(), to: 1_000 * serial };
             cache.insert((serial as u64, 60_000), window, usize::MAX);
             assert!(cache.windows.len() <= 2 * recent, "{} windows", cache.windows.len());
         }
