@@ -13,8 +13,7 @@ use std::time::Duration;
 #[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
 use tachometer_engine::resources::{Claim, MemoryPart, Pace, Work, within_cgroup};
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{registry_age, registry_id};
+use tachometer_engine::runtime::{EngineExt as _, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HISTORY_SPAN,

@@ -11,8 +11,7 @@ use crate::encoding::plain;
 use crate::float_histogram;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::Gain;
-use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::{Gain, HistogramExt as _};
 
 /// The overhead of an allocation, in bytes.
 pub(crate) const ALLOCATION_OVERHEAD: usize = 16;

@@ -11,8 +11,7 @@ use std::panic;
 use std::sync::mpsc;
 use std::sync::{Arc, Once, Weak};
 use std::time::{Duration, Instant};
-use tachometer_engine::runtime::EngineHandle;
-use tachometer_engine::runtime::spawn_thread;
+use tachometer_engine::runtime::{EngineHandle, spawn_thread};
 use tachometer_support::sync::Mutex;
 
 /// The longest that a panicking thread waits.

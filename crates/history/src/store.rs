@@ -39,8 +39,7 @@ use crate::store::timeline::{Timeline, millis};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Gain, Gains, Layout, prefetch};
+use tachometer_engine::columns::{Gain, Gains, Layout, SnapshotExt as _, prefetch};
 use tachometer_engine::{HistogramSnapshot, Snapshot};
 
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
@@ -179,8 +178,8 @@ impl Store {
         let is_reset = |&index: &u32| {
             self.is_reset(ids.scalars[index as usize], columns.scalars[index as usize])
         };
-        let has_reset = diff.as_ref().is_some_and(|diff| self.has_restart(diff))
-            || changed.iter().any(is_reset);
+        let has_restart = diff.as_ref().is_some_and(|diff| self.has_restart(diff));
+        let has_reset = has_restart || changed.iter().any(is_reset);
 
         let origin = std::mem::replace(&mut self.new_series_origin, Origin::New);
         let is_baseline = std::mem::replace(&mut self.is_baseline, origin == Origin::Unknown);

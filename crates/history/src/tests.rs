@@ -227,11 +227,8 @@ fn deferred_histograms_are_read_like_flushed_ones() {
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.iter().filter(|series| series.key.is_histogram()) {
             let index: usize = series.key.label("at").unwrap().parse().unwrap();
-            let read = store
-                .read(series, &rows)
-                .expect("the series is stored")
-                .histogram_increase(0, i64::MAX);
-            let read = read.histogram(&series.key.definition);
+            let data = store.read(series, &rows).expect("the series is stored");
+            let read = data.histogram_increase(0, i64::MAX).histogram(&series.key.definition);
             let published = published[index].as_ref().expect("the snapshot has the histogram");
             assert!(read.buckets().eq(published.buckets()), "series {index} in step {step}");
             assert_eq!(read.sum(), published.sum(), "series {index} in step {step}");
@@ -254,7 +251,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
             }
         }
         fixture.append(&mut store);
-        let is_partial = store.compression_jobs.iter().any(|job| job.is_in_progress());
+        let is_partial = store.compression_jobs.iter().any(|job| job.dense.is_some());
         partial_snapshots += u64::from(is_partial);
         if is_partial && partial_snapshots % 5 == 0 || step == 699 {
             let rows = store.rows(0, i64::MAX);

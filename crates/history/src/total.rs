@@ -82,9 +82,8 @@ impl HistogramTotal {
     pub(crate) fn populated(&self) -> impl Iterator<Item = (usize, u64)> {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
-        let groups = (self.used.start..)
-            .step_by(GROUP_SIZE)
-            .zip(self.counts[self.used.clone()].chunks(GROUP_SIZE));
+        let firsts = (self.used.start..).step_by(GROUP_SIZE);
+        let groups = firsts.zip(self.counts[self.used.clone()].chunks(GROUP_SIZE));
         let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
         let buckets = groups.flat_map(|(first, counts)| (first..).zip(counts.iter().copied()));
         buckets.filter(|(_, count)| *count > 0)
@@ -95,8 +94,7 @@ impl HistogramTotal {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times
         // slower.
-        self.populated()
-            .for_each(|(bucket_index, count)| buckets.push((bucket_index as u32, count)));
+        self.populated().for_each(|(index, count)| buckets.push((index as u32, count)));
         Gain { buckets, sum: self.sum }
     }
 

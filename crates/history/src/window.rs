@@ -91,10 +91,7 @@ impl Window {
 
     /// The times of the window's rows, in milliseconds since the Unix epoch.
     fn times(&self) -> impl Iterator<Item = i64> {
-        self.rows
-            .slices
-            .iter()
-            .flat_map(|slice| slice.times[slice.start..slice.end].iter().copied())
+        self.rows.slices.iter().flat_map(|slice| &slice.times[slice.start..slice.end]).copied()
     }
 
     /// Returns the time between the window's bounds.

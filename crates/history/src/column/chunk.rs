@@ -199,11 +199,8 @@ impl Chunk {
                     ChunkData::DenseDeltas(state.compressor.finish().into())
                 } else {
                     work = deltas_work(deltas.rows.len(), self.runs.row_count(), dense.is_some());
-                    let rows = deltas.rows.clone();
-                    ChunkData::CompactDeltas(Arc::new(Deltas {
-                        base: deltas.base.compressed(),
-                        rows,
-                    }))
+                    let base = deltas.base.compressed();
+                    ChunkData::CompactDeltas(Arc::new(Deltas { base, rows: deltas.rows.clone() }))
                 }
             }
             _ => return 0,
@@ -289,70 +286,57 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` with the index and the delta of those `rows` of `block` in which the histogram
-    /// increased. The deltas of several rows may be merged into one call.
+    /// Calls `each` with the index and the delta of those `rows` in which the histogram increased.
+    /// The deltas of several rows may be merged into one call.
+    ///
+    /// A chunk that covers several blocks has no deltas, so the block need not be given.
     pub(crate) fn for_each_delta(
         &self,
-        block: u32,
         precision: Precision,
         rows: Range<usize>,
         each: impl FnMut(u32, &Gain),
     ) {
-        self.for_each_delta_from(&mut plain::Cursor::default(), block, precision, rows, each);
+        self.for_each_delta_from(&mut plain::Cursor::default(), precision, rows, each);
     }
 
     /// Like [`Chunk::for_each_delta`], but never merges rows.
     pub(crate) fn for_each_unmerged_delta(
         &self,
-        block: u32,
         precision: Precision,
         rows: Range<usize>,
         each: impl FnMut(u32, &Gain),
     ) {
         match &self.data {
-            ChunkData::DenseDeltas(bytes) if block == self.first_block => {
-                DenseReader::open(bytes, precision).rows(
-                    rows.start as u32..rows.end as u32,
-                    false,
-                    each,
-                );
+            ChunkData::DenseDeltas(bytes) => {
+                let rows = rows.start as u32..rows.end as u32;
+                DenseReader::open(bytes, precision).rows(rows, false, each);
             }
             // Only the dense encoding merges rows.
-            _ => self.for_each_delta(block, precision, rows, each),
+            _ => self.for_each_delta(precision, rows, each),
         }
     }
 
-    /// Adds up the `sum` fields of a histogram's deltas in the given `rows` of `block`.
-    pub(crate) fn sum_increase(
-        &self,
-        block: u32,
-        precision: Precision,
-        rows: Range<usize>,
-    ) -> u128 {
-        if let Some(deltas) = self.plain_deltas()
-            && block == self.first_block
-        {
+    /// Adds up the `sum` fields of a histogram's deltas in the given `rows`.
+    pub(crate) fn sum_increase(&self, precision: Precision, rows: Range<usize>) -> u128 {
+        if let Some(deltas) = self.plain_deltas() {
             return plain::sum(&deltas.rows, rows.start as u32..rows.end as u32);
         }
         let mut sum = 0_u128;
-        self.for_each_delta(block, precision, rows, |_, delta| sum = sum.wrapping_add(delta.sum));
+        self.for_each_delta(precision, rows, |_, delta| sum = sum.wrapping_add(delta.sum));
         sum
     }
 
-    /// Like [`Chunk::for_each_delta`], but continues where an earlier call for this block left
+    /// Like [`Chunk::for_each_delta`], but continues where an earlier call for this chunk left
     /// `cursor`.
     pub(crate) fn for_each_delta_from(
         &self,
         cursor: &mut plain::Cursor,
-        block: u32,
         precision: Precision,
         rows: Range<usize>,
         each: impl FnMut(u32, &Gain),
     ) {
         let rows = rows.start as u32..rows.end as u32;
         match &self.data {
-            // A chunk covers later blocks only if the histogram has no deltas in them.
-            _ if block != self.first_block => {}
             ChunkData::Deltas(deltas) | ChunkData::CompactDeltas(deltas) => {
                 plain::rows_from(&deltas.rows, cursor, rows, each)
             }

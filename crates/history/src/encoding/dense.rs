@@ -318,9 +318,8 @@ impl<'a> DenseReader<'a> {
         let mut is_full = FULL_SUB_BLOCK;
         let mut total = Gain::default();
         let mut delta = Gain::default();
-        for first in
-            (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(sub_block_rows as usize)
-        {
+        let end_row = range.end.min(HISTORY_BLOCK_ROWS as u32);
+        for first in (0..end_row).step_by(sub_block_rows as usize) {
             let row_count = code_row_count(coder, &mut is_full, sub_block_rows, 0);
             if row_count == 0 {
                 continue;

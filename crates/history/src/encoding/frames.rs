@@ -64,10 +64,8 @@ impl FrameList {
         }
         let mut buffer = [0; 2 * FULL_FRAME];
         let joined = &mut buffer[..last_count + values.len()];
-        numbers::decompress_into(
-            &self.compressed[offset + HEADER_BYTES..],
-            &mut joined[..last_count],
-        );
+        let last_frame = &self.compressed[offset + HEADER_BYTES..];
+        numbers::decompress_into(last_frame, &mut joined[..last_count]);
         joined[last_count..].copy_from_slice(values);
         self.compressed.truncate(offset);
         self.count -= self.last_count;

@@ -129,13 +129,9 @@ impl Directory {
                     HeaderError::Damaged => {
                         // The age of the rows is unknown, so the segment never expires. It is
                         // deleted only to stay within the size limit.
-                        let last_time = i64::MAX;
-                        self.unreadable.push(Segment {
-                            path,
-                            bytes: length,
-                            last_time,
-                            span_ms: 0,
-                        });
+                        let segment =
+                            Segment { path, bytes: length, last_time: i64::MAX, span_ms: 0 };
+                        self.unreadable.push(segment);
                     }
                 }
             }

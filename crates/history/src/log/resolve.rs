@@ -92,7 +92,7 @@ impl Resolver {
         let existing_id = store.find(&key);
         let id = existing_id.unwrap_or_else(|| store.admit(key, Origin::Unknown));
         if existing_id.is_none()
-            && let Some(Some(series)) = store.series.get_mut(id as usize)
+            && let Some(series) = store.get_mut(id)
         {
             // Marking the series as live keeps it in the store until all rows are read.
             series.is_live = true;

@@ -193,13 +193,9 @@ impl Writer {
         let path = self.settings.path.join(format::name(tier.step_ms, self.next_number));
         self.next_number += 1;
         let file = LogFile::create(&path, &header_and_row)?;
-        let bytes = file.length();
-        tier.segments.push_back(Segment {
-            path,
-            bytes,
-            last_time: row.time,
-            span_ms: tier.span_ms,
-        });
+        let segment =
+            Segment { path, bytes: file.length(), last_time: row.time, span_ms: tier.span_ms };
+        tier.segments.push_back(segment);
         tier.open = Some((file, checksum));
         Ok(())
     }

@@ -24,13 +24,8 @@ pub(super) fn distribution(
     if let Some(explicit_len) = float_histogram::explicit_bucket_count(definition) {
         let SplitBuckets { counts, hdr_buckets } = SplitBuckets::new(populated, explicit_len);
         let bounds = definition.buckets.bounds(definition.unit);
-        let hdr_buckets = hdr_buckets.into_iter().map(to_bucket);
-        return explicit_distribution(
-            bounds,
-            &counts,
-            float_histogram::decode_sum(sum),
-            hdr_buckets.collect(),
-        );
+        let buckets = hdr_buckets.into_iter().map(to_bucket).collect();
+        return explicit_distribution(bounds, &counts, float_histogram::decode_sum(sum), buckets);
     }
     let buckets: Vec<Bucket> = populated.map(to_bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };

@@ -43,9 +43,8 @@ impl Series for MergedSeries {
         // Also drop a staleness marker if the series continues as a histogram at that time.
         let has_histogram_at =
             |time| self.0.iter().any(|series| series.latest_histogram(time, time).is_some());
-        out.extend(
-            all.into_iter().filter(|(time, value)| !is_stale(*value) || !has_histogram_at(*time)),
-        );
+        all.retain(|(time, value)| !is_stale(*value) || !has_histogram_at(*time));
+        out.append(&mut all);
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {

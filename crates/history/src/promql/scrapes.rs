@@ -138,11 +138,8 @@ impl Scrapes {
                 || repeats(row_ms) > repeats(previous_row_ms)
             {
                 let time = scrapes.assign_time(new_scrape, row_ms);
-                scrapes.samples.push(ScrapedSample {
-                    time,
-                    row_ms,
-                    is_scrape: new_scrape.is_some(),
-                });
+                let is_scrape = new_scrape.is_some();
+                scrapes.samples.push(ScrapedSample { time, row_ms, is_scrape });
             } else if let Some(last) = scrapes.samples.last_mut() {
                 last.row_ms = row_ms;
             }

@@ -130,9 +130,8 @@ impl SlidingWindow {
         self.starts_at_zero = self.zero_ms.is_some() && first_count > 0;
         self.initial = if self.starts_at_zero { 0 } else { first_count };
         (self.buckets, self.leaving, self.entering) = Default::default();
-        let added = self
-            .buckets
-            .add(&data.histogram_increase(self.first_ms(), self.last_row_ms).to_delta());
+        let increase = data.histogram_increase(self.first_ms(), self.last_row_ms);
+        let added = self.buckets.add(&increase.to_delta());
         if added.is_none() {
             self.overflow_end = self.rows.end;
         }
@@ -212,7 +211,7 @@ fn for_each_row_delta(
             View::Closed(chunk) => {
                 let precision = series.key.definition.precision;
                 let rows = start.into()..end.into();
-                chunk.for_each_delta_from(cursor, block_rows.block, precision, rows, each);
+                chunk.for_each_delta_from(cursor, precision, rows, each);
             }
             View::Open(Some(head), _) => {
                 plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);

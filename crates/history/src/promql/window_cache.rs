@@ -7,7 +7,6 @@
 
 use super::distribution::distribution;
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::column::chunk::Chunk;
 use crate::encoding::plain::Cursor;
 use crate::float_histogram;
 use crate::reading::SeriesData;
@@ -145,19 +144,15 @@ impl CachedWindow {
 impl SeriesData {
     /// The rows that [`SeriesData::histogram_increase`] sums for this time range.
     fn counted_rows(&self, after: i64, to: i64) -> Vec<RowRange> {
-        let rows = |(index, (slice, chunk)): (usize, (&BlockSlice, Option<&Chunk>))| {
-            chunk?;
-            let end = slice.end_at(to);
-            let rows = self.first_counted_row(index, after)..end;
-            let BlockSlice { tier, block, .. } = *slice;
-            (!rows.is_empty()).then_some(RowRange {
-                tier,
-                block,
-                rows,
-                cursors: Default::default(),
-            })
-        };
-        self.slices().enumerate().filter_map(rows).collect()
+        let mut ranges = Vec::new();
+        for (index, (slice, chunk)) in self.slices().enumerate() {
+            let rows = self.first_counted_row(index, after)..slice.end_at(to);
+            if chunk.is_some() && !rows.is_empty() {
+                let BlockSlice { tier, block, .. } = *slice;
+                ranges.push(RowRange { tier, block, rows, cursors: Default::default() });
+            }
+        }
+        ranges
     }
 
     /// Computes the delta of the `current` rows from the cached window `previous`, reading only the
@@ -174,8 +169,8 @@ impl SeriesData {
             }
             shared_rows += (new.start..old.rows.end).len();
         }
-        let [old_rows, new_rows] = [&previous.rows, &*current]
-            .map(|ranges| ranges.iter().map(|range| range.rows.len()).sum::<usize>());
+        let old_rows: usize = previous.rows.iter().map(|range| range.rows.len()).sum();
+        let new_rows: usize = current.iter().map(|range| range.rows.len()).sum();
         if 2 * (old_rows + new_rows - 2 * shared_rows) > new_rows {
             return None;
         }
@@ -184,9 +179,8 @@ impl SeriesData {
         let mut new_buckets = Vec::new();
         let precision = self.key.definition.precision;
         for new in current {
-            let (_, chunk) = self
-                .slices()
-                .find(|(slice, _)| (slice.tier, slice.block) == (new.tier, new.block))?;
+            let has_block = |slice: &BlockSlice| (slice.tier, slice.block) == (new.tier, new.block);
+            let (_, chunk) = self.slices().find(|(slice, _)| has_block(slice))?;
             let (mut removed, mut added) = (0..0, new.rows.clone());
             if let Some(old) = previous.rows.iter().find(|old| is_same(new, old)) {
                 removed = old.rows.start..new.rows.start.min(old.rows.end);
@@ -200,7 +194,7 @@ impl SeriesData {
                 if rows.is_empty() {
                     continue;
                 }
-                chunk?.for_each_delta_from(cursor, new.block, precision, rows, |_, delta| {
+                chunk?.for_each_delta_from(cursor, precision, rows, |_, delta| {
                     // A linear search is faster than a binary one here, because the list is not in
                     // the CPU's cache.
                     let mut buckets = increase.buckets.iter_mut().peekable();

@@ -7,7 +7,6 @@ use super::{SampleRef, SeriesData};
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
 use crate::float_histogram;
-use crate::store::tier::BlockSlice;
 use crate::total::HistogramTotal;
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
@@ -23,12 +22,12 @@ impl SeriesData {
     ) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
         let cumulative_at = |sample: SampleRef<'_>| {
-            let (slice, chunk, run, row) = self.locate(sample.time)?;
+            let (chunk, run, row) = self.locate(sample.time)?;
             let start = usize::from(run.start);
             let mut total = HistogramTotal::default();
             total.add(&chunk.base_at(start, run.origin, definition.precision).unwrap_or_default());
             let add = |_, delta: &Gain| total.add(delta);
-            chunk.for_each_delta(slice.block, definition.precision, start..row + 1, add);
+            chunk.for_each_delta(definition.precision, start..row + 1, add);
             Some(total.converted(definition, target))
         };
 
@@ -53,23 +52,23 @@ impl SeriesData {
             if let Some(latest) = self.latest_at(sample.time) {
                 return latest.sum_exported();
             }
-            let Some((slice, chunk, run, row)) = self.locate(sample.time) else { return 0.0 };
+            let Some((chunk, run, row)) = self.locate(sample.time) else { return 0.0 };
             let start = usize::from(run.start);
             let precision = self.key.definition.precision;
             let base = chunk.base_at(start, run.origin, precision).map_or(0, |base| base.sum);
-            let increase = chunk.sum_increase(slice.block, precision, start..row + 1);
+            let increase = chunk.sum_increase(precision, start..row + 1);
             float_histogram::decode_sum(base.wrapping_add(increase))
         })
     }
 
-    /// Finds the row at `time`, and returns its slice, column and run, and its index in the block.
-    /// The series must be present at that time.
-    fn locate(&self, time: i64) -> Option<(&BlockSlice, &Chunk, Run, usize)> {
+    /// Finds the row at `time`, and returns its chunk and run, and its index in the block. The
+    /// series must be present at that time.
+    fn locate(&self, time: i64) -> Option<(&Chunk, Run, usize)> {
         let index = self.rows.slices.partition_point(|slice| slice.last_time() < time);
         let (slice, chunk) = (self.rows.slices.get(index)?, self.columns[index].as_ref()?);
         let row = slice.times.partition_point(|&row_time| row_time < time);
         let runs = chunk.runs(slice.block, slice.times.len());
-        Some((slice, chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
+        Some((chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
     }
 
     /// Returns a histogram's cumulative value at `time`, if the row at that time is the newest of
@@ -82,7 +81,7 @@ impl SeriesData {
     /// Returns a histogram's cumulative count at `time`. The series must be present at that time.
     /// May stop early and return a partial count once that is nonzero and at least `enough`.
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
-        let Some((slice, chunk, run, row)) = self.locate(time) else { return 0 };
+        let Some((chunk, run, row)) = self.locate(time) else { return 0 };
         let count = |delta: &Gain| float_histogram::count(delta, &self.key.definition);
         let mut next = usize::from(run.start);
         let precision = self.key.definition.precision;
@@ -95,7 +94,7 @@ impl SeriesData {
             next = rows.end;
             batch_rows *= 4;
             let add = |_, delta: &Gain| total = total.wrapping_add(count(delta));
-            chunk.for_each_delta(slice.block, precision, rows, add);
+            chunk.for_each_delta(precision, rows, add);
         }
         total
     }
@@ -139,9 +138,7 @@ impl SeriesData {
                     total.sub(&base(chunk));
                 }
                 if start > 0 {
-                    chunk.for_each_delta(slice.block, precision, 0..start, |_, delta| {
-                        total.sub(delta)
-                    });
+                    chunk.for_each_delta(precision, 0..start, |_, delta| total.sub(delta));
                 }
                 match latest {
                     Some(latest) => total.add(&float_histogram::cumulative_delta(latest)),
@@ -152,9 +149,7 @@ impl SeriesData {
                     total.add(&base(chunk));
                 }
                 if start < end {
-                    chunk.for_each_delta(slice.block, precision, start..end, |_, delta| {
-                        total.add(delta)
-                    });
+                    chunk.for_each_delta(precision, start..end, |_, delta| total.add(delta));
                 }
             }
         }
@@ -244,7 +239,7 @@ impl SeriesData {
                     }
                 }
             };
-            chunk.for_each_unmerged_delta(slice.block, precision, 0..slice.end, |row, delta| {
+            chunk.for_each_unmerged_delta(precision, 0..slice.end, |row, delta| {
                 advance_to(row as usize, Some(delta));
             });
             advance_to(slice.end, None);

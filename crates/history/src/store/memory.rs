@@ -22,6 +22,7 @@ use crate::store::series::Series;
 use crate::store::tier::Tier;
 use crate::store::{MIN_RETENTION_MS, Store};
 use std::collections::HashSet;
+use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Gains};
 
@@ -143,9 +144,8 @@ impl Store {
     /// Performs steps 1 to 3 in the [module documentation](self).
     fn drop_rows(&mut self, now: i64) {
         // The earliest time that rules read, or `None` if there are no rules.
-        let read_from = self
-            .longest_rule_lookback_ms()
-            .map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
+        let lookback_ms = self.longest_rule_lookback_ms();
+        let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
             let is_droppable = |&index: &usize| {
@@ -160,7 +160,7 @@ impl Store {
             } else if has_rules && self.evict_some_ended(now) {
                 continue;
             } else if let Some(tier) = coarsest_with_rows {
-                self.log_unstored_values(tier, now);
+                self.log_unstored_values(tier..tier + 1, now);
                 self.clear_tier(tier);
                 self.remove_expired_series();
             } else if has_rules
@@ -171,9 +171,7 @@ impl Store {
             } else if self.tiers[0].oldest_block_end().is_some() {
                 self.drop_block(0, now);
             } else {
-                for tier in 1..self.tiers.len() {
-                    self.log_unstored_values(tier, now);
-                }
+                self.log_unstored_values(1..self.tiers.len(), now);
                 for tier in 0..self.tiers.len() {
                     self.clear_tier(tier);
                 }
@@ -187,9 +185,7 @@ impl Store {
 
     /// Evicts some of the ended series that no rule reads. Returns `true` if there were any.
     fn evict_some_ended(&mut self, now: i64) -> bool {
-        for tier in 1..self.tiers.len() {
-            self.log_unstored_values(tier, now);
-        }
+        self.log_unstored_values(1..self.tiers.len(), now);
         self.evict_toward(self.next_eviction_target(), Eviction::Ended)
     }
 
@@ -208,11 +204,14 @@ impl Store {
         self.stats.evicted_chunks += self.drop_expired_chunks(tier, usize::MAX);
     }
 
-    /// If there is a log, adds a row with the values that a tier has not stored yet. Otherwise the
-    /// final values of ended series would never be logged, because no later row contains them.
-    fn log_unstored_values(&mut self, tier: usize, now: i64) {
-        if self.log.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
-            self.push_row(tier, now, &Gains::default());
+    /// If there is a log, adds a row with the values that each of `tiers` has not stored yet.
+    /// Otherwise the final values of ended series would never be logged, because no later row
+    /// contains them.
+    fn log_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
+        for tier in tiers {
+            if self.log.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
+                self.push_row(tier, now, &Gains::default());
+            }
         }
     }
 
@@ -376,7 +375,7 @@ pub(crate) struct CompressionJob {
     /// The ID of the next series to compress. All series with lower IDs are done.
     next_id: usize,
     /// The partly compressed column of the next series.
-    dense: Option<DenseCompression>,
+    pub(crate) dense: Option<DenseCompression>,
     /// The work per snapshot. One unit is about the time to compress one byte.
     quota: usize,
 }
@@ -392,12 +391,6 @@ impl CompressionJob {
             (snapshots * 5 / 6).clamp(MIN_COMPRESSION_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS);
         let quota = (work / spread_over as usize).max(MIN_COMPRESSION_WORK);
         CompressionJob { tier, block, next_id: 0, dense: None, quota }
-    }
-
-    /// Whether a column is partly compressed.
-    #[cfg(test)]
-    pub(crate) fn is_in_progress(&self) -> bool {
-        self.dense.is_some()
     }
 
     /// The memory used for the partly compressed column, in bytes.

@@ -166,12 +166,10 @@ impl Store {
             let id = series.id;
             let encoder = &mut log.encoders[tier];
             if self.tiers[tier].staged.state(id) != State::Inactive && !encoder.has(id) {
+                let is_float = series.value_type.is_float();
                 let value = match &series.histogram {
                     Some(now) => Value::Histogram(now, &self.delta),
-                    None => Value::Scalar {
-                        bits: self.values[id as usize],
-                        is_float: series.value_type.is_float(),
-                    },
+                    None => Value::Scalar { bits: self.values[id as usize], is_float },
                 };
                 encoder.add_series(id, || Some(&series.key), value, Some(Origin::Continues));
             }

@@ -36,12 +36,14 @@ fn bytes_of(operation: &SlowOperation) -> usize {
 /// Returns `operation` with a start that is later by `shift_ms` milliseconds, or earlier if
 /// `shift_ms` is negative.
 fn shifted(operation: &SlowOperation, shift_ms: i64) -> SlowOperation {
-    let parts = SlowOperationParts::of(operation).clone();
-    let start = parts
-        .start
-        .saturating_add(duration_from_millis(shift_ms))
-        .saturating_sub(duration_from_millis(-shift_ms));
-    SlowOperationParts { start, ..parts }.assemble()
+    let mut parts = SlowOperationParts::of(operation).clone();
+    let shift = Duration::from_millis(shift_ms.unsigned_abs());
+    parts.start = if shift_ms < 0 {
+        parts.start.saturating_sub(shift)
+    } else {
+        parts.start.saturating_add(shift)
+    };
+    parts.assemble()
 }
 
 impl Slowest {
@@ -87,15 +89,13 @@ impl Store {
     /// Stores the operations of the row at `time`, and drops those that are too old or do not fit.
     pub(crate) fn store_slowest(&mut self, tier: usize, time: i64, operations: Vec<SlowOperation>) {
         let limit = self.max_bytes / SLOWEST_DIVISOR / self.tiers.len();
-        let timeline = &self.timeline;
-        let tier = &mut self.tiers[tier];
+        let oldest = self.timeline.without_gaps(time).saturating_sub(self.tiers[tier].span_ms);
+        let slowest = &mut self.tiers[tier].slowest;
         for operation in operations {
-            tier.slowest.bytes += bytes_of(&operation);
-            tier.slowest.stored.push_back((time, operation));
+            slowest.bytes += bytes_of(&operation);
+            slowest.stored.push_back((time, operation));
         }
-        let oldest = timeline.without_gaps(time).saturating_sub(tier.span_ms);
-        tier.slowest
-            .drop_while(|time, bytes| bytes > limit || timeline.without_gaps(time) < oldest);
+        slowest.drop_while(|row, bytes| bytes > limit || self.timeline.without_gaps(row) < oldest);
     }
 
     /// Returns the operations that overlap `from..=to`, slowest first.

@@ -214,17 +214,14 @@ impl Staged {
     /// The value of a histogram in the last row, if it is deferred.
     pub(crate) fn deferred(&self, id: u32) -> Option<&Arc<HistogramSnapshot>> {
         let State::Slot(index) = self.state(id) else { return None };
-        self.deferred
-            .get(index)?
-            .as_ref()
-            .filter(|deferred| deferred.0 == id)
-            .map(|deferred| &deferred.1)
+        let (owner, histogram) = self.deferred.get(index)?.as_ref()?;
+        (*owner == id).then_some(histogram)
     }
 
     /// Removes and returns the deferred histogram of a series, and makes the series idle.
     pub(crate) fn take_deferred(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
         let State::Slot(index) = self.state(id) else { return None };
-        let (_, histogram) = self.deferred.get_mut(index)?.take_if(|deferred| deferred.0 == id)?;
+        let (_, histogram) = self.deferred.get_mut(index)?.take_if(|(owner, _)| *owner == id)?;
         self.states[id as usize] = self.idle_state();
         self.deferred_bytes -= histogram_bytes(&histogram);
         while self.deferred.pop_if(|deferred| deferred.is_none()).is_some() {}
@@ -233,7 +230,7 @@ impl Staged {
 
     /// Returns the IDs of the deferred histograms, beginning with the one that was deferred last.
     pub(crate) fn deferred_ids(&self) -> impl Iterator<Item = u32> {
-        self.deferred.iter().rev().flatten().map(|deferred| deferred.0)
+        self.deferred.iter().rev().flatten().map(|(id, _)| *id)
     }
 
     /// Deactivates all series and drops their rows.

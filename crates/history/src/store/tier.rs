@@ -74,19 +74,22 @@ pub(crate) struct ExpirySweep {
 struct ClosedBlock {
     first_ms: i64,
     last_ms: i64,
-    /// The number of the block's first row, counted over all rows of the tier.
-    start: u64,
-    rows: usize,
+    /// The numbers of the block's rows, counted over all rows of the tier.
+    rows: Range<u64>,
     times: Box<[u8]>,
 }
 
 impl ClosedBlock {
+    fn len(&self) -> usize {
+        (self.rows.end - self.rows.start) as usize
+    }
+
     fn bytes(&self) -> usize {
         size_of::<ClosedBlock>() + ALLOCATION_OVERHEAD + self.times.len()
     }
 
     fn times(&self) -> Arc<[i64]> {
-        numbers::decompress(&self.times, self.rows).into_iter().map(|time| time as i64).collect()
+        numbers::decompress(&self.times, self.len()).into_iter().map(|time| time as i64).collect()
     }
 }
 
@@ -178,17 +181,20 @@ impl Tier {
 
     /// The number of the oldest retained row, or of the next row if there is none.
     pub(crate) fn first_row(&self) -> u64 {
-        self.blocks.front().map_or(self.rows - self.open_times.len() as u64, |closed| closed.start)
+        self.blocks.front().map_or(self.open_rows().start, |closed| closed.rows.start)
+    }
+
+    /// The numbers of the open block's rows.
+    fn open_rows(&self) -> Range<u64> {
+        self.rows - self.open_times.len() as u64..self.rows
     }
 
     /// The part of `rows` that is in `block`.
     #[inline]
     pub(crate) fn rows_in_block(&self, block: u32, rows: Range<u64>) -> Option<BlockRows> {
         let all = match self.blocks.get(block.checked_sub(self.first_block)? as usize) {
-            Some(closed) => closed.start..closed.start + closed.rows as u64,
-            None if block == self.open_block() => {
-                self.rows - self.open_times.len() as u64..self.rows
-            }
+            Some(closed) => closed.rows.clone(),
+            None if block == self.open_block() => self.open_rows(),
             None => return None,
         };
         let rows = rows.start.max(all.start)..rows.end.min(all.end);
@@ -204,8 +210,7 @@ impl Tier {
         if rows.is_empty() {
             return None;
         }
-        let index =
-            self.blocks.partition_point(|closed| closed.start + closed.rows as u64 <= rows.start);
+        let index = self.blocks.partition_point(|closed| closed.rows.end <= rows.start);
         self.rows_in_block(self.first_block + index as u32, rows)
     }
 
@@ -220,18 +225,20 @@ impl Tier {
     pub(crate) fn block_len(&self, block: u32) -> usize {
         let closed =
             block.checked_sub(self.first_block).and_then(|index| self.blocks.get(index as usize));
-        closed.map_or(HISTORY_BLOCK_ROWS, |closed| closed.rows)
+        closed.map_or(HISTORY_BLOCK_ROWS, ClosedBlock::len)
     }
 
     /// The first block that has a row at or after `time`, and the time of its first row.
     pub(crate) fn block_from(&self, time: i64) -> (u32, Option<i64>) {
         let index = self.blocks.partition_point(|closed| closed.last_ms < time);
-        let first = self
-            .blocks
-            .get(index)
-            .map(|closed| closed.first_ms)
-            .or(self.open_times.first().copied());
-        (self.first_block + index as u32, first)
+        (self.first_block + index as u32, self.block_start_time(index))
+    }
+
+    /// The time of the first row of `self.blocks[index]`. The index after the closed blocks stands
+    /// for the open block.
+    fn block_start_time(&self, index: usize) -> Option<i64> {
+        let closed = self.blocks.get(index).map(|closed| closed.first_ms);
+        closed.or_else(|| self.open_times.first().copied())
     }
 
     /// Closes the open block, which must have rows, and returns its number.
@@ -243,8 +250,7 @@ impl Tier {
         let closed = ClosedBlock {
             first_ms: times[0],
             last_ms: times[times.len() - 1],
-            start: self.rows - times.len() as u64,
-            rows: times.len(),
+            rows: self.rows - times.len() as u64..self.rows,
             times: numbers::compress(&integers, is_float).into(),
         };
         self.open_bytes = 0;
@@ -300,10 +306,7 @@ impl Tier {
 
     /// The time of the oldest retained row.
     pub(crate) fn oldest_time(&self) -> Option<i64> {
-        self.blocks
-            .front()
-            .map(|closed| closed.first_ms)
-            .or_else(|| self.open_times.first().copied())
+        self.block_start_time(0)
     }
 
     /// The time of the newest row.
@@ -315,9 +318,8 @@ impl Tier {
     pub(crate) fn first_time_from(&self, time: i64) -> Option<i64> {
         let from = |times: &[i64]| times.get(times.partition_point(|&row| row < time)).copied();
         let index = self.blocks.partition_point(|closed| closed.last_ms < time);
-        self.blocks
-            .get(index)
-            .map_or_else(|| from(&self.open_times), |closed| from(&closed.times()))
+        let Some(closed) = self.blocks.get(index) else { return from(&self.open_times) };
+        from(&closed.times())
     }
 
     /// The earliest time, at or after `time`, at which both tiers have a row.
@@ -345,14 +347,11 @@ impl Tier {
     ) {
         // The index after the closed blocks stands for the open block.
         for index in (0..=self.blocks.len()).rev() {
-            let block = self.blocks.get(index);
-            let first =
-                block.map(|closed| closed.first_ms).or_else(|| self.open_times.first().copied());
-            if first.is_none_or(|first| first > to) {
+            if self.block_start_time(index).is_none_or(|first| first > to) {
                 continue;
             }
-            let times: Arc<[i64]> =
-                block.map_or_else(|| self.open_times.as_slice().into(), ClosedBlock::times);
+            let block = self.blocks.get(index);
+            let times = block.map_or_else(|| self.open_times.as_slice().into(), ClosedBlock::times);
             let earlier_rows = times.partition_point(|&time| time <= after);
             let start = earlier_rows.saturating_sub(usize::from(with_preceding));
             let end = times.partition_point(|&time| time <= to);

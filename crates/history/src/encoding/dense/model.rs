@@ -157,9 +157,9 @@ impl TotalsModel {
         // The values that are not placed yet, and the weight of the groups that remain.
         let (mut values_left, mut weight_left) = (total, self.total_weight);
         let last_group = self.groups.0.len().saturating_sub(1);
-        let array = self.array.counts.chunks_exact_mut(GROUP_BUCKETS);
+        let counts = self.array.counts.chunks_exact_mut(GROUP_BUCKETS);
         let weights = self.weights.chunks_exact(GROUP_BUCKETS);
-        for (group, (array, weights)) in array.zip(weights).enumerate() {
+        for (group, (counts, weights)) in counts.zip(weights).enumerate() {
             if values_left == 0 {
                 break;
             }
@@ -173,20 +173,19 @@ impl TotalsModel {
             // The last group needs no flag, because it must hold all values that are left.
             let mut is_empty_so_far = expected < MIN_UNFLAGGED_COUNT;
             let has_flag = is_empty_so_far && group < last_group;
-            if has_flag
-                && !coder.bit(&mut self.non_empty[class(expected)], self.array.is_populated[group])
-            {
+            let is_populated = &mut self.array.is_populated[group];
+            if has_flag && !coder.bit(&mut self.non_empty[class(expected)], *is_populated) {
                 weight_left -= group_weight;
                 continue;
             }
-            self.array.is_populated[group] = true;
+            *is_populated = true;
 
             // The weight of the buckets of this group that are not coded yet.
             let mut weight_in_group = group_weight;
             // Twelve classes are a factor of eight in the expected count.
             let density_class = (class(expected) / 12).min(3);
             let observed = &self.observed[group * GROUP_BUCKETS..][..GROUP_BUCKETS];
-            for (index, (entry, &weight)) in array.iter_mut().zip(weights).enumerate() {
+            for (index, (entry, &weight)) in counts.iter_mut().zip(weights).enumerate() {
                 let predicted = share.expected_count(weight.into());
                 let is_last_bucket = index + 1 == GROUP_BUCKETS;
                 let count = if is_last_bucket && group == last_group {
