@@ -1,7 +1,7 @@
 //! Building blocks for crates that record on behalf of another metrics API.
 //!
 //! - [`register_slot`] registers a series whose type is known only at run time, and gives it a
-//!   *slot*: its position in each thread's storage. A [`Lease`] records updates in that slot. The
+//!   slot: its position in each thread's storage. A [`Lease`] records updates in that slot. The
 //!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is [`Idle`].
 //! - [`Summaries`] records summaries.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
@@ -19,4 +19,4 @@ pub use crate::registry::idle::{Idle, Step, Sweep, SweepContext};
 pub use crate::registry::{HeldSlot, declare_bundle, scope_without_overridden};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
-pub use crate::time::manual_time::{TimerInstant, wall_time};
+pub use crate::time::timer_clock::{TimerInstant, wall_time};

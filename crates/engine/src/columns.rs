@@ -8,8 +8,7 @@
 //! have started, changed, reset or ended since then.
 //!
 //! [`Outgoing`] and [`LabelSums`] derive snapshots that have a different set of series. [`Parts`],
-//! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two
-//! range of buckets, and an *ordinal* is a bucket's index across all octaves.
+//! [`HistogramCells`] and [`Gain`] give access to histogram buckets.
 
 pub use crate::sums::{LabelSums, SumOver, SumState, SumTracker};
 pub use tachometer_kernel::histogram::{Cells, Extremes};

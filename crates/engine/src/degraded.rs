@@ -5,7 +5,7 @@
 //! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists the problem for
 //! health reports, and `tachometer_degradations` counts it.
 //!
-//! A problem that returns soon after it ended is *flapping*. Such a problem ends only after it has
+//! A problem that returns soon after it ended is flapping. Such a problem ends only after it has
 //! been absent for a while, and the required absence doubles each time the problem returns. This
 //! keeps the log and the health status from changing with every oscillation.
 
@@ -95,7 +95,7 @@ struct Entry {
     part: Part,
     /// The line that is logged when the problem ends.
     recovery: String,
-    active: Option<Active>,
+    active: Option<ActiveProblem>,
     /// A problem that [`Condition::raise_after`] has scheduled: its start time and description.
     scheduled: Option<(Duration, String)>,
     /// When the problem last ended.
@@ -103,14 +103,14 @@ struct Entry {
     /// How long the problem must be absent before it ends. Zero unless the problem is flapping.
     required_absence: Duration,
     /// Whether an active problem stays listed after its condition is dropped.
-    persists: bool,
+    is_persistent: bool,
     /// Whether the condition was dropped while its problem persists.
     is_orphan: bool,
 }
 
 #[derive(Debug)]
-struct Active {
-    what: String,
+struct ActiveProblem {
+    description: String,
     since: Moment,
     /// When the problem ends unless it is reported again. `None` for a raised problem that has not
     /// been cleared.
@@ -123,7 +123,7 @@ type LogLines = Vec<(Level, String)>;
 impl Entry {
     /// Starts or continues the problem. If `quiet_period` is set, the problem ends by itself once
     /// it has not been reported for that long. Returns `true` if this call started the problem.
-    fn raise(&mut self, what: String, now: Moment, quiet_period: Option<Duration>) -> bool {
+    fn raise(&mut self, description: String, now: Moment, quiet_period: Option<Duration>) -> bool {
         let since = self.active.as_ref().map(|active| active.since);
         if since.is_none() {
             // The problem is starting. If it ended only recently, it is flapping.
@@ -136,15 +136,14 @@ impl Entry {
         }
         let ends_at = quiet_period
             .map(|period| now.elapsed.saturating_add(period.max(self.required_absence)));
-        self.active = Some(Active { what, since: since.unwrap_or(now), ends_at });
+        self.active = Some(ActiveProblem { description, since: since.unwrap_or(now), ends_at });
         since.is_none()
     }
 
     /// Ends the problem if it has been absent for long enough.
     fn expire(&mut self, now: Duration, lines: &mut LogLines) {
-        if let Some(active) =
-            self.active.take_if(|active| active.ends_at.is_some_and(|end| end <= now))
-        {
+        let is_over = |active: &mut ActiveProblem| active.ends_at.is_some_and(|end| end <= now);
+        if let Some(active) = self.active.take_if(is_over) {
             self.ended_at = active.ends_at;
             lines.push((Level::Info, self.recovery.clone()));
         }
@@ -160,13 +159,8 @@ impl Conditions {
         // Wait for at least two intervals, because some events are only detected once per snapshot.
         let quiet_period = DEGRADATION_QUIET.max(interval.saturating_mul(2));
         let registry = registry.map(Registry::conditions);
-        Conditions {
-            clock,
-            quiet_period,
-            fork_generation: locks::forks(),
-            registry,
-            state: Mutex::default(),
-        }
+        let fork_generation = locks::forks();
+        Conditions { clock, quiet_period, fork_generation, registry, state: Mutex::default() }
     }
 
     /// Calls `change` under the lock, and then logs the lines that it added. Does nothing in a
@@ -207,7 +201,7 @@ impl Conditions {
                 scheduled: None,
                 ended_at: None,
                 required_absence: Duration::ZERO,
-                persists: false,
+                is_persistent: false,
                 is_orphan: false,
             };
             state.entries.insert(state.next_id, entry);
@@ -224,13 +218,13 @@ impl Conditions {
         let mut problems: Vec<_> = self.with_state(|state, lines| {
             let active = state.entries.values_mut().filter_map(|entry| {
                 entry.expire(now, lines);
-                if let Some((_, what)) = entry.scheduled.take_if(|(start, _)| *start <= now)
-                    && entry.raise(what.clone(), moment, None)
+                if let Some((_, description)) = entry.scheduled.take_if(|(start, _)| *start <= now)
+                    && entry.raise(description.clone(), moment, None)
                 {
-                    lines.push((Level::Warn, what));
+                    lines.push((Level::Warn, description));
                 }
-                let Active { what, since, .. } = entry.active.as_ref()?;
-                Some(Degradation { part: entry.part, what: what.clone(), since: *since })
+                let ActiveProblem { description, since, .. } = entry.active.as_ref()?;
+                Some(Degradation { part: entry.part, what: description.clone(), since: *since })
             });
             active.collect()
         });
@@ -261,25 +255,26 @@ pub fn registry_condition(
 impl Condition {
     /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its
     /// description.
-    pub fn raise(&self, level: Level, what: impl Display) {
-        self.report(Some(level), what.to_string(), None);
+    pub fn raise(&self, level: Level, description: impl Display) {
+        self.report(Some(level), description.to_string(), None);
     }
 
     /// Like [`raise`](Condition::raise), but the problem starts only after `delay`.
-    pub fn raise_after(&self, delay: Duration, what: impl Display) {
-        let scheduled = (self.conditions.clock.elapsed().saturating_add(delay), what.to_string());
+    pub fn raise_after(&self, delay: Duration, description: impl Display) {
+        let scheduled =
+            (self.conditions.clock.elapsed().saturating_add(delay), description.to_string());
         self.with_entry(|entry, _| entry.scheduled = Some(scheduled));
     }
 
     /// Reports an event, such as a dropped row. The problem ends once no event has occurred for
     /// [`DEGRADATION_QUIET`](crate::limits::DEGRADATION_QUIET).
-    pub fn occurred(&self, level: Level, what: impl Display) {
-        self.report(Some(level), what.to_string(), Some(self.conditions.quiet_period));
+    pub fn occurred(&self, level: Level, description: impl Display) {
+        self.report(Some(level), description.to_string(), Some(self.conditions.quiet_period));
     }
 
     /// Like [`raise`](Condition::raise), for a problem whose start is logged elsewhere.
-    pub(crate) fn raise_without_logging(&self, what: String) {
-        self.report(None, what, None);
+    pub(crate) fn raise_without_logging(&self, description: String) {
+        self.report(None, description, None);
     }
 
     /// Reports that a [raised](Condition::raise) problem is over, and cancels a
@@ -298,17 +293,17 @@ impl Condition {
     /// Keeps the problem listed after this condition is dropped, but only while the engine has no
     /// other condition with the same part and recovery message.
     pub fn persist(&self) {
-        self.with_entry(|entry, _| entry.persists = true);
+        self.with_entry(|entry, _| entry.is_persistent = true);
     }
 
     /// Starts or continues the problem. Its start is logged at `level`, or not at all if that is
     /// `None`. See [`Entry::raise`] for `quiet_period`.
-    fn report(&self, level: Option<Level>, what: String, quiet_period: Option<Duration>) {
+    fn report(&self, level: Option<Level>, description: String, quiet_period: Option<Duration>) {
         let now = self.conditions.clock.now();
         self.with_entry(|entry, lines| {
             entry.expire(now.elapsed, lines);
-            if entry.raise(what.clone(), now, quiet_period) {
-                lines.extend(level.map(|level| (level, what)));
+            if entry.raise(description.clone(), now, quiet_period) {
+                lines.extend(level.map(|level| (level, description)));
             }
         });
     }
@@ -329,7 +324,7 @@ impl Drop for Condition {
             let replaces =
                 |other: &Entry| other.part == entry.part && other.recovery == entry.recovery;
             let has_problem = entry.active.is_some() || entry.scheduled.is_some();
-            if entry.persists && has_problem && !state.entries.values().any(replaces) {
+            if entry.is_persistent && has_problem && !state.entries.values().any(replaces) {
                 state.entries.insert(self.id, Entry { is_orphan: true, ..entry });
             }
         });

@@ -84,7 +84,7 @@ pub use crate::registry::{Collector, Registry, RegistrySettings, Rejected, WeakR
 pub use crate::summary::{Summary, SummarySettings};
 pub use crate::time::clock::Stamp;
 pub use crate::time::engine_clock::{Clock, ManualClock, Moment};
-pub use crate::time::manual_time::TimerClock;
+pub use crate::time::timer_clock::TimerClock;
 pub use crate::worst::Worst;
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;

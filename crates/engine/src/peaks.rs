@@ -1,8 +1,8 @@
-//! Recent extremes of gauges and histograms, exported as ordinary gauges.
+//! Peaks: the recent extremes of gauges and histograms, exported as ordinary gauges.
 //!
-//! These extremes are called *peaks*. Each snapshot already finds the minimum and maximum of every
-//! histogram's new values, and a [`PeakGauge`] records its values in a hidden histogram. Peaks
-//! therefore need no synchronization of their own, and add no cost to recording other metrics.
+//! Each snapshot already finds the minimum and maximum of every histogram's new values, and a
+//! [`PeakGauge`] records its values in a hidden histogram. Peaks therefore need no synchronization
+//! of their own, and add no cost to recording other metrics.
 
 mod gauge;
 mod histograms;

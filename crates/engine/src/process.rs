@@ -1,5 +1,4 @@
-//! Process-wide settings, and the current use of shards. A *shard* is the storage in which one
-//! thread records.
+//! Process-wide settings, and the current use of the shards in which threads record.
 
 use crate::{Error, Mode};
 use tachometer_kernel::limits::{ARENA_BYTES, MAX_SHARDS};
@@ -46,9 +45,9 @@ impl ProcessSettings {
     /// the first 1,024 at most 8 MiB. A shard that is smaller than 8.4 MiB still reserves that
     /// much, and leaves the rest unused.
     ///
-    /// A small size also limits the number of series. Below 128 MiB, the process has room for
-    /// 1,048,575 counters and gauges, and 131,070 histograms. Below 32 MiB, it has room for 131,071
-    /// counters and gauges, and 8,190 histograms.
+    /// A small size also limits the number of series. Below 128 MiB, the process can have 1,048,575
+    /// counters and gauges, and 131,070 histograms. Below 32 MiB, it can have 131,071 counters and
+    /// gauges, and 8,190 histograms.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self

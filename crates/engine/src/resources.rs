@@ -6,6 +6,6 @@
 
 pub use crate::budget::allowance::Allowance;
 pub use crate::budget::cgroup::within_cgroup;
+pub use crate::budget::cpu::{Pace, Processor, Work, Working, query_wait};
 pub use crate::budget::memory::{Cache, Claim, Memory, MemoryPart, Reservation, register_cache};
-pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
 pub use crate::process::ShardUse;

@@ -6,11 +6,11 @@
 
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};
 pub use crate::aggregate::heartbeat::{EngineStatus, LATE_INTERVALS};
-pub use crate::aggregate::own::{
+pub use crate::aggregate::periodic::is_periodic_snapshot;
+pub use crate::aggregate::self_metrics::{
     declarations as self_monitoring_declarations, in_scope, register_own_metrics,
 };
 pub use crate::aggregate::subscribe::Subscriber;
-pub use crate::aggregate::tick::is_periodic_snapshot;
 pub use crate::peaks::configure_peaks;
 pub use crate::registry::{is_registered, registry_age, registry_id};
 pub use crate::time::engine_clock::{SystemClock, unix_now};

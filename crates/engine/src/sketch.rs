@@ -9,20 +9,20 @@ use std::time::Duration;
 use tachometer_kernel::sync::held::Busy;
 use tachometer_model::Precision;
 
-/// The 12 bits of a float's sign and exponent select an *octave* (the buckets of one power-of-two
-/// range) in a two-level table. Each level covers six bits, and so has this many entries.
+/// The 12 bits of a float's sign and exponent select the buckets of one power-of-two range in a
+/// two-level table. Each level covers six bits, and so has this many entries.
 const FAN_OUT: usize = 64;
 const MANTISSA_BITS: u32 = 52;
 
-/// One level of the table of octaves. Its entries are allocated on first use.
+/// One level of the table of ranges. Its entries are allocated on first use.
 type Level<T> = Box<[OnceLock<T>]>;
 
 /// The values that were recorded since the last [drain](Sketch::drain).
 #[derive(Debug)]
 pub(crate) struct Sketch {
-    /// How many bits of the mantissa select a bucket in an octave.
+    /// How many bits of the mantissa select a bucket in a power-of-two range.
     pub(crate) bucket_bits: u32,
-    octaves: Level<Level<Box<[AtomicU64]>>>,
+    ranges: Level<Level<Box<[AtomicU64]>>>,
     /// The [`ordered_bits`] of the smallest and the largest value.
     min: AtomicU64,
     max: AtomicU64,
@@ -55,7 +55,7 @@ impl Sketch {
         let bucket_bits = tachometer_model::definition::shape_of(precision).half_bits();
         Sketch {
             bucket_bits,
-            octaves: empty_level(),
+            ranges: empty_level(),
             min: AtomicU64::new(u64::MAX),
             max: AtomicU64::new(0),
             unbucketed: AtomicU64::new(0),
@@ -66,8 +66,8 @@ impl Sketch {
     pub(crate) fn record(&self, value: f64, n: u64) {
         // Adding zero turns -0 into 0.
         let ordered = ordered_bits(value + 0.0);
-        let octave = (ordered >> MANTISSA_BITS) as usize;
-        let Some(buckets) = self.buckets(octave) else {
+        let range = (ordered >> MANTISSA_BITS) as usize;
+        let Some(buckets) = self.buckets(range) else {
             self.unbucketed.fetch_add(n, SeqCst);
             return;
         };
@@ -81,27 +81,26 @@ impl Sketch {
             .fetch_add(n, SeqCst);
     }
 
-    /// Returns the buckets of `octave`, and allocates them if necessary. Returns `None` instead of
+    /// Returns the buckets of `range`, and allocates them if necessary. Returns `None` instead of
     /// allocating if the thread is already inside the engine, as when a global allocator records.
-    fn buckets(&self, octave: usize) -> Option<&[AtomicU64]> {
-        let group = &self.octaves[octave / FAN_OUT];
-        if let Some(buckets) = group.get().and_then(|group| group[octave % FAN_OUT].get()) {
+    fn buckets(&self, range: usize) -> Option<&[AtomicU64]> {
+        let group = &self.ranges[range / FAN_OUT];
+        if let Some(buckets) = group.get().and_then(|group| group[range % FAN_OUT].get()) {
             return Some(buckets);
         }
         let _busy = Busy::begin()?;
         let new = || (0..1 << self.bucket_bits).map(|_| AtomicU64::new(0)).collect();
-        Some(group.get_or_init(empty_level)[octave % FAN_OUT].get_or_init(new))
+        Some(group.get_or_init(empty_level)[range % FAN_OUT].get_or_init(new))
     }
 
     /// Moves all values to `slice`, and returns their number.
     fn drain(&self, slice: &mut Slice) -> u64 {
         let mut count = self.unbucketed.swap(0, SeqCst);
-        for (group, octaves) in initialized_entries(&self.octaves) {
-            for (octave, buckets) in initialized_entries(octaves) {
-                let first = (group * FAN_OUT + octave) << self.bucket_bits;
-                for (index, cell) in
-                    buckets.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0)
-                {
+        for (group, ranges) in initialized_entries(&self.ranges) {
+            for (range, buckets) in initialized_entries(ranges) {
+                let first = (group * FAN_OUT + range) << self.bucket_bits;
+                let non_empty = buckets.iter().enumerate().filter(|(_, n)| n.load(SeqCst) > 0);
+                for (index, cell) in non_empty {
                     let n = cell.swap(0, SeqCst);
                     let bucket = slice.buckets.entry((first + index) as u32).or_default();
                     *bucket = bucket.saturating_add(n);
@@ -168,19 +167,16 @@ impl Window {
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
     /// the exact extremes. `bucket_bits` is the sketch's [`Sketch::bucket_bits`].
     pub(crate) fn quantiles(&self, bucket_bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
-        let mut buckets: Vec<(u32, u64)> = self
-            .slices
-            .iter()
-            .flat_map(|slice| &slice.buckets)
-            .map(|(index, n)| (*index, *n))
-            .collect();
+        let buckets = self.slices.iter().flat_map(|slice| &slice.buckets);
+        let mut buckets: Vec<(u32, u64)> = buckets.map(|(index, n)| (*index, *n)).collect();
         buckets.sort_unstable();
         // Make the counts cumulative.
         let mut count = 0_u64;
-        for bucket in &mut buckets {
-            count = count.saturating_add(bucket.1);
-            bucket.1 = count;
+        for (_, bucket_count) in &mut buckets {
+            count = count.saturating_add(*bucket_count);
+            *bucket_count = count;
         }
+
         let shift = MANTISSA_BITS - bucket_bits;
         // Returns the `ordered_bits` of the middle of a bucket.
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
@@ -192,6 +188,7 @@ impl Window {
         };
         let min = extreme(self.slices.iter().map(|slice| slice.min).min()?, buckets.first()?.0);
         let max = extreme(self.slices.iter().map(|slice| slice.max).max()?, buckets.last()?.0);
+
         let value = |q: &f64| {
             let position = ((q * (count - 1) as f64) as u64).min(count - 1);
             let bucket = buckets[buckets.partition_point(|bucket| bucket.1 <= position)].0;

@@ -2,21 +2,21 @@
 //! thousands.
 //!
 //! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`](crate::Worst) does the
-//! same, and then splits the worst groups out of each sum. A *group* is one value of the label that
-//! `Worst` names, and the *remainder* is what is left of the sum. An *ended* series is one that has
-//! expired or was unregistered.
+//! same, but also exports the worst values of the label separately, such as the ten longest of
+//! thousands of queues. Its documentation calls each value a group, and the rest of the sum the
+//! remainder.
 //!
 //! | Module | Step |
 //! |---|---|
 //! | `rules` | Decides which sum a series belongs to. |
-//! | `tracker` | Keeps the final values of ended series. It sees every snapshot. |
+//! | `tracker` | Keeps the final values of removed series. It sees every snapshot. |
 //! | `plan` | Computes the sums. This and the following steps run only for an export. |
 //! | `ranking` | Selects the worst groups. |
-//! | `account` | Divides the increases of one sum between those groups and the remainder. |
+//! | `breakdown` | Divides the increases of one sum between those groups and the remainder. |
 //! | `split` | Replaces each sum by its parts, and combines gauges. |
 
-mod account;
 mod amount;
+mod breakdown;
 mod plan;
 mod ranking;
 mod rules;
@@ -29,7 +29,7 @@ pub use tracker::{SumState, SumTracker};
 use crate::aggregate::handle::EngineHandle;
 use crate::degraded::Part;
 use plan::Plan;
-use split::Split;
+use split::Splitter;
 use std::sync::Arc;
 use tachometer_model::snapshot::{Snapshot, SnapshotExt as _};
 
@@ -39,7 +39,7 @@ pub struct LabelSums {
     tracker: Arc<SumTracker>,
     plan: Plan,
     /// `None` if the engine has no `Worst` setting.
-    split: Option<Split>,
+    splitter: Option<Splitter>,
     /// The latest result, which is reused until there is a newer snapshot.
     last: Option<Arc<Snapshot>>,
 }
@@ -56,35 +56,38 @@ impl LabelSums {
 
     /// Creates a reader that shares `tracker`. The caller must pass every snapshot to `tracker`.
     pub fn with_tracker(tracker: Arc<SumTracker>) -> LabelSums {
-        let split = tracker.rules.worst().map(|worst| Split::new(&tracker.engine, worst));
-        LabelSums { tracker, plan: Plan::default(), split, last: None }
+        let splitter =
+            tracker.rules.worst.as_ref().map(|worst| Splitter::new(&tracker.engine, worst));
+        LabelSums { tracker, plan: Plan::default(), splitter, last: None }
     }
 
-    /// Returns `now` with the chosen metrics combined. If the tracker has already seen a later
+    /// Returns `snapshot` with the chosen metrics combined. If the tracker has already seen a later
     /// snapshot, the result may be based on that snapshot instead.
-    pub fn of(&mut self, now: &Arc<Snapshot>) -> Arc<Snapshot> {
-        self.cached(now).unwrap_or_else(|| self.of_state(&self.tracker.advance(now.clone())))
+    pub fn of(&mut self, snapshot: &Arc<Snapshot>) -> Arc<Snapshot> {
+        self.cached(snapshot)
+            .unwrap_or_else(|| self.of_state(&self.tracker.advance(snapshot.clone())))
     }
 
     /// Like [`LabelSums::of`], but for the snapshot in `state`, which may be older than the
     /// tracker's latest.
     pub fn of_state(&mut self, state: &SumState) -> Arc<Snapshot> {
-        let (now, rules) = (&state.latest, &self.tracker.rules);
-        if let Some(last) = self.cached(now) {
+        let snapshot = &state.latest;
+        let rules = &self.tracker.rules;
+        if let Some(last) = self.cached(snapshot) {
             return last;
         }
-        if self.plan.source_layout_id != now.columns().layout.id {
+        if self.plan.source_layout_id != snapshot.columns().layout.id {
             self.plan = Plan::new(rules, state);
         }
         let mut columns = self.plan.columns(state);
-        if let Some(split) = &mut self.split {
-            split.apply(rules, &self.plan, now, &mut columns);
+        if let Some(splitter) = &mut self.splitter {
+            splitter.apply(rules, &self.plan, snapshot, &mut columns);
         }
-        self.last.insert(Arc::new(now.with_columns(columns))).clone()
+        self.last.insert(Arc::new(snapshot.with_columns(columns))).clone()
     }
 
-    /// Returns the latest result, unless it is older than `now`.
-    fn cached(&self, now: &Snapshot) -> Option<Arc<Snapshot>> {
-        self.last.clone().filter(|last| last.generation() >= now.generation())
+    /// Returns the latest result, unless it is older than `snapshot`.
+    fn cached(&self, snapshot: &Snapshot) -> Option<Arc<Snapshot>> {
+        self.last.clone().filter(|last| last.generation() >= snapshot.generation())
     }
 }

@@ -2,7 +2,9 @@
 //! remainder.
 
 use crate::declaration::{Bundle, Combine, Series};
-use crate::registry::settings::{check_pattern, error_in_setting, matches_pattern};
+use crate::registry::settings::{
+    check_pattern, error_in_setting, matches_pattern, narrowest_match,
+};
 use crate::{Definition, Error, Kind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -146,8 +148,8 @@ impl Worst {
         bundles: &'a [Arc<Bundle>],
         exists: impl Fn(&str) -> bool,
     ) -> Option<(&'a str, bool)> {
-        if let Some((name, lowest)) = &self.by {
-            return Some((name, *lowest));
+        if let Some((name, is_low_worse)) = &self.by {
+            return Some((name, *is_low_worse));
         }
         let mut declared = declared_series(bundles).filter(|series| series.is_ranking());
         let series = declared
@@ -156,26 +158,23 @@ impl Worst {
     }
 
     /// Returns how the values of `gauge` are combined. If `gauge` is the `_min` or `_max` of
-    /// another gauge, `stem` is that gauge.
+    /// another gauge, `base_gauge` is that gauge.
     pub(crate) fn combination(
         &self,
         gauge: &Definition,
-        stem: Option<&Definition>,
+        base_gauge: Option<&Definition>,
         bundles: &[Arc<Bundle>],
     ) -> Combine {
         let name = gauge.name.as_str();
-        let configured = self.combined.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
-        let configured = configured
-            .max_by_key(|(pattern, _)| (pattern == name, pattern.len()))
-            .map(|(_, how)| *how);
+        let configured = narrowest_match(&self.combined, name);
         let series = declared_series(bundles).find(|series| series.full_name() == name);
-        let is_summed = |stem| self.combination(stem, None, bundles) == Combine::Sum;
+        let is_summed = |base_gauge| self.combination(base_gauge, None, bundles) == Combine::Sum;
         match configured.or(series.and_then(Series::combination)) {
             // The export formats allow only the values 0 and 1 for these kinds, so they cannot be
             // summed.
             Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
             Some(how) => how,
-            None if stem.is_some_and(is_summed) => Combine::Sum,
+            None if base_gauge.is_some_and(is_summed) => Combine::Sum,
             None if series.is_some_and(Series::is_low_worse) || name.ends_with("_min") => {
                 Combine::Min
             }

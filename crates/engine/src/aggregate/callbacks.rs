@@ -1,5 +1,5 @@
-//! Calls the application's gauge callbacks and *collectors* (`before_snapshots` callbacks) in such
-//! a way that a blocked callback cannot stop snapshots.
+//! Calls the application's gauge callbacks and collectors (`before_snapshots` callbacks) in such a
+//! way that a blocked callback cannot stop snapshots.
 //!
 //! A helper thread runs the callbacks in order while the thread that takes the snapshot waits. If a
 //! call times out, its helper is abandoned and a new helper continues with the next callback. The
@@ -8,9 +8,9 @@
 
 use super::heartbeat::Heartbeat;
 use super::losses::format_names;
-use super::tick::{IS_TICK, is_periodic_snapshot};
+use super::periodic::{IS_PERIODIC, is_periodic_snapshot};
 use crate::Definition;
-use crate::budget::processor::{Work, Working};
+use crate::budget::cpu::{Work, Working};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
@@ -24,8 +24,8 @@ use tachometer_kernel::time::Instant;
 use tachometer_model::layout::GaugeCallback;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// [`CALLBACK_TIMEOUT`] is split into this many short waits. A pause of the whole process then uses
-/// up only one wait, instead of causing a timeout.
+/// [`CALLBACK_TIMEOUT`] is split into this many short waits. If the whole process is suspended,
+/// that uses up only one wait, instead of causing a timeout.
 const WAITS_PER_TIMEOUT: u32 = 20;
 /// The number of waits before a timeout, once another call has timed out in the current snapshot.
 /// It is lower than [`WAITS_PER_TIMEOUT`] because callbacks often block on the same lock, so
@@ -40,12 +40,12 @@ const MAX_BLOCKED_PER_METRIC: usize = 4;
 thread_local! {
     /// On a helper thread, the address of its engine's heartbeat, which identifies the engine. Zero
     /// on other threads.
-    static HELPER_OF: Cell<usize> = const { Cell::new(0) };
+    static ENGINE_ADDRESS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Returns `true` if the calling thread runs callbacks for the engine that owns `heartbeat`.
 pub(super) fn is_helper_of(heartbeat: &Arc<Heartbeat>) -> bool {
-    HELPER_OF.get() == Arc::as_ptr(heartbeat).addr()
+    ENGINE_ADDRESS.get() == Arc::as_ptr(heartbeat).addr()
 }
 
 /// A callback of the application.
@@ -57,11 +57,7 @@ pub(super) enum Callback {
     Collector(Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>),
 }
 
-impl std::fmt::Debug for Callback {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Callback").field(&self.name()).finish()
-    }
-}
+crate::debug! { Callback {} }
 
 impl Callback {
     /// Returns the callback's value, or `None` if it panics. A collector has no value, and returns
@@ -129,14 +125,13 @@ impl Callbacks {
         heartbeat: Option<Arc<Heartbeat>>,
         conditions: &Arc<Conditions>,
     ) -> Callbacks {
-        let condition =
-            conditions.add(Part::Engine, "metric callbacks are no longer blocked".into());
         Callbacks {
             heartbeat,
             helper: None,
             blocked: Vec::new(),
             late_results: Vec::new(),
-            condition,
+            condition: conditions
+                .add(Part::Engine, "metric callbacks are no longer blocked".into()),
         }
     }
 
@@ -189,34 +184,31 @@ impl Callbacks {
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
+
             // Give the helper all callbacks up to the next one that must be skipped.
-            let from = results.values.len();
-            let count = callbacks[from..].iter().take_while(|next| !self.should_skip(next)).count();
-            let batch = Batch {
-                callbacks: callbacks.clone(),
-                from,
-                count,
-                is_tick: is_periodic_snapshot(),
-            };
+            let start = results.values.len();
+            let len = callbacks[start..].iter().take_while(|next| !self.should_skip(next)).count();
+            let is_periodic = is_periodic_snapshot();
+            let batch = Batch { callbacks: callbacks.clone(), start, len, is_periodic };
             let batch_results = helper.run(batch, max_waits, heartbeat);
             results.panics += batch_results.panics;
             results.values.extend(&batch_results.values);
-            if batch_results.values.len() == count {
+            if batch_results.values.len() == len {
                 self.helper = Some(helper);
                 continue;
             }
+
             // A call timed out. Use the late result of the callback's previous call, if any, so
             // that a callback that is always slow still has a value.
-            let slow = &callbacks[results.values.len()];
-            let late =
-                self.late_results.iter().find(|(earlier, _)| earlier.address() == slow.address());
-            results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
-            self.blocked.push((slow.clone(), helper));
-            max_waits = if self.blocked.len() - blocked_before < MANY_TIMEOUTS {
-                WAITS_AFTER_TIMEOUT
-            } else {
-                1
-            };
+            let timed_out = &callbacks[results.values.len()];
+            let late_result = self
+                .late_results
+                .iter()
+                .find(|(earlier, _)| earlier.address() == timed_out.address());
+            results.values.push(late_result.map_or(f64::NAN, |(_, value)| *value));
+            self.blocked.push((timed_out.clone(), helper));
+            let timeouts = self.blocked.len() - blocked_before;
+            max_waits = if timeouts < MANY_TIMEOUTS { WAITS_AFTER_TIMEOUT } else { 1 };
         }
         results
     }
@@ -226,7 +218,7 @@ impl Callbacks {
     fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
         let has_same_metric =
-            |other: &&Callback| other.name().is_some_and(|_| other.name() == callback.name());
+            |other: &&Callback| other.name().is_some() && other.name() == callback.name();
         self.blocked.len() >= MAX_BLOCKED_CALLBACKS
             || blocked().any(|other| other.address() == callback.address())
             || blocked().filter(has_same_metric).count() >= MAX_BLOCKED_PER_METRIC
@@ -268,21 +260,21 @@ struct Calls {
     is_calling: bool,
 }
 
-/// `count` consecutive callbacks, starting at index `from`.
+/// `len` consecutive callbacks, from the index `start`.
 #[derive(Debug)]
 struct Batch {
     callbacks: Arc<[Callback]>,
-    from: usize,
-    count: usize,
+    start: usize,
+    len: usize,
     /// Whether the calls are for a periodic snapshot, as opposed to a requested one.
-    is_tick: bool,
+    is_periodic: bool,
 }
 
 impl Helper {
     fn start(heartbeat: &Arc<Heartbeat>) -> Option<Helper> {
         let heartbeat = heartbeat.clone();
         let run = move |mailbox: &Mailbox<Calls>| {
-            HELPER_OF.set(Arc::as_ptr(&heartbeat).addr());
+            ENGINE_ADDRESS.set(Arc::as_ptr(&heartbeat).addr());
             helper_loop(mailbox);
         };
         let attempt = "start a thread for metric callbacks";
@@ -294,20 +286,25 @@ impl Helper {
     fn run(&self, batch: Batch, max_waits: u32, heartbeat: &Heartbeat) -> Results {
         const WAIT: Duration =
             CALLBACK_TIMEOUT.checked_div(WAITS_PER_TIMEOUT).expect("the divisor is not zero");
-        let (mailbox, count) = (self.0.mailbox(), batch.count);
+        let batch_len = batch.len;
+        let mailbox = self.0.mailbox();
         let mut state = mailbox.lock();
         state.batch = Some(batch);
         mailbox.wake();
+
         let mut stalled_waits = 0;
-        while state.results.values.len() < count && stalled_waits < max_waits {
+        while state.results.values.len() < batch_len && stalled_waits < max_waits {
             let was_calling = state.is_calling;
-            let done_before = state.results.values.len();
-            let began = Instant::now();
+            let finished_before = state.results.values.len();
+            let wait_start = Instant::now();
             state = mailbox.wait_timeout(state, WAIT);
             // Count a wait only if it ran to its end and one call was in progress throughout.
-            let is_same_call = was_calling && done_before == state.results.values.len();
-            stalled_waits =
-                if is_same_call { stalled_waits + u32::from(began.elapsed() >= WAIT) } else { 0 };
+            let is_same_call = was_calling && finished_before == state.results.values.len();
+            stalled_waits = if is_same_call {
+                stalled_waits + u32::from(wait_start.elapsed() >= WAIT)
+            } else {
+                0
+            };
             // This wait is bounded, so it must not make the engine look stalled.
             heartbeat.beat();
         }
@@ -328,21 +325,21 @@ impl Drop for Helper {
 fn helper_loop(mailbox: &Mailbox<Calls>) {
     let mut state = mailbox.lock();
     // While it is set, this guard charges the thread's CPU time to taking snapshots.
-    let mut working = None;
+    let mut cpu_guard = None;
     while !mailbox.is_stopping() {
-        let done = state.results.values.len();
-        let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {
+        let finished = state.results.values.len();
+        let Some(batch) = state.batch.as_ref().filter(|batch| finished < batch.len) else {
             // No call is left. Wake the thread that waits for the results, and sleep.
-            working = None;
+            cpu_guard = None;
             mailbox.wake();
             state = mailbox.wait(state, None);
             continue;
         };
-        let callback = batch.callbacks[batch.from + done].clone();
-        IS_TICK.set(batch.is_tick);
+        let callback = batch.callbacks[batch.start + finished].clone();
+        IS_PERIODIC.set(batch.is_periodic);
         state.is_calling = true;
         drop(state);
-        working.get_or_insert_with(|| Working::begin(Work::Cuts));
+        cpu_guard.get_or_insert_with(|| Working::begin(Work::Cuts));
         let value = callback.call();
         drop(callback);
         state = mailbox.lock();

@@ -1,8 +1,8 @@
 //! Takes an engine's snapshots: on a background thread at each interval, and on demand.
 //!
 //! Snapshots are taken one at a time: lock the engine's state, build the snapshot (see the
-//! `snapshot` module), and publish it. Building starts with a *cut*, which reads a consistent state
-//! from all recording threads. A *tick* is a periodic snapshot.
+//! `snapshot` module), and publish it. Building starts with a cut, which reads a consistent state
+//! from all recording threads.
 //!
 //! A refresh request builds a snapshot on the calling thread. If another thread's cut began after
 //! the request, the request returns that thread's snapshot instead.
@@ -10,12 +10,12 @@
 use super::callbacks::Callbacks;
 use super::heartbeat::{EngineStatus, Heartbeat};
 use super::losses::Losses;
-use super::own::OwnMetrics;
+use super::periodic::IS_PERIODIC;
+use super::self_metrics::SelfMetrics;
 use super::sleeper::{Sleeper, WakeState};
 use super::snapshot::{BuiltSnapshot, SnapshotBuilder};
 use super::subscribe::{Subscriber, Subscribers};
-use super::tick::IS_TICK;
-use crate::budget::processor::{self, Processor, WORK_KINDS, Work, Working};
+use crate::budget::cpu::{self, Processor, WORK_KINDS, Work, Working};
 use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
 use crate::logging::{Level, log_message};
@@ -45,7 +45,7 @@ pub(super) struct Core {
     pub(super) interval: Duration,
     pub(super) clock: Arc<EngineClock>,
     /// The self-monitoring metrics, if they are enabled.
-    pub(super) own_metrics: Option<OwnMetrics>,
+    pub(super) self_metrics: Option<SelfMetrics>,
     /// The aggregator thread's liveness, or `None` with a manual clock.
     pub(super) heartbeat: Option<Arc<Heartbeat>>,
     /// The problems that degrade monitoring.
@@ -77,40 +77,38 @@ struct State {
     jump_logged_at: Option<Duration>,
     /// The process's CPU time that has already been added to the self-monitoring metrics.
     recorded_cpu_time: [Duration; WORK_KINDS],
-    /// The gauges of the last snapshot's stragglers, by thread name. A *straggler* is a thread that
-    /// was still inside an update or a group when the cut timed out.
+    /// The gauge of each thread that made the last cut time out, by thread name.
     stragglers: BTreeMap<String, Gauge>,
     losses: Losses,
 }
 
 impl State {
     /// Logs a warning if the wall clock has jumped, at most once per [`CLOCK_PATIENCE`]. `jumps` is
-    /// the total number of jumps, and `offset` is how many seconds the wall clock is ahead of the
+    /// the total number of jumps, and `offset_seconds` is how far the wall clock is ahead of the
     /// engine's clock.
-    fn log_clock_jump(&mut self, (jumps, offset): (u64, f64), now: Duration) {
+    fn log_clock_jump(&mut self, jumps: u64, offset_seconds: f64, now: Duration) {
         let is_new = std::mem::replace(&mut self.jumps, jumps) != jumps;
         let is_recent = |logged_at| now.saturating_sub(logged_at) < CLOCK_PATIENCE;
         if !is_new || self.jump_logged_at.is_some_and(is_recent) {
             return;
         }
         self.jump_logged_at = Some(now);
-        let consequence =
-            format!("metric timestamps follow the change only if it lasts for {CLOCK_PATIENCE:?}");
-        log_message(
-            Level::Warn,
-            format_args!("the system clock jumped and is now {offset:+.0} s off: {consequence}"),
+        let message = format!(
+            "the system clock jumped and is now {offset_seconds:+.0} s off: metric timestamps follow the \
+             change only if it lasts for {CLOCK_PATIENCE:?}"
         );
+        log_message(Level::Warn, message);
     }
 }
 
-/// Returns the first tick after `now`, and the number of ticks missed since the one at `due`. Ticks
-/// stay whole intervals apart, so they never drift.
-fn next_tick(due: Instant, interval: Duration, now: Instant) -> (Option<Instant>, u64) {
-    let behind_ns = now.saturating_duration_since(due).as_nanos();
+/// Returns when the next periodic snapshot is due, and how many were missed between `deadline` and
+/// `now`. Deadlines stay whole intervals apart, so they never drift.
+fn next_deadline(deadline: Instant, interval: Duration, now: Instant) -> (Option<Instant>, u64) {
+    let behind_ns = now.saturating_duration_since(deadline).as_nanos();
     let interval_ns = interval.as_nanos();
     // The cast cannot truncate, because the value is at most the machine's uptime.
-    let since_last_tick = Duration::from_nanos((behind_ns % interval_ns) as u64);
-    let next = now.max(due).checked_add(interval - since_last_tick);
+    let since_last_deadline = Duration::from_nanos((behind_ns % interval_ns) as u64);
+    let next = now.max(deadline).checked_add(interval - since_last_deadline);
     (next, (behind_ns / interval_ns) as u64)
 }
 
@@ -125,7 +123,8 @@ impl Core {
     ) -> Result<Core, Error> {
         locks::install_fork_handlers();
         // Continue from the last complete snapshot of the registry's previous engine, if any.
-        let last_complete = registry.inner.claim_engine(locks::forks())?;
+        let last_complete = registry.inner.claim_engine()?;
+
         // From here on, dropping the core releases the registry.
         let has_thread = HAS_THREADS && clock.is_none();
         let clock = Arc::new(EngineClock::new(clock));
@@ -144,7 +143,7 @@ impl Core {
             last_complete,
             spare: None,
             is_spare_current: false,
-            tracks_gains: false,
+            tracks_increases: false,
             demand: Arc::default(),
             peaks: HistogramPeaks::default(),
         };
@@ -152,7 +151,7 @@ impl Core {
             registry,
             interval,
             clock,
-            own_metrics: None,
+            self_metrics: None,
             heartbeat,
             fork_generation: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
@@ -176,30 +175,31 @@ impl Core {
 
     /// The main loop of the aggregator thread.
     pub(super) fn run(&self, mailbox: &Mailbox<WakeState>) {
-        IS_TICK.set(true);
+        IS_PERIODIC.set(true);
         let _guard = self.heartbeat.as_deref().map(Heartbeat::panic_guard);
         clock::calibrate();
         let mut sleeper = Sleeper::new(mailbox.clone());
-        // `None` means that the next tick is too far away for `Instant` to represent.
-        let mut due = Instant::now().checked_add(self.interval);
+        // `None` means that the deadline is too far away for `Instant` to represent.
+        let mut deadline = Instant::now().checked_add(self.interval);
         loop {
-            let is_stopping = sleeper.sleep_until(due);
+            let is_stopping = sleeper.sleep_until(deadline);
             if is_stopping {
                 return;
             }
-            self.tick();
+            self.take_periodic_snapshot();
             if let Some(heartbeat) = &self.heartbeat {
                 heartbeat.beat();
             }
-            processor::update_plan();
+            cpu::update_plan();
             clock::refine_rate();
-            let Some(tick) = due else { continue };
-            let (next, missed) = next_tick(tick, self.interval, Instant::now());
-            due = next;
+
+            let Some(last_deadline) = deadline else { continue };
+            let (next, missed) = next_deadline(last_deadline, self.interval, Instant::now());
+            deadline = next;
             if missed > 0
-                && let Some(own_metrics) = &self.own_metrics
+                && let Some(self_metrics) = &self.self_metrics
             {
-                own_metrics.dropped_ticks.add(missed);
+                self_metrics.missed_intervals.add(missed);
             }
         }
     }
@@ -214,7 +214,7 @@ impl Core {
         // Set the flag under the lock, so that a concurrent refresh cannot publish after the final
         // snapshot. Relaxed: the readers that decide whether to take a snapshot also hold the lock.
         self.is_stopped.store(true, Ordering::Relaxed);
-        let last = processor::unthrottled(|| self.take_snapshot(state));
+        let last = cpu::unthrottled(|| self.take_snapshot(state));
         self.release_registry();
         last
     }
@@ -248,7 +248,7 @@ impl Core {
         on_subscribe: impl FnOnce(Option<&Snapshot>, bool),
     ) {
         let mut state = self.state.lock();
-        state.builder.tracks_gains = true;
+        state.builder.tracks_increases = true;
         let latest = self.publisher.latest();
         let previous = (latest.generation() > 0).then_some(&*latest);
         on_subscribe(previous, state.builder.last_complete.is_none());
@@ -291,7 +291,7 @@ impl Core {
     }
 
     /// Takes a periodic snapshot, unless `stop` has already taken the final one on another thread.
-    fn tick(&self) {
+    fn take_periodic_snapshot(&self) {
         let state = self.state.lock();
         if !self.is_stopped() {
             self.take_snapshot(state);
@@ -300,12 +300,14 @@ impl Core {
 
     /// Builds and publishes one snapshot.
     fn take_snapshot(&self, mut state: MutexGuard<'_, State>) -> Arc<Snapshot> {
-        let (start, _working) = (Instant::now(), Working::begin(Work::Cuts));
+        let start = Instant::now();
+        let _cpu_guard = Working::begin(Work::Cuts);
         // Relaxed: the cut's heavy barrier orders this before the cut's reads. Pairs with
         // `refresh`.
         let cut_number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;
         let last = self.publisher.latest();
         let BuiltSnapshot { snapshot, cut, panics } = state.builder.build(&*self.clock, &last);
+
         self.publisher.publish(snapshot.clone());
         state.losses.check(&snapshot, &last, self.interval, panics);
         let panics = panics + self.subscribers.notify(&snapshot);
@@ -318,19 +320,21 @@ impl Core {
                            which is slower; allow membarrier() in the sandbox to avoid that";
             log_message(Level::Warn, message);
         }
+
         // Read the jumps only once. Otherwise a jump between two reads would be logged but not
         // counted.
-        let jumps = self.clock.jumps();
+        let (jumps, offset_seconds) = self.clock.jumps();
         let degradations = self.conditions.current();
-        if let Some(own_metrics) = &self.own_metrics {
-            own_metrics.record_degradations(&degradations);
-            own_metrics.record_snapshot(&snapshot, &cut, start.elapsed());
-            own_metrics.record_stragglers(&snapshot, cut.waited, &mut state.stragglers);
-            own_metrics.callback_panics.add(panics);
-            own_metrics.record_clock(jumps, state.jumps);
-            own_metrics.record_usage(&mut state.recorded_cpu_time);
+        if let Some(self_metrics) = &self.self_metrics {
+            self_metrics.record_degradations(&degradations);
+            self_metrics.record_snapshot(&snapshot, &cut, start.elapsed());
+            self_metrics.record_stragglers(&snapshot, cut.waited, &mut state.stragglers);
+            self_metrics.callback_panics.add(panics);
+            self_metrics.clock_jumps.add(jumps - state.jumps);
+            self_metrics.clock_offset.set(offset_seconds);
+            self_metrics.record_usage(&mut state.recorded_cpu_time);
         }
-        state.log_clock_jump(jumps, snapshot.elapsed());
+        state.log_clock_jump(jumps, offset_seconds, snapshot.elapsed());
         snapshot
     }
 }

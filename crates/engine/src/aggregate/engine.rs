@@ -2,7 +2,7 @@
 
 use super::callbacks::is_helper_of;
 use super::core::Core;
-use super::own::OwnMetrics;
+use super::self_metrics::SelfMetrics;
 use super::sleeper::WakeState;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
 use crate::logging::{flush_queue, wait_for_logger};
@@ -96,13 +96,13 @@ impl Engine {
     /// arrive at the engine's interval.
     ///
     /// # Errors
-    /// Returns an error if no snapshot meets the condition within `limit`.
+    /// Returns an error if no snapshot meets the condition within `timeout`.
     pub fn wait_for(
         &self,
-        limit: Duration,
+        timeout: Duration,
         condition: impl FnMut(&Snapshot) -> bool,
     ) -> Result<Arc<Snapshot>, Error> {
-        self.core.publisher.wait(limit, condition).ok_or(Error::TimedOut(limit))
+        self.core.publisher.wait(timeout, condition).ok_or(Error::TimedOut(timeout))
     }
 
     /// Returns the registry that this engine reads.
@@ -149,7 +149,7 @@ impl Engine {
     ///
     /// Histories are written and synced. Rules are evaluated, their state is saved, and their
     /// notifications are sent. Push targets receive their queued data. Returns `true` if all of
-    /// this finished within `limit`. Unfinished work continues until the process exits.
+    /// this finished within `timeout`. Unfinished work continues until the process exits.
     ///
     /// Without this call, such an exit loses the updates since the last snapshot and any data
     /// queued in memory. The call is not needed if destructors run, as they do at the end of
@@ -162,9 +162,9 @@ impl Engine {
     /// engine.shutdown(Duration::from_secs(5));
     /// std::process::exit(1);
     /// ```
-    pub fn shutdown(&self, limit: Duration) -> bool {
+    pub fn shutdown(&self, timeout: Duration) -> bool {
         self.stop();
-        let is_done = self.core.is_inherited() || self.core.subscribers.finish(limit);
+        let is_done = self.core.is_inherited() || self.core.subscribers.finish(timeout);
         // Give pending log messages time to reach the application's logger.
         wait_for_logger();
         is_done
@@ -191,7 +191,7 @@ impl EngineBuilder {
         /// before it publishes an incomplete snapshot. The default is 100 ms. Time that the thread
         /// spends waiting for a CPU does not count, up to
         /// [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
-        cut_timeout(limit: Duration) => cut_timeout;
+        cut_timeout(timeout: Duration) => cut_timeout;
         /// Selects the histograms that export their recent maximum, and sets how long recent
         /// extremes are kept. See [`Peaks`].
         peaks(peaks: Peaks) => peaks;
@@ -247,16 +247,18 @@ impl EngineBuilder {
         }
         let peaks = with_configured_peaks(self.peaks);
         check_peaks(&peaks)?;
+
         let is_manual = self.clock.is_some();
         let mut core =
             Core::new(self.registry, self.interval, self.cut_timeout, constant_labels, self.clock)?;
         core.worst = worst.map(Arc::new);
         core.with_peaks(|current| *current = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!is_manual) {
-            core.own_metrics = Some(OwnMetrics::register(&core.registry)?);
+            core.self_metrics = Some(SelfMetrics::register(&core.registry)?);
         }
         // Run the callbacks that were waiting for the registry to have an engine.
         core.registry.inner.run_start_callbacks();
+
         let core = Arc::new(core);
         let thread_core = core.clone();
         let thread = if is_manual || !HAS_THREADS {

@@ -15,7 +15,7 @@ pub(crate) struct Heartbeat {
     /// The time of the last [`beat`](Heartbeat::beat), in nanoseconds since `started`.
     last_beat_ns: AtomicU64,
     /// Whether the thread panicked.
-    died: AtomicBool,
+    has_panicked: AtomicBool,
 }
 
 /// The status of an engine.
@@ -49,10 +49,10 @@ impl EngineStatus {
     pub fn why(self, interval: Duration) -> Option<String> {
         match self {
             EngineStatus::Running | EngineStatus::Manual => None,
-            EngineStatus::Late(by) => {
-                let (by, seconds) = (by.as_secs_f64(), interval.as_secs_f64());
+            EngineStatus::Late(delay) => {
+                let (delay, interval) = (delay.as_secs_f64(), interval.as_secs_f64());
                 Some(format!(
-                    "the aggregator is {by:.3} s late (its interval is {seconds:.3} s): the \
+                    "the aggregator is {delay:.3} s late (its interval is {interval:.3} s): the \
                      machine may be short of CPU time"
                 ))
             }
@@ -76,7 +76,7 @@ impl Heartbeat {
         Heartbeat {
             started: Instant::now(),
             last_beat_ns: AtomicU64::new(0),
-            died: AtomicBool::new(false),
+            has_panicked: AtomicBool::new(false),
         }
     }
 
@@ -94,7 +94,7 @@ impl Heartbeat {
     /// Returns whether the thread is running, late or dead, given the snapshot `interval`.
     pub(crate) fn status(&self, interval: Duration) -> EngineStatus {
         // Relaxed: no other data is read on the basis of these values.
-        if self.died.load(Ordering::Relaxed) {
+        if self.has_panicked.load(Ordering::Relaxed) {
             return EngineStatus::Died;
         }
         let last_beat = Duration::from_nanos(self.last_beat_ns.load(Ordering::Relaxed));
@@ -110,7 +110,7 @@ impl Drop for PanicGuard<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             // Relaxed: the flag publishes no other data.
-            self.0.died.store(true, Ordering::Relaxed);
+            self.0.has_panicked.store(true, Ordering::Relaxed);
         }
     }
 }
@@ -128,7 +128,7 @@ mod tests {
         // not overdue, so after five intervals it is four late.
         let short = Duration::from_millis(1);
         std::thread::sleep(5 * short);
-        assert!(matches!(heartbeat.status(short), EngineStatus::Late(by) if by >= 4 * short));
+        assert!(matches!(heartbeat.status(short), EngineStatus::Late(delay) if delay >= 4 * short));
         assert_eq!(heartbeat.status(Duration::MAX), EngineStatus::Running);
         std::thread::scope(|scope| scope.spawn(|| drop(heartbeat.panic_guard())).join()).unwrap();
         assert_eq!(
@@ -136,14 +136,14 @@ mod tests {
             EngineStatus::Running,
             "a normal exit is not a panic"
         );
-        let died = std::thread::scope(|scope| {
+        let result = std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
                 let _guard = heartbeat.panic_guard();
                 std::panic::resume_unwind(Box::new("on purpose"));
             });
             thread.join()
         });
-        assert!(died.is_err());
+        assert!(result.is_err());
         assert_eq!(heartbeat.status(interval), EngineStatus::Died);
     }
 }

@@ -1,14 +1,13 @@
 //! Brings the histograms of a snapshot up to date.
 //!
-//! A snapshot stores its values in parallel arrays, its `Columns`. A *row* is the entries of one
-//! histogram in those arrays. The new values come from the `Cutter`, which holds the process-wide
-//! totals of each series at an index called its *slot*.
+//! A snapshot stores its values in [`Columns`], with one row for each histogram. The new values
+//! come from the [`Cutter`], which holds the process-wide totals of each storage slot.
 //!
 //! The columns start as a copy of the last complete snapshot. Most histograms have not changed
 //! since then, so their rows are reused without reading their buckets.
 
 use super::sources::{Source, Sources, ValueIndex};
-use super::{explicit, paired};
+use super::{float_histogram, paired};
 use crate::{HistogramSnapshot, Precision, Unit};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -30,15 +29,26 @@ const UNREAD: u64 = u64::MAX;
 /// get empty rows.
 pub(super) fn adapt_to_layout(sources: &Sources, columns: &mut Columns) {
     let layout = &sources.layout;
-    let mut empty_rows = EmptyRows::new(sources);
+    // The empty rows of one family share their allocations. The key is the family's index in the
+    // layout, or `None` for the rows that belong to no series.
+    let mut empty_rows = HashMap::with_hasher(foldhash::fast::RandomState::default());
+    let mut empty_row = |index: usize| {
+        let family = sources.histograms[index].as_ref().map(|source| source.family as usize);
+        let create = || match family.map(|family| &layout.families[family]) {
+            Some(family) => row(Arc::new(HistogramSnapshot::empty_of(&family.definition)), UNREAD),
+            None => row(Arc::new(HistogramSnapshot::empty(Precision::One, Unit::None)), 0),
+        };
+        empty_rows.entry(family).or_insert_with(create).clone()
+    };
+
     if let Some(reassigned) = &sources.reassigned {
         // Existing series kept their indices. Clear only the rows that gained or lost a series.
         for index in columns.histograms.len()..layout.histograms {
-            columns.push(empty_rows.row(index));
+            columns.push(empty_row(index));
         }
         for &value_index in reassigned {
             if let ValueIndex::Histogram(index) = value_index {
-                columns.set(index as usize, empty_rows.row(index as usize));
+                columns.set(index as usize, empty_row(index as usize));
             }
         }
     } else {
@@ -48,7 +58,7 @@ pub(super) fn adapt_to_layout(sources: &Sources, columns: &mut Columns) {
             .map(|series| (series.identity(), series.value_index))
             .collect();
         for index in 0..layout.histograms {
-            columns.push(empty_rows.row(index));
+            columns.push(empty_row(index));
         }
         for series in histogram_series(layout) {
             if let Some(&index) = old_indices.get(&series.identity()) {
@@ -65,42 +75,19 @@ fn histogram_series(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
     families.flat_map(|family| &family.series)
 }
 
-/// Creates empty rows. The rows of one family share their allocations.
-struct EmptyRows<'a> {
-    sources: &'a Sources,
-    /// The empty row of each family, by the family's index in the layout. The key `None` is for
-    /// rows that belong to no series.
-    rows: HashMap<Option<u32>, HistogramRow, foldhash::fast::RandomState>,
-}
-
-impl<'a> EmptyRows<'a> {
-    fn new(sources: &'a Sources) -> Self {
-        EmptyRows { sources, rows: HashMap::default() }
-    }
-
-    fn row(&mut self, index: usize) -> HistogramRow {
-        let family = self.sources.histograms[index].as_ref().map(|source| source.family);
-        let make = || match family.map(|family| &self.sources.layout.families[family as usize]) {
-            Some(family) => row(Arc::new(HistogramSnapshot::empty_of(&family.definition)), UNREAD),
-            None => row(Arc::new(HistogramSnapshot::empty(Precision::One, Unit::None)), 0),
-        };
-        self.rows.entry(family).or_insert_with(make).clone()
-    }
-}
-
 fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
     HistogramRow { histogram, version, extremes: Extremes::default(), exemplars: None }
 }
 
-/// Updates the histograms in `columns` that have changed, and adds their increases to `gains`.
-/// `pages` reads the values of external series, and `now` is the time since the Unix epoch.
+/// Updates the histograms in `columns` that have changed, and adds their increases to `increases`.
+/// `now` is the time since the Unix epoch.
 pub(super) fn read(
     sources: &Sources,
     cutter: &mut Cutter,
-    pages: &mut PageReader,
+    external_values: &mut PageReader,
     now: Duration,
     columns: &mut Columns,
-    mut gains: Option<&mut Gains>,
+    mut increases: Option<&mut Gains>,
 ) {
     let mut changed = Vec::new();
     for (index, source) in sources.histograms.iter().enumerate() {
@@ -109,7 +96,7 @@ pub(super) fn read(
         let last_version = columns.versions[index];
         match source {
             ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
-                changed.push(Changed { index, hdr_slot: *slot, first_cell: None, family });
+                changed.push(ChangedRow { index, hdr_slot: *slot, first_cell: None, family });
             }
             // A float histogram. Its cells have no version, so compare them with the row.
             ValueSource::Buckets { slot, detail } => {
@@ -118,40 +105,39 @@ pub(super) fn read(
                 }
                 let cells = cells(cutter, family, *slot);
                 if last_version == UNREAD
-                    || explicit::has_changed(cells, &columns.histograms[index])
+                    || float_histogram::has_changed(cells, &columns.histograms[index])
                 {
                     let hdr_slot = *detail as usize;
-                    changed.push(Changed { index, hdr_slot, first_cell: Some(*slot), family });
+                    changed.push(ChangedRow { index, hdr_slot, first_cell: Some(*slot), family });
                 }
             }
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != last_version => {
                 columns.set(index, paired::row(cutter, family, *slot, now));
             }
             ValueSource::External(external) => {
-                if let Place::Histogram(place) = external.place {
-                    let histogram = &pages.values(external).histograms[place];
+                if let Place::Histogram(external_index) = external.place {
+                    let histogram = &external_values.values(external).histograms[external_index];
                     read_external(family, histogram, index, columns);
                 }
             }
             _ => {}
         }
         if changed.len() == prefetch::BATCH {
-            read_changed(&mut changed, cutter, now, columns, gains.as_deref_mut());
+            read_changed(&mut changed, cutter, now, columns, increases.as_deref_mut());
         }
     }
-    read_changed(&mut changed, cutter, now, columns, gains);
+    read_changed(&mut changed, cutter, now, columns, increases);
     columns.spare_rows = SpareRows::default();
 }
 
-/// Returns the *cells* of the float histogram that begins at `slot`: the words that hold its sum
-/// and its bucket counts.
+/// Returns the sum and the bucket counts of the float histogram that begins at `slot`.
 fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64] {
     // One cell per bound, plus one for the sum and one for the bucket above the last bound.
     cutter.scalars(slot..slot + family.bounds.len() + 2)
 }
 
 /// A row that has new values.
-struct Changed<'a> {
+struct ChangedRow<'a> {
     index: usize,
     /// The slot of its HDR buckets.
     hdr_slot: usize,
@@ -162,11 +148,11 @@ struct Changed<'a> {
 
 /// Reads the `changed` rows, and empties the list.
 fn read_changed(
-    changed: &mut Vec<Changed<'_>>,
+    changed: &mut Vec<ChangedRow<'_>>,
     cutter: &mut Cutter,
     now: Duration,
     columns: &mut Columns,
-    mut gains: Option<&mut Gains>,
+    mut increases: Option<&mut Gains>,
 ) {
     // Prefetch one level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
@@ -176,7 +162,7 @@ fn read_changed(
         }
     }
     columns.spare_rows.prefetch(changed.len());
-    if gains.is_some() {
+    if increases.is_some() {
         // Computing an increase reads both the old and the new buckets.
         let earlier = || changed.iter().map(|row| columns.histograms[row.index].counts());
         earlier().for_each(SharedCounts::prefetch);
@@ -184,7 +170,7 @@ fn read_changed(
         earlier().chain(later).for_each(SharedCounts::prefetch_buckets);
     }
 
-    for Changed { index, hdr_slot, first_cell, family } in changed.drain(..) {
+    for ChangedRow { index, hdr_slot, first_cell, family } in changed.drain(..) {
         let definition = &*family.definition;
         let last = &columns.histograms[index];
         let mut extremes = cutter.take_extremes(hdr_slot);
@@ -193,7 +179,7 @@ fn read_changed(
         let next = match first_cell {
             Some(first) => {
                 let cells = cells(cutter, family, first);
-                let next = explicit::histogram(definition, cells, counts, spare_rows);
+                let next = float_histogram::histogram(definition, cells, counts, spare_rows);
                 // The extremes come from the HDR buckets, which omit some values. Discard the
                 // extremes if any new value was omitted.
                 let omitted = |histogram: &HistogramSnapshot| {
@@ -209,8 +195,9 @@ fn read_changed(
                 .filter(|counts| !counts.is_clone_of(last.counts()))
                 .map(|counts| HistogramSnapshot::from_counts(definition, counts.clone())),
         };
-        if let (Some(gains), Some(next)) = (&mut gains, &next) {
-            gains.push(index, next, last);
+
+        if let (Some(increases), Some(next)) = (&mut increases, &next) {
+            increases.push(index, next, last);
         }
         let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
         let (version, exemplars) = match first_cell {

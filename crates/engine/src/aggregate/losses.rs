@@ -1,7 +1,7 @@
 //! Checks after each snapshot whether the engine has reached a limit or lost data, and reports that
 //! as a [condition](crate::degraded).
 
-use crate::budget::processor;
+use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::Level;
 use crate::{Snapshot, Value};
@@ -40,19 +40,19 @@ pub(super) struct Losses {
 /// Detects increases of a process-wide counter.
 #[derive(Debug)]
 struct StatisticWatch {
-    which: Statistic,
+    counter: Statistic,
     last_value: u64,
 }
 
 impl StatisticWatch {
-    fn new(which: Statistic) -> StatisticWatch {
-        StatisticWatch { which, last_value: statistic(which) }
+    fn new(counter: Statistic) -> StatisticWatch {
+        StatisticWatch { counter, last_value: statistic(counter) }
     }
 
     /// Returns whether the counter has increased since the previous call.
     fn has_increased(&mut self) -> bool {
-        let now = statistic(self.which);
-        std::mem::replace(&mut self.last_value, now) != now
+        let value = statistic(self.counter);
+        std::mem::replace(&mut self.last_value, value) != value
     }
 }
 
@@ -101,7 +101,7 @@ impl Losses {
                 format_names(rejected.iter().map(|(name, _)| name.as_str()))
             )),
         }
-        if let Some(description) = processor::describe_throttling() {
+        if let Some(description) = cpu::describe_throttling() {
             self.throttling.occurred(Level::Warn, description);
         }
         if panics > 0 {
@@ -140,14 +140,12 @@ fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
         "conflict" => "drops the updates of a metric whose name has another type or definition",
         _ => "drops values that their metric cannot hold, such as NaN or a negative duration",
     };
-    Some(format!(
-        "the `{}` adapter {description}; see {ADAPTER_REFUSALS}",
-        increased.label("facade")?
-    ))
+    let adapter = increased.label("facade")?;
+    Some(format!("the `{adapter}` adapter {description}; see {ADAPTER_REFUSALS}"))
 }
 
 /// Finds the families of this engine that are full. Such a family sends the updates of new label
-/// values to its *overflow series*, which has the label `overflow="true"`.
+/// values to its overflow series, which has the label `overflow="true"`.
 ///
 /// The counter of those updates is process-wide and does not identify the family. When it
 /// increases, the snapshot is searched for overflow series that have changed.
@@ -165,8 +163,7 @@ struct FullFamilies {
 
 impl FullFamilies {
     fn check(&mut self, snapshot: &Snapshot) {
-        let has_increased = self.overflows.has_increased();
-        if has_increased {
+        if self.overflows.has_increased() {
             // An update that was counted during this snapshot appears only in the next one, so
             // search twice.
             self.pending_searches = 2;
@@ -182,11 +179,12 @@ impl FullFamilies {
         }
         self.pending_searches -= 1;
         self.last_search = Some(now);
+
         let last_counts = std::mem::take(&mut self.counts);
-        let all = snapshot.columns().layout.series();
-        for (definition, series) in
-            all.filter(|(_, series)| series.labels.get("overflow") == Some("true"))
-        {
+        for (definition, series) in snapshot.columns().layout.series() {
+            if series.labels.get("overflow") != Some("true") {
+                continue;
+            }
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
@@ -197,6 +195,7 @@ impl FullFamilies {
             let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);
         }
+
         let changed = self.counts.iter().filter(|(name, sum)| last_counts.get(*name) != Some(sum));
         let names = format_names(changed.map(|(name, _)| name.as_str()));
         if !names.is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! Such a series has a [pair of slots](tachometer_model::durations), each of which indexes one
 //! histogram in the process-wide totals. The first holds the integers, in whole units. The second
-//! holds the durations, in billionths of a unit. A snapshot merges the two into one *row*.
+//! holds the durations, in billionths of a unit. A snapshot merges the two into one row.
 
 use crate::{Exemplar, HistogramSnapshot, Unit};
 use std::sync::Arc;
@@ -56,13 +56,14 @@ pub(super) fn row(
     if let Some(unscaled) = cutter.exemplars(slot, now) {
         let scaled =
             unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });
-        let mut all: Vec<_> = scaled.chain(exemplars.iter().flat_map(|all| all.to_vec())).collect();
+        let mut combined: Vec<_> =
+            scaled.chain(exemplars.iter().flat_map(|list| list.to_vec())).collect();
         // Keep the latest exemplar in each power-of-two range.
-        all.sort_by_key(|exemplar| {
+        combined.sort_by_key(|exemplar| {
             (magnitude(exemplar.value), std::cmp::Reverse(exemplar.unix_time))
         });
-        all.dedup_by_key(|exemplar| magnitude(exemplar.value));
-        exemplars = Some(all.into());
+        combined.dedup_by_key(|exemplar| magnitude(exemplar.value));
+        exemplars = Some(combined.into());
     }
 
     HistogramRow { histogram, version: version(cutter, slot), extremes, exemplars }

@@ -1,8 +1,10 @@
-//! The aggregator thread's work between snapshots: it sleeps, and polls the threads' journals if
-//! they could fill up. A *journal* is a thread's ring buffer of histogram values. A thread whose
-//! journal is full counts its values in *dense buckets* instead: an array of counts per histogram.
+//! The aggregator thread's work between snapshots.
+//!
+//! Each recording thread appends histogram values to a ring buffer, its journal. If the journal
+//! fills up, the thread switches to dense arrays of bucket counts. The aggregator sleeps between
+//! snapshots, but wakes up to drain the journals where that switch should be avoided.
 
-use crate::budget::processor::{Work, Working};
+use crate::budget::cpu::{Work, Working};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
@@ -33,7 +35,7 @@ pub(super) struct Sleeper {
     /// the previous sleep began.
     journals_read: f64,
     /// The value of [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools)
-    /// when the previous sleep began. A *pool* holds the dense buckets of one thread.
+    /// when the previous sleep began. It counts how often a thread's dense buckets were discarded.
     discarded_pools: u64,
     /// Whether journals were busy enough to be polled during the previous sleep.
     was_busy: bool,
@@ -86,14 +88,15 @@ impl Sleeper {
         self.was_busy
     }
 
-    /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
-    pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
+    /// Sleeps until `deadline`, or for ever if that is `None`. Returns `true` if the engine is
+    /// stopping.
+    pub(super) fn sleep_until(&mut self, deadline: Option<Instant>) -> bool {
         // Without a deadline, the loop sleeps for a day at a time.
         const ONE_DAY: Duration = Duration::from_secs(86_400);
         let is_busy = self.check_journals_busy();
         loop {
-            let remaining =
-                due.map_or(ONE_DAY, |due| due.saturating_duration_since(Instant::now()));
+            let remaining = deadline
+                .map_or(ONE_DAY, |deadline| deadline.saturating_duration_since(Instant::now()));
             let state = self.mailbox.lock();
             if self.mailbox.is_stopping() || remaining.is_zero() {
                 return self.mailbox.is_stopping();
@@ -102,7 +105,7 @@ impl Sleeper {
             let timeout = if will_poll { self.poll_period } else { remaining };
             drop(self.mailbox.wait_timeout(state, timeout));
             if will_poll {
-                let _working = Working::begin(Work::Cuts);
+                let _cpu_guard = Working::begin(Work::Cuts);
                 self.poll_period = next_period(self.poll_period, locks::cutter().poll());
             }
         }

@@ -1,20 +1,20 @@
 //! Builds a snapshot from the updates of all threads.
 //!
-//! The steps are: call the application's collectors, lock the process-wide cutter, take the cut,
-//! read the registry's layout, copy the totals, release the cutter, and call the gauge callbacks.
-//! The engine schedules the snapshots and publishes them.
+//! 1. Call the application's collectors.
+//! 2. Lock the [`Cutter`] and take a cut, which drains the buffers of all threads into the
+//!    process-wide totals.
+//! 3. Update the registry's [`Layout`], which gives each series an index in the snapshot's
+//!    [`Columns`], and copy the totals there.
+//! 4. Unlock the cutter, and call the gauge callbacks.
 //!
-//! A *cut* drains the buffers of all threads into the totals that the *cutter* holds, where each
-//! series has an index called its *slot*. A cut, and its snapshot, is *complete* if no thread was
-//! still inside an update or a group when it was read. A snapshot stores its values in arrays, its
-//! *columns*, and the *layout* gives each series its index in those arrays.
+//! A snapshot is incomplete if its cut timed out while a thread was inside an update or a group.
 
 use super::callbacks::{Callback, Callbacks};
 use super::histograms;
+use super::periodic::is_periodic_snapshot;
 use super::sources::{Source, Sources};
-use super::tick::is_periodic_snapshot;
 use crate::peaks::HistogramPeaks;
-use crate::registry::layout::layout_of;
+use crate::registry::layout::current_layout;
 use crate::registry::slowest::DrainedOperations;
 use crate::registry::{Registry, Rejected, idle};
 use crate::time::engine_clock::{Clock, Moment};
@@ -51,7 +51,7 @@ pub(super) struct SnapshotBuilder {
     /// Whether the layout and histograms of `last_complete` have already been copied into `spare`.
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
-    pub(super) tracks_gains: bool,
+    pub(super) tracks_increases: bool,
     /// Records what encoders have read from earlier snapshots, so that the same data can be
     /// precomputed for later ones.
     pub(super) demand: Arc<Demand>,
@@ -70,14 +70,8 @@ impl SnapshotBuilder {
     /// Builds the snapshot that follows `last`.
     pub(super) fn build(&mut self, clock: &dyn Clock, last: &Snapshot) -> BuiltSnapshot {
         let collector_panics = self.callbacks.run_collectors(self.registry.inner.collectors());
-        // Start from a copy of `last_complete`, reusing the spare snapshot's memory if possible.
-        let spare = self.spare.take().and_then(Arc::into_inner);
-        let is_spare_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
-        let mut columns =
-            spare.map_or_else(Columns::default, |mut spare| std::mem::take(spare.columns_mut()));
-        if let Some(last_complete) = self.last_complete.as_ref().filter(|_| !is_spare_current) {
-            columns.catch_up(last_complete.columns());
-        }
+        let mut columns = self.copy_last_columns();
+
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
         let slowest_tables = registry.lock().slowest.list_and_prune();
@@ -85,6 +79,7 @@ impl SnapshotBuilder {
         let slowest = DrainedOperations::from_tables(&slowest_tables);
         let ended_count = registry.ended_count();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
+
         // The series that ended before the cut have their final values, unless a thread is stuck in
         // an update. In that case, leave all of them to a later snapshot.
         let ended_count = if cut.is_settled() { ended_count } else { 0 };
@@ -94,22 +89,22 @@ impl SnapshotBuilder {
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
         }
-        // Series that are new in this snapshot started after `since`.
-        let since = if last.generation() == 0 { self.started } else { last.moment() };
+
+        // A histogram's first duration changes its unit, which the layout must reflect.
+        registry.find_first_durations(|slot| count_or_value(&cutter, slot, Kind::Histogram) > 0);
+        let last_time = if last.generation() == 0 { self.started.unix } else { last.moment().unix };
         let empty = Snapshot::none(moment);
         let last_complete = self.last_complete.as_deref().unwrap_or(&empty);
         // If the clock stepped back, rebuild the layout so that no series starts in the future.
-        let reusable_layout = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
-        let previous_layout = self.layout.as_ref().unwrap_or(&last_complete.columns().layout);
-        let since = since.unix.min(moment.unix);
-        // A histogram's first duration changes its unit, so look for those before the layout is
-        // built.
-        registry.find_first_durations(|slot| count_or_value(&cutter, slot, Kind::Histogram) > 0);
+        let reusable = if last_time <= moment.unix { self.layout.as_ref() } else { None };
+        let previous = self.layout.as_ref().unwrap_or(&last_complete.columns().layout);
+        let created_at = last_time.min(moment.unix);
         let layout =
-            layout_of(&registry, reusable_layout, &self.constant_labels, previous_layout, since);
+            current_layout(&registry, reusable, &self.constant_labels, previous, created_at);
         self.sources.set_layout(&layout);
-        let (mut columns, callbacks) =
-            self.read_totals(&mut cutter, &cut, moment, last_complete, columns);
+
+        let callbacks = self.read_totals(&mut cutter, moment, last_complete, &mut columns);
+        self.expire_idle_series(&mut cutter, &cut, moment.elapsed);
         let (rejected, rejection_errors) = self.describe_rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
@@ -117,6 +112,7 @@ impl SnapshotBuilder {
         // Drop the removed series outside the lock: the destructors of their callbacks may use the
         // registry.
         drop(removed);
+
         let header = Header {
             generation: last.generation() + 1,
             moment,
@@ -127,7 +123,7 @@ impl SnapshotBuilder {
             rejected,
             rejection_errors,
         };
-        let panics = self.read_callback_gauges(&mut columns, callbacks);
+        let panics = self.read_gauges(&mut columns, callbacks);
         self.peaks.update(&mut columns, moment.elapsed);
         columns.demand = self.demand.clone();
         // Precompute what encoders need only for a requested snapshot, because most periodic
@@ -135,6 +131,7 @@ impl SnapshotBuilder {
         if !is_periodic_snapshot() {
             columns.meet_demand();
         }
+
         let snapshot = Arc::new(Snapshot::new(header, columns));
         self.layout = Some(layout);
         if cut.is_complete() {
@@ -145,41 +142,55 @@ impl SnapshotBuilder {
         BuiltSnapshot { snapshot, cut, panics: panics + collector_panics }
     }
 
+    /// Returns a copy of the columns of `last_complete`, in the memory of `spare` if possible.
+    fn copy_last_columns(&mut self) -> Columns {
+        let spare = self.spare.take().and_then(Arc::into_inner);
+        let is_spare_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
+        let mut columns =
+            spare.map_or_else(Columns::default, |mut spare| std::mem::take(spare.columns_mut()));
+        if !is_spare_current && let Some(last_complete) = &self.last_complete {
+            columns.catch_up(last_complete.columns());
+        }
+        columns
+    }
+
     /// Brings the histograms of the spare snapshot up to date, unless a reader still holds that
     /// snapshot. This frees the old bucket counts that it kept in memory.
     pub(super) fn release_old_counts(&mut self) {
-        if let (Some(spare), Some(last_complete)) =
-            (self.spare.as_mut().and_then(Arc::get_mut), &self.last_complete)
+        if let Some(spare) = self.spare.as_mut().and_then(Arc::get_mut)
+            && let Some(last_complete) = &self.last_complete
         {
             spare.columns_mut().catch_up(last_complete.columns());
             self.is_spare_current = true;
         }
     }
 
-    /// Copies this registry's totals from the cutter into `columns`, and expires idle series.
-    /// `columns` must match `last_complete`. Also returns the gauge callbacks to call, with
-    /// their scalar indices.
+    /// Copies this registry's totals from the cutter into `columns`, which must match
+    /// `last_complete`. Returns the gauge callbacks to call, with their scalar indices.
     fn read_totals(
         &self,
         cutter: &mut Cutter,
-        cut: &Cut,
         moment: Moment,
         last_complete: &Snapshot,
-        mut columns: Columns,
-    ) -> (Columns, Vec<(usize, Callback)>) {
-        let (sources, layout) = (&self.sources, &self.sources.layout);
-        let (mut callbacks, mut pages) = (Vec::new(), PageReader::default());
-        histograms::adapt_to_layout(sources, &mut columns);
-        let mut gains = self.tracks_gains.then_some(std::mem::take(&mut columns.gains));
-        if let Some(gains) = &mut gains {
-            gains.reset(layout.histograms, &last_complete.columns().gains);
+        columns: &mut Columns,
+    ) -> Vec<(usize, Callback)> {
+        let sources = &self.sources;
+        let layout = &sources.layout;
+        let mut externals = PageReader::default();
+        histograms::adapt_to_layout(sources, columns);
+        let mut increases = self.tracks_increases.then_some(std::mem::take(&mut columns.gains));
+        if let Some(increases) = &mut increases {
+            increases.reset(layout.histograms, &last_complete.columns().gains);
         }
-        histograms::read(sources, cutter, &mut pages, moment.unix, &mut columns, gains.as_mut());
+        histograms::read(sources, cutter, &mut externals, moment.unix, columns, increases.as_mut());
+        columns.gains = increases.unwrap_or_default();
+
         sources.read_slots(cutter, columns.cut_number, &mut columns.scalars);
+        let mut callbacks = Vec::new();
         for (index, Source { family, source }) in &sources.individual_scalars {
             let definition = &layout.families[*family as usize].definition;
             columns.scalars[*index] = match source {
-                ValueSource::Process(which) => statistic(*which),
+                ValueSource::Process(counter) => statistic(*counter),
                 ValueSource::State(slot, state) => {
                     f64::from(cutter.scalar(*slot) == u64::from(*state)).to_bits()
                 }
@@ -191,12 +202,12 @@ impl SnapshotBuilder {
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
                     callbacks.push((*index, Callback::Gauge(definition.clone(), read.clone())));
-                    // A placeholder, until `read_callback_gauges` stores the value.
+                    // A placeholder, until `read_gauges` stores the value.
                     0
                 }
                 ValueSource::External(external) => match external.place {
-                    Place::Scalar(page_index) => {
-                        definition.bits_of(pages.values(external).scalars[page_index])
+                    Place::Scalar(external_index) => {
+                        definition.bits_of(externals.values(external).scalars[external_index])
                     }
                     Place::Histogram(_) => continue,
                 },
@@ -208,25 +219,23 @@ impl SnapshotBuilder {
         }
         columns.layout = layout.clone();
         columns.cut_number = cutter.cuts();
-        columns.gains = gains.unwrap_or_default();
+        callbacks
+    }
+
+    fn expire_idle_series(&self, cutter: &mut Cutter, cut: &Cut, now: Duration) {
         let cutter = RefCell::new(cutter);
         self.registry.inner.expire(&idle::SweepContext {
-            now: moment.elapsed,
-            settled: cut.is_settled(),
-            value: &|slot, kind| count_or_value(&cutter.borrow(), slot, kind),
+            now,
+            is_settled: cut.is_settled(),
+            read_total: &|slot, kind| count_or_value(&cutter.borrow(), slot, kind),
             take_extremes: &|slot| cutter.borrow_mut().take_extremes(slot),
             peak_window: self.peaks.window(),
         });
-        (columns, callbacks)
     }
 
     /// Calls the gauge callbacks, stores each value at its index in the scalars of `columns`, and
     /// returns how many callbacks panicked. The caller must not hold any process-wide lock.
-    fn read_callback_gauges(
-        &mut self,
-        columns: &mut Columns,
-        gauges: Vec<(usize, Callback)>,
-    ) -> u64 {
+    fn read_gauges(&mut self, columns: &mut Columns, gauges: Vec<(usize, Callback)>) -> u64 {
         let (indices, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
         let results = self.callbacks.read_gauges(gauges);
         for (index, value) in indices.into_iter().zip(results.values) {
@@ -239,8 +248,9 @@ impl SnapshotBuilder {
     /// count of each handle, and a parallel list of the errors.
     fn describe_rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
         let tables = self.registry.inner.lock();
-        let describe =
-            |r: &Rejected| ((r.name.clone(), rejected_updates(cutter, r)), r.error.clone());
+        let describe = |handle: &Rejected| {
+            ((handle.name.clone(), rejected_updates(cutter, handle)), handle.error.clone())
+        };
         tables.rejected.iter().map(describe).unzip()
     }
 }

@@ -1,9 +1,8 @@
 //! Maps each value in a snapshot to the source that it is read from.
 //!
-//! A snapshot has one array of histograms, and one of *scalars*: the values of all other series.
-//! Its *layout* gives each series an index in one of those arrays. The tables here are updated
-//! incrementally when the layout changes. A *slot* is the index of a process-wide total in the
-//! [`Cutter`].
+//! A snapshot has one array of histograms and one of scalars, and its layout gives each series an
+//! index in one of them. Most values are read from a slot of the process-wide totals in the
+//! [`Cutter`]. The tables here are updated incrementally when the layout changes.
 
 use crate::Kind;
 use std::sync::Arc;
@@ -68,13 +67,16 @@ impl Sources {
             reassigned.extend(changes.added.iter().map(|position| index_of(layout, *position)));
             self.reassigned = Some(reassigned);
         }
+
         // An incremental update is possible only if both layouts have the same families.
         let definitions = |layout: &Layout| -> Vec<_> {
             layout.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
         };
-        match changes.filter(|_| definitions(&last) == definitions(layout)) {
-            Some(changes) => self.update(&last, changes),
-            None => self.rebuild(),
+        match changes {
+            Some(changes) if definitions(&last) == definitions(layout) => {
+                self.update(&last, changes)
+            }
+            _ => self.rebuild(),
         }
     }
 
@@ -126,7 +128,7 @@ impl Sources {
         let source = || Source { family: family as u32, source: series.source.storage().clone() };
         match *series.source.storage() {
             // Two series can share a slot, if a standalone metric is registered under two names.
-            // `scalar_by_slot` has room for one, so the second series is read individually.
+            // `scalar_by_slot` holds only one, so the second series is read individually.
             ValueSource::Scalar(slot)
                 if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
             {
@@ -140,10 +142,10 @@ impl Sources {
     }
 
     /// Brings the scalars that have a slot up to date. On entry, `values` has the layout of the
-    /// last complete snapshot, and holds the totals of the cut whose number is `since`. If `since`
-    /// is zero, all values are read.
-    pub(super) fn read_slots(&self, cutter: &Cutter, since: u64, values: &mut Vec<u64>) {
-        let changed = cutter.changed_scalars(since).filter(|_| since > 0);
+    /// last complete snapshot, and holds the totals of the cut number `last_cut`. If `last_cut` is
+    /// zero, all values are read.
+    pub(super) fn read_slots(&self, cutter: &Cutter, last_cut: u64, values: &mut Vec<u64>) {
+        let changed = if last_cut > 0 { cutter.changed_scalars(last_cut) } else { None };
         let (Some(changed), Some(reassigned)) = (changed, &self.reassigned) else {
             // The changes are unknown, so read every slot. The slot `NONE` reads as zero.
             values.clear();
@@ -151,6 +153,7 @@ impl Sources {
             values.extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
             return;
         };
+
         grow(values, self.slot_by_scalar.len(), || 0);
         for &value_index in reassigned {
             if let ValueIndex::Scalar(index) = value_index {

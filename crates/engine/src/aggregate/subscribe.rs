@@ -13,11 +13,9 @@ pub trait Subscriber: Send + Sync {
     /// Called after a snapshot is published. The next snapshot waits until this returns.
     fn published(&self, snapshot: &Snapshot);
 
-    /// Writes or sends any pending data, taking at most about `limit`. This is called on a
+    /// Writes or sends any pending data, within about the given timeout. This is called on a
     /// dedicated thread at shutdown, after the final snapshot is published.
-    fn finish(&self, limit: Duration) {
-        let _ = limit;
-    }
+    fn finish(&self, _timeout: Duration) {}
 }
 
 /// The subscribers of an engine.
@@ -37,10 +35,10 @@ impl Subscribers {
     }
 
     /// Removes the subscribers that have been dropped, and returns the rest.
-    fn alive(&self) -> Vec<Arc<dyn Subscriber>> {
-        let mut all = self.0.lock();
-        all.retain(|subscriber| subscriber.strong_count() > 0);
-        all.iter().filter_map(Weak::upgrade).collect()
+    fn live_subscribers(&self) -> Vec<Arc<dyn Subscriber>> {
+        let mut subscribers = self.0.lock();
+        subscribers.retain(|subscriber| subscriber.strong_count() > 0);
+        subscribers.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Passes `snapshot` to every subscriber. Returns the number that panicked.
@@ -48,26 +46,29 @@ impl Subscribers {
         let notify = |subscriber: &Arc<dyn Subscriber>| {
             catch_unwind(AssertUnwindSafe(|| subscriber.published(snapshot)))
         };
-        self.alive().iter().map(|subscriber| u64::from(notify(subscriber).is_err())).sum()
+        self.live_subscribers()
+            .iter()
+            .map(|subscriber| u64::from(notify(subscriber).is_err()))
+            .sum()
     }
 
     /// Runs every subscriber's [`finish`](Subscriber::finish) in parallel. Returns whether all of
-    /// them completed within `limit`. Without threads, it runs them sequentially.
-    pub(super) fn finish(&self, limit: Duration) -> bool {
+    /// them completed within `timeout`. Without threads, it runs them sequentially.
+    pub(super) fn finish(&self, timeout: Duration) -> bool {
         if !HAS_THREADS {
-            for subscriber in self.alive() {
-                subscriber.finish(limit);
+            for subscriber in self.live_subscribers() {
+                subscriber.finish(timeout);
             }
             return true;
         }
         let start = Instant::now();
         let (sender, receiver) = mpsc::channel();
-        let subscribers = self.alive();
+        let subscribers = self.live_subscribers();
         let mut unfinished = subscribers.len();
         for subscriber in subscribers {
             let sender = sender.clone();
             let finish = move || {
-                subscriber.finish(limit);
+                subscriber.finish(timeout);
                 let _ = sender.send(());
             };
             // If the thread panics or cannot be spawned, the subscriber remains unfinished.
@@ -75,7 +76,7 @@ impl Subscribers {
         }
         drop(sender);
         loop {
-            match receiver.recv_timeout(limit.saturating_sub(start.elapsed())) {
+            match receiver.recv_timeout(timeout.saturating_sub(start.elapsed())) {
                 Ok(()) => unfinished -= 1,
                 Err(mpsc::RecvTimeoutError::Disconnected) => return unfinished == 0,
                 Err(mpsc::RecvTimeoutError::Timeout) => return false,
@@ -103,12 +104,12 @@ mod tests {
     #[test]
     fn a_subscriber_that_panics_has_not_finished() {
         let subscribers = Subscribers::default();
-        let limit = Duration::from_secs(60);
+        let timeout = Duration::from_secs(60);
         let working: Arc<dyn Subscriber> = Arc::new(Flusher { panics: false });
         subscribers.add(Arc::downgrade(&working));
-        assert!(subscribers.finish(limit));
+        assert!(subscribers.finish(timeout));
         let failing: Arc<dyn Subscriber> = Arc::new(Flusher { panics: true });
         subscribers.add(Arc::downgrade(&failing));
-        assert!(!subscribers.finish(limit));
+        assert!(!subscribers.finish(timeout));
     }
 }

@@ -15,17 +15,18 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    /// Requests `wanted` bytes and returns how many may be used, which is at most `max`.
-    pub fn request(&mut self, wanted: usize, max: usize) -> usize {
+    /// Requests `needed_bytes` and returns how many may be used, which is at most `max_bytes`.
+    pub fn request(&mut self, needed_bytes: usize, max_bytes: usize) -> usize {
         // Under a budget, a claim may be granted only a fraction of its size, so double the claim
         // until the grant is enough.
-        while self.limit() < wanted && self.requested_bytes < max {
-            self.requested_bytes = (2 * self.requested_bytes.max(BYTES_WITHOUT_CLAIM)).min(max);
+        while self.limit() < needed_bytes && self.requested_bytes < max_bytes {
+            self.requested_bytes =
+                (2 * self.requested_bytes.max(BYTES_WITHOUT_CLAIM)).min(max_bytes);
             // Release the old claim first, so that it does not compete with the new one.
             self.claim = None;
             self.claim = Some(Claim::new(MemoryPart::History, self.requested_bytes));
         }
-        self.limit().min(max)
+        self.limit().min(max_bytes)
     }
 
     /// Reports how many bytes are in use.

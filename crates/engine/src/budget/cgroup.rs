@@ -16,7 +16,7 @@ pub fn within_cgroup(default: usize) -> usize {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let is_available = cfg!(all(target_os = "linux", not(miri)));
     let cgroup_limit =
-        LIMIT.get_or_init(|| Box::new(is_available.then(|| memory_limit(read)).flatten()));
+        LIMIT.get_or_init(|| Box::new(if is_available { memory_limit(read) } else { None }));
     capped_default(default, *cgroup_limit)
 }
 

@@ -115,21 +115,21 @@ fn release_caches() {
     }
 }
 
-/// Adds `steps` to `account` unless the total would exceed `limit` bytes.
-fn try_reserve(account: &AtomicU64, steps: u64, limit: usize) -> bool {
+/// Adds `steps` to `counter` unless the total would exceed `limit` bytes.
+fn try_reserve(counter: &AtomicU64, steps: u64, limit: usize) -> bool {
     let owner_tag = process_tag();
     let add_steps = |word| {
         let steps = reserved_steps(word, owner_tag) + steps;
         (steps <= (limit / STEP_BYTES) as u64).then_some(owner_tag + steps)
     };
-    account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add_steps).is_ok()
+    counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add_steps).is_ok()
 }
 
-/// Releases the `steps` that the process with the tag `owner_tag` reserved in `account`. Does
+/// Releases the `steps` that the process with the tag `owner_tag` reserved in `counter`. Does
 /// nothing if the account now has another tag.
-fn unreserve(account: &AtomicU64, steps: u64, owner_tag: u64) {
+fn unreserve(counter: &AtomicU64, steps: u64, owner_tag: u64) {
     let subtract_steps = |word| (word >> TAG_SHIFT == owner_tag >> TAG_SHIFT).then(|| word - steps);
-    let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract_steps);
+    let _ = counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract_steps);
 }
 
 impl Ledger {
@@ -152,9 +152,10 @@ impl Ledger {
                 claimed = limit.saturating_add(claimed);
             }
         }
-        let rest = self.total.map(|total| total - claimed);
-        let rest = rest.unwrap_or_else(|| super::cgroup::within_cgroup(DEFAULT_REQUESTS_BYTES));
-        REQUESTS_LIMIT.store(rest, Ordering::Relaxed);
+        let remaining = self.total.map(|total| total - claimed);
+        let remaining =
+            remaining.unwrap_or_else(|| super::cgroup::within_cgroup(DEFAULT_REQUESTS_BYTES));
+        REQUESTS_LIMIT.store(remaining, Ordering::Relaxed);
     }
 }
 
@@ -222,6 +223,7 @@ impl Reservation {
         if extra_steps == 0 {
             return Ok(());
         }
+
         let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
         let limit = quarter * quarters;
         let limit_with_scrapes = quarter * (quarters + 1).min(4);

@@ -1,11 +1,11 @@
 //! Limits tachometer's use of process resources: the memory of all its components ([`memory`]), and
-//! the CPU time of its threads ([`processor`]). Neither limit covers recording.
+//! the CPU time of its threads ([`cpu`]). Neither limit covers recording.
 
 pub(crate) mod allowance;
 pub(crate) mod cgroup;
+pub(crate) mod cpu;
 pub(crate) mod memory;
 mod plan;
-pub(crate) mod processor;
 
 use crate::Error;
 use crate::limits::{MIN_BUDGET_MEMORY, MIN_BUDGET_PROCESSOR};
@@ -14,7 +14,7 @@ use tachometer_kernel::sync::fork_lock::{AcrossForks, ForkLock};
 use tachometer_kernel::sync::held::Held;
 
 /// The budget's locks. No thread holds more than one at a time.
-static BUDGET_LOCKS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANNER];
+static BUDGET_LOCKS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &cpu::PLANNER];
 
 /// Takes one of the [`BUDGET_LOCKS`]. `fork` waits for these locks, so a child process never
 /// inherits one that is held.
@@ -82,7 +82,7 @@ impl Budget {
     pub fn apply(self) -> Result<(), Error> {
         self.check()?;
         memory::set_budget(self.memory);
-        processor::set_budget(self.processor);
+        cpu::set_budget(self.processor);
         Ok(())
     }
 

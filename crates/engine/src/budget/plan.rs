@@ -1,8 +1,8 @@
 //! Decides what to throttle when the CPU budget is exceeded. The plan depends only on current
 //! costs, so throttling ends as soon as they fall.
 //!
-//! Two periodic tasks can be slowed down: evaluating rules, and appending a snapshot to a history
-//! as a *row*. A *step* is the minimum time between two runs of a task.
+//! Two periodic tasks can be slowed down: evaluating rules, and appending a snapshot to a history.
+//! The plan gives each task a minimum interval between two runs.
 
 use crate::limits::LONGEST_STEP;
 use std::time::Duration;
@@ -17,24 +17,24 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// Returns the CPU fraction that the task uses if runs are at least `step` apart.
-    fn load(&self, step: Duration) -> f64 {
-        self.cost * self.rate.min(1.0 / step.as_secs_f64())
+    /// Returns the CPU fraction that the task uses if runs are at least `interval` apart.
+    fn load(&self, interval: Duration) -> f64 {
+        self.cost * self.rate.min(1.0 / interval.as_secs_f64())
     }
 
-    /// Returns the step that keeps the task within the CPU fraction `available`, up to
+    /// Returns the interval that keeps the task within the CPU fraction `available`, up to
     /// [`LONGEST_STEP`]. Returns zero if the task needs no throttling.
-    fn step(&self, available: f64) -> Duration {
+    fn interval(&self, available: f64) -> Duration {
         if self.cost * self.rate <= available {
             return Duration::ZERO;
         }
-        let step = Duration::try_from_secs_f64(self.cost / available.max(f64::MIN_POSITIVE));
-        step.map_or(LONGEST_STEP, |step| step.min(LONGEST_STEP))
+        let interval = Duration::try_from_secs_f64(self.cost / available.max(f64::MIN_POSITIVE));
+        interval.map_or(LONGEST_STEP, |interval| interval.min(LONGEST_STEP))
     }
 }
 
 /// The throttling to apply.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Plan {
     /// The minimum time between rule evaluations. Zero means unthrottled.
     pub(super) rules_step: Duration,
@@ -45,16 +45,20 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Plans within `budget`, given the `fixed` load that cannot be throttled. Both are fractions
+    /// The plan when there is no budget.
+    pub(super) const UNTHROTTLED: Plan =
+        Plan { rules_step: Duration::ZERO, rows_step: Duration::ZERO, query_share: f64::INFINITY };
+
+    /// Plans within `budget`, given the `fixed_load` that cannot be throttled. Both are fractions
     /// of one CPU. Queries are delayed first, but always keep a quarter of the budget. Then rules
     /// are evaluated less often, and finally histories store fewer rows.
-    pub(super) fn new(budget: f64, fixed: f64, rules: Task, rows: Task) -> Plan {
+    pub(super) fn new(budget: f64, fixed_load: f64, rules: Task, rows: Task) -> Plan {
         let query_reserve = budget / 4.0;
-        let available = budget - query_reserve - fixed;
+        let available = budget - query_reserve - fixed_load;
         // Slow down rules first, as if rows ran at their full rate. Rows then get what rules leave.
-        let rules_step = rules.step(available - rows.load(Duration::ZERO));
-        let rows_step = rows.step(available - rules.load(rules_step));
-        let used = fixed + rules.load(rules_step) + rows.load(rows_step);
+        let rules_step = rules.interval(available - rows.load(Duration::ZERO));
+        let rows_step = rows.interval(available - rules.load(rules_step));
+        let used = fixed_load + rules.load(rules_step) + rows.load(rows_step);
         Plan { rules_step, rows_step, query_share: (budget - used).max(query_reserve) }
     }
 }
@@ -68,8 +72,8 @@ mod tests {
         Task { cost, rate: 1.0 }
     }
 
-    fn seconds(step: Duration) -> f64 {
-        step.as_secs_f64()
+    fn seconds(interval: Duration) -> f64 {
+        interval.as_secs_f64()
     }
 
     #[test]

@@ -25,18 +25,16 @@ impl Bundle {
         (declared_prefix, prefix, related_names): (&str, &str, &[&[&'static str]]),
         mut series: Vec<Series>,
     ) -> Bundle {
-        let default_title = declared_prefix.trim_end_matches('_');
         let mut names: Vec<&str> = related_names.concat();
         names.extend(series.iter().map(Series::name));
-        let rename = Rename::new(declared_prefix, prefix, &names);
+        let rename = Rename { from: declared_prefix, to: prefix, names: &names };
         let mut section = String::new();
         for series in &mut series {
             series.apply_prefix(prefix, &rename, &mut section);
         }
-        let title = match title {
-            "" => default_title.to_owned(),
-            title => title.to_owned(),
-        };
+
+        let title = if title.is_empty() { declared_prefix.trim_end_matches('_') } else { title };
+        let title = title.to_owned();
         Bundle { name, title, help: series::single_line(help), prefix: prefix.to_owned(), series }
     }
 

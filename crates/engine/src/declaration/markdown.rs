@@ -5,7 +5,6 @@ use super::bundle::Bundle;
 use super::panel::{Panel, PanelKind, PanelUnit};
 use super::series::{Label, Series};
 use std::fmt::Write as _;
-use std::time::Duration;
 use tachometer_model::{Kind, Unit};
 
 /// The range that the documentation shows for rates, as in `rate(x[1m])`.
@@ -31,9 +30,9 @@ impl Bundle {
     /// assert!(page.contains("| `mill_sacks_total` | counter | Sacks of flour. |  | How much is ground?"));
     /// ```
     pub fn to_markdown(&self) -> String {
-        let mut page = format!("# {}\n\n{}\n\n", self.title(), escaped(self.help()));
+        let mut markdown = format!("# {}\n\n{}\n\n", self.title(), escaped(self.help()));
         let _ = writeln!(
-            page,
+            markdown,
             "The handles are in `{}`. Metric names start with `{}` unless the bundle is registered \
              with another prefix. This page is generated from the bundle's declaration.",
             self.name(),
@@ -42,29 +41,28 @@ impl Bundle {
         for (section, series) in self.sections() {
             let heading = if section.is_empty() { "Series" } else { section };
             let _ = write!(
-                page,
+                markdown,
                 "\n## {heading}\n\n| Series | Type | Description | Labels | Question and panel \
                  |\n|---|---|---|---|---|\n"
             );
             for series in series.iter() {
-                write_row(&mut page, series);
+                write_row(&mut markdown, series);
             }
         }
-        let series_with_alerts: Vec<_> =
-            self.series().iter().filter(|series| !series.alerts().is_empty()).collect();
-        if !series_with_alerts.is_empty() {
-            page += "\n## Alerts\n";
+
+        if self.alerts().next().is_some() {
+            markdown += "\n## Alerts\n";
         }
-        for series in series_with_alerts {
-            for alert in series.alerts().iter() {
-                write_alert(&mut page, series, alert);
+        for series in self.series() {
+            for alert in series.alerts() {
+                write_alert(&mut markdown, series, alert);
             }
         }
-        page
+        markdown
     }
 }
 
-fn write_row(page: &mut String, series: &Series) {
+fn write_row(markdown: &mut String, series: &Series) {
     let description = match series.expression() {
         Some(expression) => format!("{} Derived: {}", escaped(series.help()), code(expression)),
         None => escaped(series.help()),
@@ -72,7 +70,7 @@ fn write_row(page: &mut String, series: &Series) {
     let labels: Vec<_> = series.labels().iter().map(describe_label).collect();
     let panels: Vec<_> = series.panels().iter().map(describe_panel).collect();
     let _ = writeln!(
-        page,
+        markdown,
         "| `{}` | {} | {description} | {} | {} |",
         series.full_name(),
         kind_and_unit(series),
@@ -135,13 +133,13 @@ fn describe_label(label: &Label) -> String {
     }
 }
 
-fn write_alert(page: &mut String, series: &Series, alert: &Alert) {
+fn write_alert(markdown: &mut String, series: &Series, alert: &Alert) {
     let expression = match &alert.condition {
         Condition::Beyond { expression, bound } => format!("({expression}) {bound}"),
         Condition::Any { expression } => expression.clone(),
     };
     let _ = write!(
-        page,
+        markdown,
         "\n### {}\n\nBased on `{}`. Severity `{}`, component `{}`",
         alert.name,
         series.full_name(),
@@ -150,24 +148,20 @@ fn write_alert(page: &mut String, series: &Series, alert: &Alert) {
     );
     for (span, lead_in) in [(alert.hold, "fires after"), (alert.keep_firing, "keeps firing for")] {
         if !span.is_zero() {
-            let _ = write!(page, ", {lead_in} {}", format_seconds(span));
+            let _ = write!(markdown, ", {lead_in} {} s", span.as_secs_f64());
         }
     }
-    let _ = write!(page, ".\n\n```promql\n{expression}\n```\n\n");
+    let _ = write!(markdown, ".\n\n```promql\n{expression}\n```\n\n");
     for (lead_in, text) in
         [("", alert.summary), ("", alert.description), ("**What to do.** ", alert.action)]
     {
         if !text.is_empty() {
-            let _ = write!(page, "{lead_in}{}", text);
-            page.push_str(if text.ends_with(['.', '?', '!']) { "\n\n" } else { ".\n\n" });
+            let _ = write!(markdown, "{lead_in}{text}");
+            markdown.push_str(if text.ends_with(['.', '?', '!']) { "\n\n" } else { ".\n\n" });
         }
     }
     // Remove the trailing empty line, because the next heading starts with its own.
-    page.pop();
-}
-
-fn format_seconds(span: Duration) -> String {
-    format!("{} s", span.as_secs_f64())
+    markdown.pop();
 }
 
 /// Escapes text for a table cell.

@@ -171,9 +171,9 @@ impl Apart {
     /// Finds or adds this panel in `panels`, skipping the first, which is the series' main panel.
     pub(super) fn find_or_add<'a>(&self, panels: &'a mut Vec<Panel>) -> &'a mut Panel {
         let matches = |panel: &Panel| panel.title == self.title && panel.unit == self.unit;
-        let found = panels.iter().skip(1).position(matches).map(|index| index + 1);
-        let index = found.unwrap_or(panels.len());
-        if found.is_none() {
+        let existing_index = panels.iter().skip(1).position(matches).map(|index| index + 1);
+        let index = existing_index.unwrap_or(panels.len());
+        if existing_index.is_none() {
             let panel = Panel::new(self.title, PanelKind::Lines);
             panels.push(panel.asks(self.question).shown_in(self.unit));
         }
@@ -181,19 +181,12 @@ impl Apart {
     }
 }
 
-/// The defaults of a series' panel.
-pub(super) struct PanelDefaults {
-    pub(super) kind: PanelKind,
-    pub(super) unit: PanelUnit,
-    pub(super) targets: Vec<Target>,
-}
-
 /// The quantiles drawn over a heat map, each with its legend.
 const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999", "p99.9")];
 
 /// Returns the default panel for a series' type: rates for counters, values for gauges, and a heat
 /// map with quantiles for histograms.
-pub(super) fn panel_defaults(name: &str, metric_kind: Kind, recorded_unit: Unit) -> PanelDefaults {
+pub(super) fn default_panel(name: &str, metric_kind: Kind, recorded_unit: Unit) -> Panel {
     let (kind, targets) = match metric_kind {
         Kind::Counter | Kind::FloatCounter => {
             (PanelKind::Lines, vec![Target::new(format!("rate({name}[{WINDOW}])"), "")])
@@ -225,5 +218,5 @@ pub(super) fn panel_defaults(name: &str, metric_kind: Kind, recorded_unit: Unit)
         (Unit::Ratio, _) => PanelUnit::Ratio,
         _ => PanelUnit::Number,
     };
-    PanelDefaults { kind, unit, targets }
+    Panel { unit, targets, ..Panel::new("", kind) }
 }

@@ -11,16 +11,12 @@ const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 /// prefix.
 #[derive(Debug)]
 pub(super) struct Rename<'a> {
-    from: &'a str,
-    to: &'a str,
-    names: &'a [&'a str],
+    pub(super) from: &'a str,
+    pub(super) to: &'a str,
+    pub(super) names: &'a [&'a str],
 }
 
-impl<'a> Rename<'a> {
-    pub(super) fn new(from: &'a str, to: &'a str, names: &'a [&'a str]) -> Self {
-        Rename { from, to, names }
-    }
-
+impl Rename<'_> {
     /// Returns `expression` with the new prefix on the bundle's series. Quoted strings are
     /// unchanged.
     pub(super) fn apply(&self, expression: &str) -> String {
@@ -36,10 +32,8 @@ impl<'a> Rename<'a> {
                 c => c.len_utf8(),
             };
             let (token, after) = rest.split_at(token_len);
-            match is_of_name(first).then(|| self.renamed(token)).flatten() {
-                Some(name) => out += &name,
-                None => out += token,
-            }
+            let renamed = if is_of_name(first) { self.renamed(token) } else { None };
+            out += renamed.as_deref().unwrap_or(token);
             rest = after;
         }
         out
@@ -67,7 +61,7 @@ mod tests {
     #[test]
     fn only_names_of_the_bundle_are_renamed() {
         let names = ["reads_total", "store:wait:p99"];
-        let rename = Rename::new("store_", "s_", &names);
+        let rename = Rename { from: "store_", to: "s_", names: &names };
         assert_eq!(
         rename.apply(r#"store_reads_total{a="store_reads_total",b='\'store_reads_total'} + store_writes_total + xstore_reads_total"#),
         r#"s_reads_total{a="store_reads_total",b='\'store_reads_total'} + store_writes_total + xstore_reads_total"#

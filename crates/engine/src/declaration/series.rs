@@ -1,7 +1,7 @@
 //! A declared series: its registration settings, question, panels and alerts.
 
 use super::alert::Alert;
-use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, panel_defaults};
+use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, default_panel};
 use super::prefix::Rename;
 use crate::options::Options;
 use std::time::Duration;
@@ -48,11 +48,11 @@ pub enum Combine {
 /// A `Series` is the size of one pointer, because a declaration passes it by value through a long
 /// chain of calls.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Series(Box<Declared>);
+pub struct Series(Box<SeriesData>);
 
 /// The contents of a [`Series`]. Most fields are documented on the method that sets them.
 #[derive(Clone, Debug, PartialEq)]
-struct Declared {
+struct SeriesData {
     name: &'static str,
     full_name: String,
     section: String,
@@ -89,7 +89,7 @@ impl Series {
     /// Called by `bundle!` for a series that the application records. `comment` is its doc comment.
     #[doc(hidden)]
     pub fn recorded(name: &'static str, comment: &'static str) -> Series {
-        Series(Box::new(Declared {
+        Series(Box::new(SeriesData {
             name,
             full_name: String::new(),
             section: String::new(),
@@ -161,29 +161,29 @@ impl Series {
     /// `section` is the section of the previous series, which this series inherits if it has none.
     /// On return, `section` is the section of this series.
     pub(super) fn apply_prefix(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
-        let declared = &mut *self.0;
-        if declared.section.is_empty() {
-            declared.section.clone_from(section);
+        let data = &mut *self.0;
+        if data.section.is_empty() {
+            data.section.clone_from(section);
         } else {
-            section.clone_from(&declared.section);
+            section.clone_from(&data.section);
         }
         // A name such as `raft:commit_latency_seconds:p99` already contains the declared prefix.
-        declared.full_name = if declared.name.contains(':') {
-            rename.apply(declared.name)
+        data.full_name = if data.name.contains(':') {
+            rename.apply(data.name)
         } else {
-            format!("{prefix}{}", declared.name)
+            format!("{prefix}{}", data.name)
         };
-        if let Some(expression) = &mut declared.expression {
+        if let Some(expression) = &mut data.expression {
             *expression = rename.apply(expression);
             // A derived series has no field whose type turns its keys into labels, so do that here.
-            let keys = std::mem::take(&mut declared.keys);
-            declared.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
+            let keys = std::mem::take(&mut data.keys);
+            data.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
         }
-        let separate_targets = declared.separate_targets.iter_mut().map(|(_, target)| target);
-        for target in declared.targets.iter_mut().chain(separate_targets) {
+        let separate_targets = data.separate_targets.iter_mut().map(|(_, target)| target);
+        for target in data.targets.iter_mut().chain(separate_targets) {
             target.rename(rename);
         }
-        for alert in declared.alerts.iter_mut() {
+        for alert in data.alerts.iter_mut() {
             alert.rename(rename);
         }
     }
@@ -391,20 +391,21 @@ impl Series {
     /// thresholds. On every panel, the alerts' expressions come first, in the same order as their
     /// thresholds.
     pub fn panels(&self) -> Vec<Panel> {
-        let by_type = panel_defaults(self.full_name(), self.kind(), self.recorded_unit());
+        let defaults = default_panel(self.full_name(), self.kind(), self.recorded_unit());
         let mut panels = vec![Panel {
             title: match self.0.title {
                 "" => default_title(self.0.name),
                 title => title.to_owned(),
             },
             question: self.0.question.to_owned(),
-            kind: self.0.panel_kind.unwrap_or(by_type.kind),
-            unit: self.0.panel_unit.unwrap_or(by_type.unit),
+            kind: self.0.panel_kind.unwrap_or(defaults.kind),
+            unit: self.0.panel_unit.unwrap_or(defaults.unit),
             targets: Vec::new(),
             thresholds: Vec::new(),
             states: self.0.states.to_vec(),
             histogram: is_histogram(self.0.kind).then(|| self.0.full_name.clone()),
         }];
+
         for alert in &self.0.alerts {
             let Some(bound) = alert.bound() else { continue };
             let panel = match &alert.apart {
@@ -414,9 +415,10 @@ impl Series {
             panel.targets.push(Target::new(alert.expression(), ""));
             panel.thresholds.push(Threshold { bound, severity: alert.severity, alert: alert.name });
         }
+
         // `add_target` skips the expressions that an alert has already added.
         let targets =
-            if self.0.targets.is_empty() { by_type.targets } else { self.0.targets.clone() };
+            if self.0.targets.is_empty() { defaults.targets } else { self.0.targets.clone() };
         for target in targets {
             panels[0].add_target(target);
         }

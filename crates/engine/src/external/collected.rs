@@ -69,10 +69,9 @@ impl Collected {
     /// If this is called from a [`Registry::before_snapshots`] callback, the values appear in the
     /// snapshot that is being taken. A [`Sweep`](crate::adapter::Sweep) must not call this method.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
-        let omits_repeated_suffixes = self.omits_repeated_suffixes;
         self.table.update(|update| {
             for family in families {
-                family.write_to(update, omits_repeated_suffixes);
+                family.write_to(update, self.omits_repeated_suffixes);
             }
         })
     }
@@ -88,10 +87,8 @@ impl CollectedFamily {
             let mut set = |suffix, quantile: Option<f64>, kind, value| {
                 update.set(SeriesKey { suffix, bound: quantile, ..key }, kind, value, || {
                     let quantile = quantile.map(|q| ("quantile".to_owned(), q.to_string()));
-                    (
-                        self.definition(suffix, kind),
-                        labels.iter().cloned().chain(quantile).collect(),
-                    )
+                    let labels = labels.iter().cloned().chain(quantile).collect();
+                    (self.definition(suffix, kind), labels)
                 });
             };
             match *value {
@@ -122,13 +119,8 @@ impl CollectedFamily {
                         // Without a common definition, publish `_bucket`, `_sum` and `_count`
                         // series. They use only the name and help text of this definition.
                         let describe = || (self.definition("", Kind::Gauge), labels.clone());
-                        update.set_split_histogram(
-                            key,
-                            buckets.iter().copied(),
-                            sum,
-                            count,
-                            &describe,
-                        );
+                        let buckets = buckets.iter().copied();
+                        update.set_split_histogram(key, buckets, sum, count, &describe);
                         continue;
                     };
                     let counts = buckets.iter().map(|bucket| bucket.1).collect();
@@ -158,10 +150,8 @@ impl CollectedFamily {
             }
             _ => false,
         };
-        self.series
-            .iter()
-            .all(is_compatible)
-            .then(|| explicit_definition(&self.name, self.help(), &bounds))
+        let are_all_compatible = self.series.iter().all(is_compatible);
+        are_all_compatible.then(|| explicit_definition(&self.name, self.help(), &bounds))
     }
 
     fn definition(&self, suffix: &str, kind: Kind) -> Definition {

@@ -54,7 +54,10 @@ impl Publisher {
     pub fn publish(&self, families: &[CollectedFamily]) {
         let outcome = self.with_state(|registry, State { collected, refusal_condition, .. }| {
             let mut refusals = collected.update(families);
-            refusals.retain(|refusal| !is_duplicate_process_metric(refusal));
+            // A duplicate of a process metric is not worth reporting.
+            refusals.retain(|refusal| {
+                refusal.cause == Cause::Invalid || !is_process_metric(&refusal.name)
+            });
             refusal_condition.take_if(|(generation, _)| *generation != locks::forks());
             if !refusals.is_empty() && refusal_condition.is_none() {
                 let recovery = "series are no longer omitted from snapshots";
@@ -63,6 +66,7 @@ impl Publisher {
             }
             refusal_condition.as_ref().map(|(_, condition)| (condition.clone(), refusals))
         });
+
         let Some((condition, refusals)) = outcome.flatten() else { return };
         let Some(Refusal { error, .. }) = refusals.first() else { return condition.clear() };
         let description = match refusals.len() {
@@ -86,11 +90,6 @@ impl Publisher {
             state.is_closed = true;
         });
     }
-}
-
-/// Whether `refusal` is for a duplicate of a process metric, which is not worth reporting.
-fn is_duplicate_process_metric(refusal: &Refusal) -> bool {
-    refusal.cause != Cause::Invalid && is_process_metric(&refusal.name)
 }
 
 /// Returns `true` if `name` belongs to a standard process metric. Several libraries in one

@@ -45,17 +45,17 @@ fn to_hdr(
 ) -> HistogramSnapshot {
     let precision = target.precision;
     let unit = target.unit;
-    let shape = shape_of(target.precision);
+    let bucket_layout = shape_of(target.precision);
     let assemble = |buckets: &[(usize, u64)], sum| {
         Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None }.assemble()
     };
-    // The ordinal and count of each HDR bucket. An *octave* holds the buckets of one power-of-two
-    // range, and an *ordinal* is a bucket's index across all octaves.
+
+    // The count of each HDR bucket, with the bucket's index across all power-of-two ranges.
     let mut buckets = Vec::<(usize, u64)>::new();
     for (low, high, count) in histogram.buckets() {
         // The last bucket has no upper bound, so use its lower bound.
-        let (octave, index) = shape.locate(if high == u64::MAX { low } else { high });
-        let ordinal = shape.first_ordinal(octave) + index;
+        let (range, index) = bucket_layout.locate(if high == u64::MAX { low } else { high });
+        let ordinal = bucket_layout.first_ordinal(range) + index;
         match buckets.last_mut() {
             Some(previous) if previous.0 == ordinal => {
                 previous.1 = previous.1.saturating_add(count)
@@ -64,15 +64,13 @@ fn to_hdr(
         }
     }
     let converted = assemble(&buckets, histogram.sum());
+
     let last = last.filter(|last| last.explicit().is_none() && last.precision() == precision);
-    let Some((last, added)) =
-        last.and_then(|last| Some((last, converted.counts().since(last.counts())?)))
-    else {
-        return converted;
-    };
+    let Some(last) = last else { return converted };
+    let Some(added) = converted.counts().since(last.counts()) else { return converted };
     // Add the new values to `last` instead of returning `converted`. A reader that subtracts two
-    // snapshots subtracts the sum of each octave separately. The increase in the total sum must
-    // therefore go to the octaves that received the new values.
+    // snapshots subtracts the sum of each power-of-two range separately. The increase in the total
+    // sum must therefore go to the ranges that received the new values.
     let added: Vec<_> =
         HistogramSnapshot::new(precision, unit, added).bucket_counts().ordinals().collect();
     let mut next = last.clone();

@@ -1,8 +1,7 @@
 //! Keeps track of which external series exist, and where their values are stored.
 //!
-//! An *external* series is counted elsewhere, in another library or process. A table stores the
-//! values of its series in a [`Page`]. Snapshots read the page, and each update replaces all of its
-//! values at once.
+//! An external series is counted in another library or process. A table shares the values of its
+//! series with the snapshots, and each update replaces all of the values at once.
 
 use super::update::{SeriesKey, Update};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
@@ -35,22 +34,23 @@ pub enum Origin {
 /// [`Sweep`](crate::adapter::Sweep) must not update or drop a table.
 #[derive(Debug)]
 pub struct Table {
-    registry: WeakRegistry,
+    pub(super) registry: WeakRegistry,
     pub(super) origin: Origin,
-    pub(super) page: Arc<Page>,
+    /// The values that snapshots read.
+    pub(super) published: Arc<Page>,
     pub(super) series: ByKey<Entry>,
     /// The series that [`Table::interrupt`] removed, until the next update.
-    pub(super) interrupted: ByKey<Interrupted>,
+    pub(super) interrupted: ByKey<InterruptedSeries>,
     /// The float histograms that are published as `_bucket`, `_sum` and `_count` series. Maps each
     /// name to the number of the last update that set the histogram.
-    pub(super) split: HashMap<String, u64>,
+    pub(super) split_histograms: HashMap<String, u64>,
     /// The histograms that are [converted](super::reshape) to the buckets of an existing metric.
     /// Maps each name to that metric's definition and the number of the last update that set the
     /// histogram.
-    pub(super) reshaped: HashMap<String, (Arc<Definition>, u64)>,
-    /// The unused indices among the page's scalars.
+    pub(super) reshaped_histograms: HashMap<String, (Arc<Definition>, u64)>,
+    /// The unused indices among the published scalars.
     pub(super) free_scalars: Vec<usize>,
-    /// The unused indices among the page's histograms.
+    /// The unused indices among the published histograms.
     pub(super) free_histograms: Vec<usize>,
     /// The number of updates that have begun.
     pub(super) update_number: u64,
@@ -71,23 +71,24 @@ pub(super) struct Entry {
 
 /// The last state of a cumulative series, from which it can be resumed.
 #[derive(Debug)]
-pub(super) struct Interrupted {
+pub(super) struct InterruptedSeries {
     pub(super) kind: Kind,
     pub(super) total: Option<f64>,
     pub(super) baseline: Baseline,
 }
 
 impl Entry {
-    /// Returns the state from which a later series can resume, or `None` if this one does not
-    /// accumulate.
-    pub(super) fn to_interrupted(&self, values: &Values) -> Option<Interrupted> {
+    /// Returns the state from which a later series can resume, or `None` if this series is not
+    /// cumulative.
+    pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
         let baseline = match self.place {
-            Place::Scalar(index) => Baseline::Float(self.total.map(|_| values.scalars[index])?),
+            Place::Scalar(_) if self.total.is_none() => return None,
+            Place::Scalar(index) => Baseline::Float(values.scalars[index]),
             Place::Histogram(index) => {
                 Baseline::Histogram(values.histograms[index].histogram.clone())
             }
         };
-        Some(Interrupted { kind: self.kind, total: self.total, baseline })
+        Some(InterruptedSeries { kind: self.kind, total: self.total, baseline })
     }
 }
 
@@ -97,11 +98,11 @@ impl Table {
         Table {
             registry: registry.downgrade(),
             origin,
-            page: Arc::new(Page::new(origin == Origin::Scraped)),
+            published: Arc::new(Page::new(origin == Origin::Scraped)),
             series: ByKey::default(),
             interrupted: ByKey::default(),
-            split: HashMap::new(),
-            reshaped: HashMap::new(),
+            split_histograms: HashMap::new(),
+            reshaped_histograms: HashMap::new(),
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),
             update_number: 0,
@@ -125,8 +126,9 @@ impl Table {
             refusals = self.run_update(&fill);
         }
         self.interrupted = ByKey::default();
-        self.split.retain(|_, update_number| *update_number == self.update_number);
-        self.reshaped.retain(|_, (_, update_number)| *update_number == self.update_number);
+        self.split_histograms.retain(|_, update_number| *update_number == self.update_number);
+        self.reshaped_histograms
+            .retain(|_, (_, update_number)| *update_number == self.update_number);
         refusals
     }
 
@@ -134,7 +136,7 @@ impl Table {
     /// read. The next update resumes the counters and histograms, so that their earlier values are
     /// not counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
-        let values = self.page.values();
+        let values = self.published.values();
         for (key, entry) in &self.series {
             if let Some(last) = entry.to_interrupted(&values) {
                 self.interrupted.insert(key.clone(), last);
@@ -167,7 +169,7 @@ impl Table {
         key.encode_into(&mut bytes);
         let handle = self.series.get(&bytes[..]).and_then(|entry| entry.handle.as_ref());
         if let Some(handle) = handle
-            && let Some(registry) = self.registry()
+            && let Some(registry) = self.registry.upgrade()
         {
             registry.keep_quantile_values(handle, values);
         }
@@ -179,15 +181,11 @@ impl Table {
         update.finish()
     }
 
-    pub(super) fn registry(&self) -> Option<Registry> {
-        self.registry.upgrade()
-    }
-
     /// Ends all series. The next snapshot is the last to include them, and the table must not be
     /// updated again.
     pub(crate) fn end(&mut self) {
         let handles: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
-        if let Some(registry) = self.registry() {
+        if let Some(registry) = self.registry.upgrade() {
             registry.end_external(&handles);
         }
     }
@@ -199,7 +197,9 @@ impl Table {
             self.free(entry.place);
             handles.extend(entry.handle);
         }
-        if let Some(registry) = self.registry().filter(|_| !handles.is_empty()) {
+        if !handles.is_empty()
+            && let Some(registry) = self.registry.upgrade()
+        {
             registry.replace_external(handles, Vec::new(), || ());
         }
     }

@@ -1,12 +1,11 @@
 //! A single update of a [`Table`] of external series. Each value either continues an existing
 //! series or starts a new one.
 //!
-//! The update edits a copy of the table's values, in which each series has an index called its
-//! *place*. Snapshots see the copy once the update finishes.
+//! The update edits a copy of the table's values. Snapshots see the copy once the update finishes.
 
 use super::LabelPairs;
 use super::reshape::reshape;
-use super::table::{Entry, Interrupted, Origin, Table};
+use super::table::{Entry, InterruptedSeries, Origin, Table};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
@@ -97,7 +96,7 @@ impl ExternalValue<'_> {
     }
 
     /// Whether this value can continue the interrupted series `last` without a reset.
-    fn resumes(self, kind: Kind, last: &Interrupted) -> bool {
+    fn resumes(self, kind: Kind, last: &InterruptedSeries) -> bool {
         match (self, &last.baseline) {
             _ if kind != last.kind => false,
             (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => {
@@ -133,13 +132,13 @@ struct PendingSeries {
     /// The [metric name](SeriesKey::name), if the series is a histogram.
     histogram_name: Option<String>,
     /// The last value of the interrupted histogram that this series resumes, if any.
-    resumed: Option<Arc<HistogramSnapshot>>,
+    baseline: Option<Arc<HistogramSnapshot>>,
 }
 
 impl<'a> Update<'a> {
     pub(super) fn begin(table: &'a mut Table) -> Self {
         table.update_number += 1;
-        let values = Values::clone(&table.page.values());
+        let values = Values::clone(&table.published.values());
         let (key, added, removed, refusals) = Default::default();
         Update { table, values, key, added, removed, refusals }
     }
@@ -159,18 +158,14 @@ impl<'a> Update<'a> {
         // A histogram that is published as `_bucket`, `_sum` and `_count` series stays that way.
         if let ExternalValue::Histogram(histogram) = value
             && let Some(explicit) = histogram.explicit()
-            && self.table.split.contains_key(key.name)
+            && self.table.split_histograms.contains_key(key.name)
         {
             let counts = explicit.cumulative().iter().copied();
             let buckets = explicit.bounds().iter().copied().zip(counts);
-            return self.set_split_histogram(
-                key,
-                buckets,
-                explicit.sum(),
-                explicit.count(),
-                &describe,
-            );
+            let (sum, count) = (explicit.sum(), explicit.count());
+            return self.set_split_histogram(key, buckets, sum, count, &describe);
         }
+
         let is_counted_from_zero = self.table.origin == Origin::Collected;
         if let ExternalValue::Histogram(histogram) = value
             && let Some((target, histogram)) = self.reshape_if_needed(key, histogram)
@@ -189,8 +184,8 @@ impl<'a> Update<'a> {
         key: SeriesKey<'_>,
         histogram: &HistogramSnapshot,
     ) -> Option<(Arc<Definition>, Arc<HistogramSnapshot>)> {
-        let Table { reshaped, series, update_number, .. } = &mut *self.table;
-        let (target, last_set) = reshaped.get_mut(key.name)?;
+        let Table { reshaped_histograms, series, update_number, .. } = &mut *self.table;
+        let (target, last_set) = reshaped_histograms.get_mut(key.name)?;
         *last_set = *update_number;
         key.encode_into(&mut self.key);
         let last = match series.get(&self.key[..]).map(|entry| entry.place) {
@@ -202,7 +197,7 @@ impl<'a> Update<'a> {
 
     /// Whether the histogram `name` is published as `_bucket`, `_sum` and `_count` series.
     pub(super) fn is_split(&self, name: &str) -> bool {
-        self.table.split.contains_key(name)
+        self.table.split_histograms.contains_key(name)
     }
 
     /// Sets a histogram as `_bucket`, `_sum` and `_count` series. The metric stays split for as
@@ -215,7 +210,7 @@ impl<'a> Update<'a> {
         count: u64,
         describe: Describe<'_>,
     ) {
-        self.table.split.insert(histogram_key.name.to_owned(), self.table.update_number);
+        self.table.split_histograms.insert(histogram_key.name.to_owned(), self.table.update_number);
         let mut set = |suffix, bound: Option<f64>, kind, value| {
             let describe = || {
                 let (Definition { name, help, .. }, mut labels) = describe();
@@ -267,36 +262,37 @@ impl<'a> Update<'a> {
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
             }
         }
+
         let last = interrupted.remove(&self.key[..]).filter(|last| value.resumes(kind, last));
         let total = value.total(kind);
         let update_number = *update_number;
-        // Use a new place, because a snapshot may still read the last value of the replaced series.
+        // Use a new index, because a snapshot may still read the last value of the replaced series.
         let place = self.store(value);
         let entry = Entry { kind, place, handle: None, update_number, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
-        let accumulates = total.is_some() || is_histogram(kind);
-        let mut external = ExternalSeries::new(self.table.page.clone(), place, value.role());
-        external.starts_at_zero = is_counted_from_zero && accumulates && last.is_none();
+        let is_cumulative = total.is_some() || is_histogram(kind);
+        let mut external = ExternalSeries::new(self.table.published.clone(), place, value.role());
+        external.starts_at_zero = is_counted_from_zero && is_cumulative && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram_name = is_histogram(kind).then(|| key.name.to_owned());
-        let resumed = match &external.baseline {
+        let baseline = match &external.baseline {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
         };
-        let pending = PendingSeries { key: self.key[..].into(), histogram_name, resumed };
+        let pending = PendingSeries { key: self.key[..].into(), histogram_name, baseline };
         self.added.push((pending, NewSeries { definition, labels, external }));
     }
 
-    /// Stores `value` in a free place.
+    /// Stores `value` at an unused index.
     fn store(&mut self, value: ExternalValue<'_>) -> Place {
-        fn store<T>(free: &mut Vec<usize>, all: &mut Vec<T>, value: T) -> usize {
-            let Some(index) = free.pop() else {
-                all.push(value);
-                return all.len() - 1;
+        fn store<T>(free_indices: &mut Vec<usize>, values: &mut Vec<T>, value: T) -> usize {
+            let Some(index) = free_indices.pop() else {
+                values.push(value);
+                return values.len() - 1;
             };
-            all[index] = value;
+            values[index] = value;
             index
         }
         let Table { free_scalars, free_histograms, .. } = &mut *self.table;
@@ -320,10 +316,10 @@ impl<'a> Update<'a> {
         let unset = table.series.extract_if(|_, entry| entry.update_number != update_number);
         removed.extend(unset.map(|(_, entry)| entry));
         let has_changed = !(removed.is_empty() && added.is_empty());
-        let registry = if has_changed { table.registry() } else { None };
+        let registry = if has_changed { table.registry.upgrade() } else { None };
         let Some(registry) = registry else {
-            // The set of series is unchanged, or the registry is gone. Only replace the values.
-            table.page.set(values);
+            // The set of series is unchanged, or the registry was dropped. Only replace the values.
+            table.published.set(values);
             for entry in &removed {
                 table.free(entry.place);
             }
@@ -342,20 +338,17 @@ impl<'a> Update<'a> {
         if !ended.is_empty() {
             registry.end_external(&ended);
         }
+
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
-        let results = registry.replace_external(discarded, added, || table.page.set(values));
-        for (PendingSeries { key, histogram_name, resumed }, result) in
-            pending.into_iter().zip(results)
-        {
+        let results = registry.replace_external(discarded, added, || table.published.set(values));
+        for (series, result) in pending.into_iter().zip(results) {
             match result {
                 Ok(handle) => {
-                    table.series.entry(key).and_modify(|entry| entry.handle = Some(handle));
+                    table.series.entry(series.key).and_modify(|entry| entry.handle = Some(handle));
                 }
                 Err(refusal) => {
-                    if let Some(name) = histogram_name {
-                        table.adapt_histogram(&registry, name, &key, resumed, &refusal);
-                    }
-                    removed.extend(table.series.remove(&key));
+                    removed.extend(table.series.remove(&series.key));
+                    table.adapt_histogram(&registry, series, &refusal);
                     refusals.push(refusal);
                 }
             }
@@ -368,28 +361,21 @@ impl<'a> Update<'a> {
 }
 
 impl Table {
-    /// Prepares the next update to publish the refused histogram `name` in a form that the registry
-    /// accepts. `key` identifies the series. `resumed` is the last value of the interrupted
-    /// histogram that the series resumes, if any.
-    fn adapt_histogram(
-        &mut self,
-        registry: &Registry,
-        name: String,
-        key: &[u8],
-        resumed: Option<Arc<HistogramSnapshot>>,
-        refusal: &Refusal,
-    ) {
+    /// If the refused `series` is a histogram, prepares the next update to publish it in a form
+    /// that the registry accepts.
+    fn adapt_histogram(&mut self, registry: &Registry, series: PendingSeries, refusal: &Refusal) {
+        let PendingSeries { key, histogram_name: Some(name), baseline } = series else { return };
         if refusal.cause == Cause::Bounds {
-            self.split.insert(name, self.update_number);
+            self.split_histograms.insert(name, self.update_number);
         } else if refusal.cause == Cause::Shape
             && let Some(target) = registry.definition_of(&refusal.name)
         {
-            if let Some(last) = resumed.and_then(|last| reshape(&last, &target, None)) {
+            if let Some(last) = baseline.and_then(|last| reshape(&last, &target, None)) {
                 let baseline = Baseline::Histogram(Arc::new(last));
-                let interrupted = Interrupted { kind: target.kind, total: None, baseline };
-                self.interrupted.insert(key.into(), interrupted);
+                let interrupted = InterruptedSeries { kind: target.kind, total: None, baseline };
+                self.interrupted.insert(key, interrupted);
             }
-            self.reshaped.insert(name, (target, self.update_number));
+            self.reshaped_histograms.insert(name, (target, self.update_number));
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Each new value is also recorded in a histogram that no engine exports, as an integer that sorts
 //! like the float. Each snapshot finds the exact minimum and maximum of that histogram's new
-//! values. It then runs the gauge's *sweep*, a hook that adds them to the gauge's sliding window.
+//! values. The gauge's [`Sweep`] hook then adds them to the gauge's sliding window.
 //!
 //! The current value is one atomic word that publishes no other data, so all accesses to it are
 //! relaxed.
@@ -12,7 +12,7 @@ use crate::record::builder::register_slot;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
 use crate::sketch::{from_ordered_bits, ordered_bits};
-use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, Unit};
+use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -111,20 +111,18 @@ impl PeakGauge {
 }
 
 impl Sweep for Tracker {
-    fn sweep(&self, generation: &SweepContext<'_>) {
+    fn sweep(&self, context: &SweepContext<'_>) {
         let Window { last_value, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
-        let extremes =
-            Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
+        let extremes = (context.take_extremes)(self.slot);
         // `not_min` is the bitwise complement of the minimum.
-        let recorded = extremes
-            .into_iter()
-            .flat_map(|range| [!range.not_min, range.max])
-            .map(from_ordered_bits);
-        let values = recorded
-            .chain([std::mem::replace(last_value, value), value])
-            .filter(|value| !value.is_nan());
-        let SweepContext { now, peak_window, .. } = *generation;
+        let recorded =
+            if extremes.is_empty() { &[][..] } else { &[!extremes.not_min, extremes.max] };
+        let endpoints = [std::mem::replace(last_value, value), value];
+        let values = recorded.iter().copied().map(from_ordered_bits).chain(endpoints);
+        let values = values.filter(|value| !value.is_nan());
+
+        let SweepContext { now, peak_window, .. } = *context;
         negated_min.advance(now, peak_window, values.clone().map(|value| -value));
         max.advance(now, peak_window, values);
         let min = negated_min.get().map_or(f64::NAN, |value| -value);
@@ -167,12 +165,13 @@ impl MetricBuilder<'_> {
         let divisor = self.options.unit.divisor();
         let extremes = [("min", "smallest"), ("max", "largest")].map(|(suffix, adjective)| {
             let help = format!("The {adjective} recent value of {}.", self.name);
-            let metric = self.registry.metric(format!("{}_{suffix}", self.name), help);
-            self.labels
-                .iter()
-                .fold(metric.unit(Unit::None), |metric, (name, value)| metric.label(name, value))
+            let mut metric = self.registry.metric(format!("{}_{suffix}", self.name), help);
+            metric.labels.clone_from(&self.labels);
+            metric
         });
-        let (registry, labels) = (self.registry, self.labels.clone());
+
+        let registry = self.registry;
+        let labels = self.labels.clone();
         let mut registered: Vec<String> = Vec::new();
         for (index, metric) in std::iter::once(self).chain(extremes).enumerate() {
             let name = metric.name.clone();

@@ -25,18 +25,18 @@ pub(crate) struct HistogramPeaks {
     /// The publisher that registers the gauges, and the condition that reports name conflicts with
     /// other metrics. `None` if no histograms are selected.
     publisher: Option<(Publisher, Condition)>,
-    /// The ID of the layout that the indices in `tracked` belong to.
+    /// The ID of the layout that the indices in `peaks` belong to.
     layout_id: u64,
     /// Whether the check for patterns that match nothing has run. It runs once, after the first
     /// window.
     has_checked_patterns: bool,
     /// Keyed by the histogram's name, then by its labels.
-    tracked: BTreeMap<String, BTreeMap<Labels, Tracked>>,
+    peaks: BTreeMap<String, BTreeMap<Labels, SeriesPeak>>,
 }
 
 /// The recent maximum of one histogram series.
 #[derive(Debug, Default)]
-struct Tracked {
+struct SeriesPeak {
     max: RecentMax<f64>,
     /// The histogram in the last snapshot.
     last: Option<Arc<HistogramSnapshot>>,
@@ -49,7 +49,7 @@ struct Tracked {
     is_published: bool,
 }
 
-impl Tracked {
+impl SeriesPeak {
     /// Returns the largest value since the last snapshot, in the exported unit.
     fn latest_max(&mut self, columns: &Columns) -> Option<f64> {
         let index = self.histogram_index?;
@@ -79,8 +79,8 @@ fn name_and_help(histogram: &str) -> (String, String) {
 
 impl HistogramPeaks {
     pub(crate) fn new(settings: Peaks, registry: &Registry) -> HistogramPeaks {
-        let is_used = !settings.histograms.is_empty();
-        let publisher = is_used.then(|| {
+        let has_histograms = !settings.histograms.is_empty();
+        let publisher = has_histograms.then(|| {
             let recovery = "all selected histograms export their maximum again";
             let conflict = registry_condition(registry, Part::Engine, recovery);
             (Publisher::new(&registry.without_scope()), conflict)
@@ -115,21 +115,22 @@ impl HistogramPeaks {
         }
         if now >= self.settings.window && !std::mem::replace(&mut self.has_checked_patterns, true) {
             for pattern in &self.settings.histograms {
-                if !self.tracked.keys().any(|name| matches_pattern(pattern, name)) {
+                if !self.peaks.keys().any(|name| matches_pattern(pattern, name)) {
                     let message = format!("no histogram for peaks matches {pattern:?} so far");
                     log_message(Level::Warn, message);
                 }
             }
         }
+
         let mut has_changed = false;
-        for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
-            let latest_max = tracked.latest_max(columns);
-            tracked.max.advance(now, self.settings.window, latest_max);
-            if let Some(index) = tracked.gauge_index {
-                columns.scalars[index] = tracked.value().to_bits();
+        for peak in self.peaks.values_mut().flat_map(BTreeMap::values_mut) {
+            let latest_max = peak.latest_max(columns);
+            peak.max.advance(now, self.settings.window, latest_max);
+            if let Some(index) = peak.gauge_index {
+                columns.scalars[index] = peak.value().to_bits();
             }
-            has_changed |= tracked.is_published != tracked.histogram_index.is_some();
-            tracked.is_published = tracked.histogram_index.is_some();
+            has_changed |= peak.is_published != peak.histogram_index.is_some();
+            peak.is_published = peak.histogram_index.is_some();
         }
         if has_changed {
             self.publish();
@@ -138,14 +139,15 @@ impl HistogramPeaks {
 
     /// Finds the histograms and their gauges in a new layout.
     fn update_indices(&mut self, layout: &Layout) {
-        for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
-            tracked.histogram_index = None;
-            tracked.gauge_index = None;
+        let Some((_, conflict)) = &self.publisher else { return };
+        for peak in self.peaks.values_mut().flat_map(BTreeMap::values_mut) {
+            peak.histogram_index = None;
+            peak.gauge_index = None;
         }
+
         let mut conflicting_name = None;
-        for histograms in
-            layout.families.iter().filter(|family| is_histogram(family.definition.kind))
-        {
+        let families = layout.families.iter();
+        for histograms in families.filter(|family| is_histogram(family.definition.kind)) {
             let name = &histograms.definition.name;
             if !self.settings.histograms.iter().any(|pattern| matches_pattern(pattern, name)) {
                 continue;
@@ -156,36 +158,34 @@ impl HistogramPeaks {
                 conflicting_name = Some(gauge);
                 continue;
             }
-            let by_labels = self.tracked.entry(name.clone()).or_default();
+            let by_labels = self.peaks.entry(name.clone()).or_default();
             for series in &histograms.series {
-                let tracked = by_labels.entry(series.labels.clone()).or_default();
-                tracked.histogram_index = Some(series.value_index);
+                let peak = by_labels.entry(series.labels.clone()).or_default();
+                peak.histogram_index = Some(series.value_index);
             }
         }
-        match (&self.publisher, conflicting_name) {
-            (Some((_, conflict)), Some(name)) => {
-                let description = format!(
-                    "a histogram's recent maximum is not exported, because another metric is named \
-                     {name}; rename that metric, or remove the histogram from the peaks"
-                );
-                conflict.raise(Level::Warn, description);
-            }
-            (Some((_, conflict)), None) => conflict.clear(),
-            (None, _) => {}
+
+        if let Some(name) = conflicting_name {
+            let description = format!(
+                "a histogram's recent maximum is not exported, because another metric is named \
+                 {name}; rename that metric, or remove the histogram from the peaks"
+            );
+            conflict.raise(Level::Warn, description);
+        } else {
+            conflict.clear();
         }
-        // Find the gauges, and stop tracking series whose histogram and gauge are both gone.
-        self.tracked.retain(|histogram, by_labels| {
+
+        // Find the gauges, and stop tracking series whose histogram and gauge were both removed.
+        self.peaks.retain(|histogram, by_labels| {
             let (name, help) = name_and_help(histogram);
             let gauges = layout.family(&name).filter(|gauges| gauges.definition.help == help);
             for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
-                if let Some(tracked) = by_labels.get_mut(&series.labels) {
-                    tracked.gauge_index = Some(series.value_index);
+                if let Some(peak) = by_labels.get_mut(&series.labels) {
+                    peak.gauge_index = Some(series.value_index);
                 }
             }
-            by_labels.retain(|_, tracked| {
-                tracked.histogram_index.is_some()
-                    || tracked.gauge_index.is_some()
-                    || tracked.is_published
+            by_labels.retain(|_, peak| {
+                peak.histogram_index.is_some() || peak.gauge_index.is_some() || peak.is_published
             });
             !by_labels.is_empty()
         });
@@ -193,11 +193,11 @@ impl HistogramPeaks {
 
     /// Registers a gauge for each histogram that exists, and removes all other gauges.
     fn publish(&self) {
-        let families = self.tracked.iter().map(|(histogram, by_labels)| {
+        let families = self.peaks.iter().map(|(histogram, by_labels)| {
             let (name, help) = name_and_help(histogram);
-            let live = by_labels.iter().filter(|(_, tracked)| tracked.is_published);
-            let series = live
-                .map(|(labels, tracked)| (labels.to_vec(), CollectedValue::Gauge(tracked.value())));
+            let live = by_labels.iter().filter(|(_, peak)| peak.is_published);
+            let series =
+                live.map(|(labels, peak)| (labels.to_vec(), CollectedValue::Gauge(peak.value())));
             CollectedFamily { name, help, series: series.collect() }
         });
         if let Some((publisher, _)) = &self.publisher {
@@ -208,6 +208,6 @@ impl HistogramPeaks {
     /// Removes the gauges, so that the next engine of the registry can register its own.
     pub(crate) fn stop(&mut self) {
         self.publisher = None;
-        self.tracked.clear();
+        self.peaks.clear();
     }
 }

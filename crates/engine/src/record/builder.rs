@@ -5,10 +5,10 @@ use super::family::dynamic::Family;
 use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
 use super::family::typed::TypedFamily;
 use super::family::typed_labels::TypedLabels;
-use super::handle::HandleSlot;
+use super::handle::RawHandle;
 use super::state_set::{StateSet, state_labels};
 use crate::options::Options;
-use crate::registry::members::Members;
+use crate::registry::dynamic::DynamicFamily;
 use crate::registry::{HeldSlot, Registry};
 use crate::{
     Buckets, Counter, Definition, Error, Gauge, Histogram, Kind, Precision, Unit, UpDownCounter,
@@ -176,7 +176,7 @@ impl MetricBuilder<'_> {
     }
 
     /// Moves the name and the help text into a definition.
-    pub(crate) fn take_definition(&mut self, kind: Kind) -> Definition {
+    fn take_definition(&mut self, kind: Kind) -> Definition {
         let (name, help) = (std::mem::take(&mut self.name), std::mem::take(&mut self.help));
         self.options.definition(self.registry, kind, name, help)
     }
@@ -260,7 +260,7 @@ impl MetricBuilder<'_> {
             |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
         let states: Vec<_> =
             state_labels::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
-        Ok(StateSet::from_held(self.registry.bind(&definition, &states)?))
+        Ok(StateSet::from_guard(self.registry.bind(&definition, &states)?))
     }
 
     /// Registers a histogram.
@@ -274,7 +274,7 @@ impl MetricBuilder<'_> {
 
     /// Registers a metric that has one series, and returns its handle.
     fn register_single<M: Metric>(self) -> Result<M, Error> {
-        Ok(M::handle(HandleSlot::bound(register_slot(self, M::KIND)?)))
+        Ok(M::handle(RawHandle::bound(register_slot(self, M::KIND)?)))
     }
 
     /// Registers a family whose labels are Rust enums, with one series for every combination of
@@ -283,7 +283,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::counter`].
     pub fn enum_family<M: Metric, L: EnumLabels>(self) -> Result<EnumFamily<M, L>, Error> {
-        Ok(EnumFamily::from_held(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
+        Ok(EnumFamily::from_guard(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
     }
 
     /// Registers the series of an enum family, which has `count` combinations of label values.
@@ -298,9 +298,9 @@ impl MetricBuilder<'_> {
     ) -> Result<HeldSlot, Error> {
         let definition = self.take_definition(kind);
         let with_constant_labels = |index| {
-            let mut all = pairs(index);
-            all.extend_from_slice(&self.labels);
-            all
+            let mut labels = pairs(index);
+            labels.extend_from_slice(&self.labels);
+            labels
         };
         let combinations: Vec<_> = (0..count).map(with_constant_labels).collect();
         self.registry.bind(&definition, &combinations)
@@ -322,7 +322,7 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the number of keys is not
     /// `N`.
     pub fn keyed_family<M: Metric, const N: usize>(self) -> Result<Family<M, N>, Error> {
-        Ok(Family::from_members(self.register_members(M::KIND, N)?))
+        Ok(Family::from_registered(self.register_dynamic(M::KIND, N)?))
     }
 
     /// Registers a family whose labels have the types `L`.
@@ -343,25 +343,23 @@ impl MetricBuilder<'_> {
         mut self,
     ) -> Result<TypedFamily<M, L>, Error> {
         self.options.encodings = L::ENCODINGS;
-        Ok(TypedFamily::from_members(self.register_members(M::KIND, L::ENCODINGS.len())?))
+        Ok(TypedFamily::from_registered(self.register_dynamic(M::KIND, L::ENCODINGS.len())?))
     }
 
-    /// Registers a family that must have `width` dynamic labels, and returns the table of its
-    /// series. This function is not generic, so it is compiled only once.
-    pub(crate) fn register_members(
+    /// Registers a family that must have `label_count` dynamic labels. This function is not
+    /// generic, so it is compiled only once.
+    pub(crate) fn register_dynamic(
         mut self,
         kind: Kind,
-        width: usize,
-    ) -> Result<Arc<Members>, Error> {
-        if self.keys.len() != width {
-            return Err(Error::InvalidSetting {
-                setting: "keys",
-                reason: format!("{} has {width} labels, not {}", self.name, self.keys.len()),
-            });
+        label_count: usize,
+    ) -> Result<Arc<DynamicFamily>, Error> {
+        if self.keys.len() != label_count {
+            let reason = format!("{} has {label_count} labels, not {}", self.name, self.keys.len());
+            return Err(Error::InvalidSetting { setting: "keys", reason });
         }
         let definition = self.take_definition(kind);
         let keys: Vec<&str> = self.keys.iter().map(String::as_str).collect();
-        Members::register(self.registry, self.labels, &definition, &keys, self.options)
+        DynamicFamily::register(self.registry, self.labels, &definition, &keys, self.options)
     }
 }
 

@@ -181,21 +181,21 @@ impl Fields {
         adjust: &dyn for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
         fields: &[Field],
     ) -> Result<Fields, Error> {
-        let declared = LazyCell::new(|| declaration(prefix));
+        let bundle = LazyCell::new(|| declaration(prefix));
         let mut handles = Vec::with_capacity(fields.len());
         for (index, field) in fields.iter().enumerate() {
             // A name in the style of a recording rule, `level:metric:operation`, does not start
             // with the prefix. The declaration puts the prefix in the right place.
             let full_name = if field.name.contains(':') {
-                declared.series()[index].full_name().to_owned()
+                bundle.series()[index].full_name().to_owned()
             } else {
                 [prefix, field.name].concat()
             };
             let metric = (field.configure)(registry.metric(full_name, field.comment.trim()));
             handles.push((field.register)(adjust(metric))?);
         }
-        if !registry.has_bundle(name, prefix) {
-            declare_bundle(registry, &declared);
+        if !registry.inner.with_tables(|tables| tables.has_bundle(name, prefix)) {
+            declare_bundle(registry, &bundle);
         }
         Ok(Fields(handles.into_iter()))
     }

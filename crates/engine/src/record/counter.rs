@@ -18,8 +18,7 @@ scalar_handle! {
     Counter,
     /// A borrowed reference to a counter. Family lookups return it, and [`Group`](crate::Group)
     /// methods accept it.
-    CounterRef,
-    Counter
+    CounterRef
 }
 
 impl Counter {
@@ -32,7 +31,7 @@ impl Counter {
     /// Adds `n`.
     #[inline(always)]
     pub fn add(&self, n: u64) {
-        if !try_add(self.place.route().scalar(), n) {
+        if !try_add(self.raw.route().scalar(), n) {
             self.add_slowly(n);
         }
     }

@@ -25,15 +25,14 @@ scalar_handle! {
     Gauge,
     /// A borrowed reference to a gauge. Family lookups return it, and [`Group`](crate::Group)
     /// methods accept it.
-    GaugeRef,
-    Gauge
+    GaugeRef
 }
 
 impl Gauge {
     /// Sets the value.
     #[inline(always)]
     pub fn set(&self, value: f64) {
-        if !try_change_gauge(self.place.route().scalar(), GaugeChange::Set(value.to_bits())) {
+        if !try_change_gauge(self.raw.route().scalar(), GaugeChange::Set(value.to_bits())) {
             self.set_slowly(value);
         }
     }

@@ -32,7 +32,7 @@ use tachometer_kernel::record;
 /// ```
 /// use tachometer::{Counter, Histogram, group};
 /// static BATCHES: Counter = Counter::new("batches_total", "Batches appended.");
-/// static SIZES: Histogram = Histogram::new("batch_entries", "Entries a batch.");
+/// static SIZES: Histogram = Histogram::new("batch_entries", "Entries per batch.");
 /// let group = group();
 /// group.add(&BATCHES, 1);
 /// group.record(&SIZES, 17);
@@ -41,13 +41,13 @@ use tachometer_kernel::record;
 #[derive(Debug)]
 #[must_use = "the group closes when the guard is dropped"]
 pub struct Group {
-    open: record::Group,
+    inner: record::Group,
 }
 
 /// Opens a group on the calling thread.
 #[inline(always)]
 pub fn group() -> Group {
-    Group { open: record::Group::open() }
+    Group { inner: record::Group::open() }
 }
 
 impl Group {
@@ -74,7 +74,7 @@ impl Group {
     #[inline(always)]
     pub fn record_n<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: u64, n: u64) {
         let slot = histogram.into().slot;
-        if !self.open.try_record(slot, value, n) {
+        if !self.inner.try_record(slot, value, n) {
             record_slowly(slot, value, n);
         }
     }
@@ -82,7 +82,7 @@ impl Group {
     /// Records each of `values` once in a histogram.
     pub fn record_all<'a>(&self, histogram: impl Into<HistogramRef<'a>>, values: &[u64]) {
         let histogram = histogram.into();
-        if !self.open.try_record_all(histogram.slot, values) {
+        if !self.inner.try_record_all(histogram.slot, values) {
             histogram.record_all(values);
         }
     }
@@ -106,7 +106,7 @@ impl Group {
 
     #[inline(always)]
     fn add_to_slot(&self, slot: u32, n: u64) {
-        if !self.open.try_add(slot, n) {
+        if !self.inner.try_add(slot, n) {
             add_slowly(slot, n);
         }
     }
@@ -118,6 +118,6 @@ impl Drop for Group {
         // SAFETY: `close` must be called once, and not during an update (an `Access`). The group is
         // dropped only once. The application cannot drop it during an update, because the engine
         // runs no application code while it has an `Access`.
-        unsafe { self.open.close() };
+        unsafe { self.inner.close() };
     }
 }

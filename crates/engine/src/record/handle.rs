@@ -1,14 +1,14 @@
-//! The part common to all handles: a *slot*, which is the index of the series' storage. A handle is
-//! bound to its slot at registration or on first use.
+//! The untyped core of all handles.
 //!
-//! A handle records through its *route*: the slot, with flags that decide whether an update may
-//! take the fast path. A route is *unbound* until the handle is registered. It is *diverted* to the
-//! slow path while a warning about an [ignored setter](super::ignored) is pending.
+//! A handle records through a [`Route`], which has the slot of the series in each thread's storage,
+//! and flags that can disable the fast path. A `static` handle is bound to its slot on first use.
+//! The route is diverted to the slow path while a warning about an [ignored setter](super::ignored)
+//! is pending.
 
-use super::details::Details;
 use super::ignored::Setter;
+use super::metadata::Metadata;
 use crate::options::Options;
-use crate::registry::{HeldSlot, Inner, Registry};
+use crate::registry::{HeldSlot, Registry, RegistryInner};
 use crate::time::clock;
 use crate::{Buckets, Definition, Error, Kind, Precision, Unit};
 use std::fmt;
@@ -30,62 +30,65 @@ pub(crate) fn single_series() -> Combinations {
 /// The slot of a bound route never changes. It comes from the registry, so no setter can affect
 /// where the handle records. The global registry never frees the slot of a `static`.
 #[repr(C)]
-pub struct HandleSlot {
+pub struct RawHandle {
     binding: Binding,
-    details: Details,
+    metadata: Metadata,
 }
 
-impl fmt::Debug for HandleSlot {
+impl fmt::Debug for RawHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let slot = self.route().is_bound().then(|| self.route().slot());
-        f.debug_struct("HandleSlot").field("name", &self.name()).field("slot", &slot).finish()
+        f.debug_struct("RawHandle").field("name", &self.name()).field("slot", &slot).finish()
     }
 }
 
-impl HandleSlot {
-    const fn new(route: Route, details: Details) -> Self {
-        HandleSlot { binding: Binding::new(route), details }
+impl RawHandle {
+    const fn new(route: Route, metadata: Metadata) -> Self {
+        RawHandle { binding: Binding::new(route), metadata }
     }
 
     pub(crate) const fn unbound(name: &'static str, help: &'static str) -> Self {
-        Self::new(Route::UNBOUND, Details::declared(name, help))
+        Self::new(Route::UNBOUND, Metadata::declared(name, help))
     }
 
-    pub(crate) fn bound(held: HeldSlot) -> Self {
-        prepare_timers(held.definition().kind);
-        Self::new(held.route(), Details::holding(held))
+    pub(crate) fn bound(guard: HeldSlot) -> Self {
+        prepare_timers(guard.definition().kind);
+        Self::new(guard.route(), Metadata::with_guard(guard))
     }
 
-    /// Returns a slot whose updates are discarded.
+    /// Returns a handle whose updates are discarded.
     pub(crate) fn discarding(kind: Kind) -> Self {
-        Self::new(discard_route(kind), Details::declared("", ""))
+        Self::new(discard_route(kind), Metadata::declared("", ""))
     }
 
     /// Unregisters the series, unless the handle is a `static`.
     pub(crate) fn unregister(&self) {
-        if let Some(held) = self.details.held() {
-            held.unregister();
+        if let Some(guard) = self.metadata.guard() {
+            guard.unregister();
         }
     }
 
     pub(crate) fn name(&self) -> String {
-        let held = self.details.held();
-        held.map_or_else(|| self.details.name().to_owned(), |held| held.definition().name.clone())
+        let guard = self.metadata.guard();
+        guard.map_or_else(
+            || self.metadata.name().to_owned(),
+            |guard| guard.definition().name.clone(),
+        )
     }
 
     /// The reference that keeps the slot alive, unless the handle is a `static`.
-    pub(crate) fn held(&self) -> Option<HeldSlot> {
-        self.details.held()
+    pub(crate) fn guard(&self) -> Option<HeldSlot> {
+        self.metadata.guard()
     }
 
     pub(crate) fn unit(&self) -> Unit {
-        self.details.held().map_or_else(|| self.details.unit(), |held| held.definition().unit)
+        self.metadata.guard().map_or_else(|| self.metadata.unit(), |guard| guard.definition().unit)
     }
 
     /// The registry of the series, if it still exists.
-    pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
+    pub(crate) fn registry(&self) -> Option<Arc<RegistryInner>> {
         let global = || Some(Registry::global().inner.clone());
-        self.details.held().map_or_else(global, |held| held.registry())
+        self.metadata.guard().map_or_else(global, |guard| guard.registry())
     }
 
     /// The current route, which may be unbound or diverted.
@@ -105,10 +108,10 @@ impl HandleSlot {
     }
 
     /// Returns the definition of a `static` handle. Returns `None` if a setter was ignored after
-    /// the handle was registered, because [`Details::ignore`] overwrites the help text.
+    /// the handle was registered, because [`Metadata::ignore`] overwrites the help text.
     fn definition(&self, kind: Kind, buckets: Buckets) -> Option<Definition> {
-        let (name, help) = (self.details.name(), self.details.help()?);
-        let (unit, precision) = (self.details.unit(), self.details.precision());
+        let (name, help) = (self.metadata.name(), self.metadata.help()?);
+        let (unit, precision) = (self.metadata.unit(), self.metadata.precision());
         let options = Options { unit, precision, buckets, ..Options::DEFAULT };
         Some(options.definition(Registry::global(), kind, name, help))
     }
@@ -121,7 +124,7 @@ impl HandleSlot {
         combinations: impl Fn() -> Combinations,
     ) -> Result<(), Error> {
         // A handle without a declared name came from a registry, so it needs no registration.
-        if !self.details.name().is_empty() {
+        if !self.metadata.name().is_empty() {
             if let Some(definition) = self.definition(kind, *buckets) {
                 Registry::global().bind(&definition, &combinations())?;
             }
@@ -165,7 +168,7 @@ impl HandleSlot {
         if let Some(_busy) = Busy::begin()
             && self.binding.resume()
         {
-            self.details.ignored().warn(&self.name());
+            self.metadata.ignored().warn(&self.name());
         }
     }
 
@@ -175,7 +178,7 @@ impl HandleSlot {
     pub(crate) const fn accepts(&mut self, setter: Setter) -> bool {
         let is_bound = self.binding.divert();
         if is_bound {
-            self.details.ignore(setter);
+            self.metadata.ignore(setter);
         }
         !is_bound
     }
@@ -183,27 +186,29 @@ impl HandleSlot {
     #[track_caller]
     pub(crate) const fn set_unit(&mut self, unit: Unit) {
         if self.accepts(Setter::Unit) {
-            self.details.set_unit(unit);
+            self.metadata.set_unit(unit);
         }
     }
 
     #[track_caller]
     pub(crate) const fn set_precision(&mut self, precision: Precision) {
         if self.accepts(Setter::Precision) {
-            self.details.set_precision(precision);
+            self.metadata.set_precision(precision);
         }
     }
 
-    /// Returns a slot for another handle that records through `route`, which must lead to one of
-    /// the slots that this handle keeps alive.
-    pub(crate) fn with_route(&self, route: Route) -> HandleSlot {
-        Self::new(route, self.details.held().map_or(Details::declared("", ""), Details::holding))
+    /// Returns another handle that records through `route`, which must lead to one of the slots
+    /// that this handle keeps alive.
+    pub(crate) fn with_route(&self, route: Route) -> RawHandle {
+        Self::new(
+            route,
+            self.metadata.guard().map_or(Metadata::declared("", ""), Metadata::with_guard),
+        )
     }
 
-    /// Returns the slot for a clone of the handle. The caller must have [resolved](Self::resolve)
-    /// the handle.
-    pub(crate) fn duplicate(&self) -> HandleSlot {
-        Self::new(self.route(), self.details.clone())
+    /// Clones the handle, which the caller must have [resolved](Self::resolve).
+    pub(crate) fn duplicate(&self) -> RawHandle {
+        Self::new(self.route(), self.metadata.clone())
     }
 }
 
@@ -220,13 +225,12 @@ pub(crate) fn discard_route(kind: Kind) -> Route {
 }
 
 /// Defines the handle type `$name` and its borrowed form `$reference`, for a metric that holds a
-/// single number. `$kind` is a variant of [`Kind`].
+/// single number. `$name` must also be a variant of [`Kind`].
 macro_rules! scalar_handle {
-    ($(#[$doc:meta])* $name:ident, $(#[$ref_doc:meta])* $reference:ident, $kind:ident) => {
+    ($(#[$doc:meta])* $name:ident, $(#[$ref_doc:meta])* $reference:ident) => {
         $(#[$doc])*
         pub struct $name {
-            /// The slot that the handle records in.
-            place: $crate::record::handle::HandleSlot,
+            raw: $crate::record::handle::RawHandle,
         }
 
         $(#[$ref_doc])*
@@ -244,7 +248,7 @@ macro_rules! scalar_handle {
             /// [`Registry::rejected`](crate::Registry::rejected) reports it. Call
             /// [`Self::register`] at startup to receive the error directly.
             pub const fn new(name: &'static str, help: &'static str) -> Self {
-                Self { place: $crate::record::handle::HandleSlot::unbound(name, help) }
+                Self { raw: $crate::record::handle::RawHandle::unbound(name, help) }
             }
 
             /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
@@ -252,7 +256,7 @@ macro_rules! scalar_handle {
             /// Has no effect on a registered handle, whose next use then logs a warning.
             #[track_caller]
             pub const fn unit(mut self, unit: $crate::Unit) -> Self {
-                self.place.set_unit(unit);
+                self.raw.set_unit(unit);
                 self
             }
 
@@ -263,8 +267,8 @@ macro_rules! scalar_handle {
             /// Returns an error if the name is invalid or is already registered with a different
             /// definition.
             pub fn register(&self) -> Result<(), $crate::Error> {
-                let (kind, buckets) = ($crate::Kind::$kind, &$crate::Buckets::Auto);
-                self.place.register(kind, buckets, $crate::record::handle::single_series)
+                let kind = $crate::Kind::$name;
+                self.raw.register(kind, &$crate::Buckets::Auto, $crate::record::handle::single_series)
             }
 
             /// Unregisters the series, and the rest of its enum family if it has one, as described
@@ -273,17 +277,17 @@ macro_rules! scalar_handle {
             /// This affects every handle to the same series. It does nothing if one of those
             /// handles is a `static`.
             pub fn unregister(&self) {
-                self.place.unregister();
+                self.raw.unregister();
             }
 
-            pub(crate) fn from_slot(place: $crate::record::handle::HandleSlot) -> Self {
-                Self { place }
+            pub(crate) fn from_raw(raw: $crate::record::handle::RawHandle) -> Self {
+                Self { raw }
             }
 
             /// Returns a borrowed reference to the series, and registers a `static` if necessary.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
-                let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single_series);
+                let slot = self.raw.scalar($crate::Kind::$name, $crate::record::handle::single_series);
                 $reference { slot, handle: std::marker::PhantomData }
             }
         }
@@ -292,13 +296,13 @@ macro_rules! scalar_handle {
             /// Returns another handle to the same series. Registers a `static` first if necessary.
             fn clone(&self) -> Self {
                 self.as_ref();
-                Self { place: self.place.duplicate() }
+                Self { raw: self.raw.duplicate() }
             }
         }
 
         impl std::fmt::Debug for $name {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.debug_struct(stringify!($name)).field("place", &self.place).finish()
+                f.debug_struct(stringify!($name)).field("raw", &self.raw).finish()
             }
         }
 
@@ -313,7 +317,7 @@ macro_rules! scalar_handle {
 pub(crate) use scalar_handle;
 
 /// Defines the setters of a handle type that can hold histograms. The type must have the fields
-/// `place: HandleSlot` and `buckets: Buckets`.
+/// `raw: RawHandle` and `buckets: Buckets`.
 macro_rules! histogram_setters {
     () => {
         /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
@@ -321,7 +325,7 @@ macro_rules! histogram_setters {
         /// Has no effect after registration. The next use then logs a warning.
         #[track_caller]
         pub const fn unit(mut self, unit: $crate::Unit) -> Self {
-            self.place.set_unit(unit);
+            self.raw.set_unit(unit);
             self
         }
 
@@ -331,7 +335,7 @@ macro_rules! histogram_setters {
         /// Has no effect after registration. The next use then logs a warning.
         #[track_caller]
         pub const fn precision(mut self, precision: $crate::Precision) -> Self {
-            self.place.set_precision(precision);
+            self.raw.set_precision(precision);
             self
         }
 
@@ -340,7 +344,7 @@ macro_rules! histogram_setters {
         /// Has no effect after registration. The next use then logs a warning.
         #[track_caller]
         pub const fn buckets(mut self, buckets: $crate::Buckets) -> Self {
-            if self.place.accepts($crate::record::ignored::Setter::Buckets) {
+            if self.raw.accepts($crate::record::ignored::Setter::Buckets) {
                 self.buckets = buckets;
             }
             self

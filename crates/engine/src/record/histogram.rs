@@ -1,6 +1,6 @@
 //! `Histogram`: a distribution, in HDR buckets.
 
-use super::handle::{HandleSlot, histogram_setters, single_series};
+use super::handle::{RawHandle, histogram_setters, single_series};
 use super::timer::{SampledTimer, Timer};
 use crate::{Buckets, Error, Kind};
 use std::marker::PhantomData;
@@ -30,8 +30,7 @@ use tachometer_model::durations::DurationScale;
 /// ```
 #[repr(C)]
 pub struct Histogram {
-    /// The slot that the handle records in.
-    place: HandleSlot,
+    raw: RawHandle,
     buckets: Buckets,
 }
 
@@ -54,7 +53,7 @@ impl Histogram {
     /// [`Registry::rejected`](crate::Registry::rejected) reports it. Call [`Histogram::register`]
     /// at startup to receive the error directly.
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        Histogram::from_slot(HandleSlot::unbound(name, help))
+        Histogram::from_raw(RawHandle::unbound(name, help))
     }
 
     histogram_setters!();
@@ -66,7 +65,7 @@ impl Histogram {
     /// Returns an error if the name is invalid or is already registered with a different
     /// definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.place.register(Kind::Histogram, &self.buckets, single_series)
+        self.raw.register(Kind::Histogram, &self.buckets, single_series)
     }
 
     /// Unregisters the series, and the rest of its enum family if it has one, as described for
@@ -75,23 +74,23 @@ impl Histogram {
     /// This affects every handle to the same series. It does nothing if one of those handles is a
     /// `static`.
     pub fn unregister(&self) {
-        self.place.unregister();
+        self.raw.unregister();
     }
 
-    pub(crate) fn place(&self) -> &HandleSlot {
-        &self.place
+    pub(crate) fn raw(&self) -> &RawHandle {
+        &self.raw
     }
 
-    pub(crate) const fn from_slot(place: HandleSlot) -> Self {
-        Histogram { place, buckets: Buckets::Auto }
+    pub(crate) const fn from_raw(raw: RawHandle) -> Self {
+        Histogram { raw, buckets: Buckets::Auto }
     }
 
     #[inline(always)]
     pub(crate) fn as_ref(&self) -> HistogramRef<'_> {
-        match self.place.route() {
+        match self.raw.route() {
             route if route.is_ready() => HistogramRef::new(route, 0),
             _ => HistogramRef::new(
-                self.place.resolve(Kind::Histogram, &self.buckets, single_series),
+                self.raw.resolve(Kind::Histogram, &self.buckets, single_series),
                 0,
             ),
         }
@@ -106,7 +105,7 @@ impl Histogram {
     /// Records `value` `n` times.
     #[inline(always)]
     pub fn record_n(&self, value: u64, n: u64) {
-        if !try_record(self.place.route().histogram(), value, n) {
+        if !try_record(self.raw.route().histogram(), value, n) {
             self.record_slowly(value, n);
         }
     }
@@ -191,7 +190,7 @@ impl Histogram {
 
     /// Returns the number of values recorded so far; see [`Histogram::sum`] for the cost.
     pub fn count(&self) -> u64 {
-        self.as_ref().totals().0
+        self.as_ref().count_and_sum().0
     }
 
     /// Returns the sum of the values recorded so far, in the unit that [`Histogram::record`] takes.
@@ -200,7 +199,7 @@ impl Histogram {
     /// it takes microseconds and waits for open [groups](crate::group). Do not call it while this
     /// thread has an open group.
     pub fn sum(&self) -> f64 {
-        self.as_ref().totals().1
+        self.as_ref().count_and_sum().1
     }
 
     /// Runs `f` and records its [duration](Histogram::record_duration).
@@ -328,11 +327,11 @@ impl Clone for Histogram {
     /// Returns another handle to the same series. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         self.as_ref();
-        Histogram { place: self.place.duplicate(), buckets: self.buckets }
+        Histogram { raw: self.raw.duplicate(), buckets: self.buckets }
     }
 }
 
-crate::debug! { Histogram { place } }
+crate::debug! { Histogram { raw } }
 
 impl<'a> From<&'a Histogram> for HistogramRef<'a> {
     #[inline(always)]

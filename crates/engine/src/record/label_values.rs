@@ -5,18 +5,15 @@
 //! The code could also return a different string each time. `as_ref` is therefore called once for
 //! each value, before the lookup begins.
 
-use crate::registry::members::key::Packed;
+use crate::registry::dynamic::key::Packed;
 
 /// The number of values that are converted without an allocation.
 const MAX_INLINE_VALUES: usize = 8;
 
-/// Converts all `values` to the form that a family's table compares, and calls `then` once with the
+/// Converts all `values` to the form that a family's table compares, and calls `f` once with the
 /// result.
 #[inline(always)]
-pub(crate) fn with_packed<T>(
-    values: &[impl AsRef<str>],
-    then: impl FnOnce(&[Packed<'_>]) -> T,
-) -> T {
+pub(crate) fn with_packed<T>(values: &[impl AsRef<str>], f: impl FnOnce(&[Packed<'_>]) -> T) -> T {
     let (mut inline, spilled);
     let packed = if values.len() <= MAX_INLINE_VALUES {
         inline = [Packed::text(""); MAX_INLINE_VALUES];
@@ -28,5 +25,5 @@ pub(crate) fn with_packed<T>(
         spilled = Vec::from_iter(values.iter().map(|value| Packed::text(value.as_ref())));
         &spilled[..]
     };
-    then(packed)
+    f(packed)
 }

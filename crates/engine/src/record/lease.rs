@@ -1,6 +1,6 @@
-//! Recording in a series whose storage, its *slot*, can be reclaimed while handles to it exist.
+//! Recording in a series whose storage slot can be reclaimed while handles to it exist.
 //!
-//! Reclaiming a slot takes two steps with a *cut* between them. A cut collects the updates of all
+//! Reclaiming a slot takes two steps with a cut between them, which collects the updates of all
 //! threads for a snapshot. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::float::bounds::Bounds;
@@ -22,9 +22,9 @@ use tachometer_model::definition::DefinitionExt as _;
 pub struct Lease(lease::Lease);
 
 impl Lease {
-    /// Creates a lease on the slot of `held`.
-    pub fn new(held: &HeldSlot) -> Lease {
-        Lease(lease::Lease::new(held.slot() as u32))
+    /// Creates a lease on the slot of `guard`.
+    pub fn new(guard: &HeldSlot) -> Lease {
+        Lease(lease::Lease::new(guard.slot() as u32))
     }
 
     /// Starts reclaiming the slot. Call this before a cut.
@@ -38,10 +38,10 @@ impl Lease {
         self.0.end()
     }
 
-    /// Reactivates the lease with the slot of `held`. This is the same slot as before, or a new one
-    /// if the lease has ended.
-    pub fn renew(&self, held: &HeldSlot) {
-        self.0.renew(held.slot() as u32);
+    /// Reactivates the lease with the slot of `guard`. This is the same slot as before, or a new
+    /// one if the lease has ended.
+    pub fn renew(&self, guard: &HeldSlot) {
+        self.0.renew(guard.slot() as u32);
     }
 
     /// Tries to add to a counter on the fast path. If this returns `false`, nothing was recorded
@@ -85,18 +85,18 @@ impl Lease {
 pub struct LeasedBuckets {
     /// The slot of the HDR histogram that also records each value. Relaxed: this field is stored
     /// before the lease is renewed and loaded after the lease is claimed, so the lease orders it.
-    detail: AtomicU32,
+    hdr_slot: AtomicU32,
     bounds: &'static Bounds,
     /// The factor that converts a value to the integer that the HDR histogram stores.
     scale: f64,
 }
 
 impl LeasedBuckets {
-    /// Creates the state for the float histogram in `held`.
-    pub fn new(held: &HeldSlot) -> LeasedBuckets {
-        let definition = held.definition();
+    /// Creates the state for the float histogram in `guard`.
+    pub fn new(guard: &HeldSlot) -> LeasedBuckets {
+        let definition = guard.definition();
         LeasedBuckets {
-            detail: AtomicU32::new(held.detail()),
+            hdr_slot: AtomicU32::new(guard.hdr_slot()),
             bounds: Bounds::for_definition(definition),
             scale: definition.unit.divisor() as f64,
         }
@@ -107,23 +107,23 @@ impl LeasedBuckets {
         self.bounds.as_slice()
     }
 
-    /// Switches to the series in `held`, which must have the same bounds and unit. Call this before
-    /// [`Lease::renew`].
-    pub fn renew(&self, held: &HeldSlot) {
+    /// Switches to the series in `guard`, which must have the same bounds and unit. Call this
+    /// before [`Lease::renew`].
+    pub fn renew(&self, guard: &HeldSlot) {
         assert_eq!(
-            held.definition().bounds(),
+            guard.definition().bounds(),
             self.bounds(),
             "the new slot must have the same bounds"
         );
-        self.detail.store(held.detail(), Ordering::Relaxed);
+        self.hdr_slot.store(guard.hdr_slot(), Ordering::Relaxed);
     }
 
     /// Records `value` `n` times. Returns `false` without an effect if `lease` has ended.
     pub fn record(&self, lease: &Lease, value: f64, n: u64) -> bool {
         let access = Access::enter();
         let Some(slot) = lease.0.claim() else { return false };
-        let detail = self.detail.load(Ordering::Relaxed);
-        let cells = BucketCells { slot, detail, scale: self.scale };
+        let hdr_slot = self.hdr_slot.load(Ordering::Relaxed);
+        let cells = BucketCells { slot, hdr_slot, scale: self.scale };
         for update in cells.updates(self.bounds, value, n).filter(|_| n > 0) {
             access.apply(update);
         }

@@ -13,8 +13,6 @@
 pub(crate) mod builder;
 pub(crate) mod bundle;
 pub(crate) mod counter;
-#[allow(unsafe_code)]
-mod details;
 pub(crate) mod family;
 pub(crate) mod float;
 pub(crate) mod gauge;
@@ -25,6 +23,8 @@ pub(crate) mod histogram;
 pub(crate) mod ignored;
 pub(crate) mod label_values;
 pub(crate) mod lease;
+#[allow(unsafe_code)]
+mod metadata;
 pub(crate) mod operations;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;

@@ -7,7 +7,6 @@ use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
 use std::borrow::Cow;
-use std::fmt;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::operations::{Table, Ticket};
@@ -98,8 +97,8 @@ impl Operations {
         help: &str,
         capacity: u16,
     ) -> Result<Operations, Error> {
-        let metric = |suffix, detail| {
-            registry.metric(format!("{name}_{suffix}"), format!("{help} {detail}"))
+        let metric = |suffix, explanation| {
+            registry.metric(format!("{name}_{suffix}"), format!("{help} {explanation}"))
         };
         let count = metric("in_progress", "Number in progress.").gauge()?;
         let oldest_age =
@@ -139,11 +138,7 @@ impl Operations {
     }
 }
 
-impl fmt::Debug for Operations {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Operations").finish_non_exhaustive()
-    }
-}
+crate::debug! { Operations {} }
 
 /// Returns a hash of the calling thread's identity, so that threads start their search for a free
 /// entry at different places in the table.

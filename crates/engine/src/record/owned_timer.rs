@@ -1,6 +1,6 @@
 //! Timers that do not borrow a histogram's handle.
 
-use crate::registry::members::SeriesReservation;
+use crate::registry::dynamic::SeriesReservation;
 use crate::{Histogram, Lookup, Stamp};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

@@ -60,7 +60,7 @@ pub(crate) fn current_total(slot: u32) -> u64 {
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
 }
 
-/// Makes a *cut*, which collects the pending updates of all threads into the totals. Then calls
+/// Makes a cut, which collects the pending updates of all threads into the totals. Then calls
 /// `read` with the [`Cutter`], which holds those totals, and with the outcome of the cut.
 pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
     let mut cutter = locks::cutter();
@@ -70,24 +70,23 @@ pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
 
 impl HistogramRef<'_> {
     /// Returns the count, and the sum in the declared unit.
-    pub(super) fn totals(self) -> (u64, f64) {
+    pub(super) fn count_and_sum(self) -> (u64, f64) {
         // These slots are shared by handles that have no storage of their own.
         if [SINK, NOWHERE].contains(&(self.slot as usize)) {
             return (0, 0.0);
         }
-        with_cut(|cutter, _| self.totals_in(cutter))
-    }
-
-    fn totals_in(self, cutter: &Cutter) -> (u64, f64) {
-        let read = |slot: u32| {
-            let counts = cutter.counts(slot as usize);
-            counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
-        };
-        let (count, sum) = read(self.slot);
-        // A histogram in a unit such as seconds has a pair of slots. The second slot holds its
-        // durations, in billionths of the unit.
-        let (duration_count, billionths) =
-            if self.scale.is_paired() { read(self.scale.slot(self.slot)) } else { (0, 0.0) };
-        (count.saturating_add(duration_count), sum + billionths / Unit::Billionths.divisor() as f64)
+        with_cut(|cutter, _| {
+            let read = |slot: u32| {
+                let counts = cutter.counts(slot as usize);
+                counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
+            };
+            let (count, sum) = read(self.slot);
+            // A histogram in a unit such as seconds has a pair of slots. The second slot holds its
+            // durations, in billionths of the unit.
+            let (duration_count, billionths) =
+                if self.scale.is_paired() { read(self.scale.slot(self.slot)) } else { (0, 0.0) };
+            let duration_sum = billionths / Unit::Billionths.divisor() as f64;
+            (count.saturating_add(duration_count), sum + duration_sum)
+        })
     }
 }

@@ -1,7 +1,7 @@
 //! `Sampler`: selects one in N events on average.
 
 use super::timer::first_gap;
-use crate::time::manual_time::sampler_seed;
+use crate::time::timer_clock::sampler_seed;
 use std::num::NonZeroU32;
 
 /// Selects one in N events on average. Each selected event then represents N events.

@@ -3,7 +3,7 @@
 
 use crate::limits::MAX_STAGES;
 use crate::registry::HeldSlot;
-use crate::registry::slowest::Slowest;
+use crate::registry::slowest::SlowestTable;
 use crate::{Counter, EnumFamily, Error, Histogram, LabelEnum, Metric, Stamp, Unit, group};
 use std::any::Any;
 use std::fmt;
@@ -50,9 +50,9 @@ pub struct Stages<S: LabelEnum> {
     total: Histogram,
     /// The registration of `total`, used to check whether it was unregistered. `None` for a
     /// `static`.
-    held: Option<HeldSlot>,
+    guard: Option<HeldSlot>,
     stages: StageSeries<S>,
-    slowest: Arc<Slowest>,
+    slowest: Arc<SlowestTable>,
 }
 
 #[derive(Clone)]
@@ -77,27 +77,30 @@ impl<S: LabelEnum> Stages<S> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "stages", reason });
         // Cloning a `static` handle also registers it.
         let (total, stages) = (total.clone(), stages.clone());
-        let name = total.place().name();
+        let name = total.raw().name();
         let count = S::VALUES.len();
-        for place in [total.place(), stages.place()] {
-            if place.unit() != Unit::Nanoseconds {
-                let name = place.name();
+        for raw in [total.raw(), stages.raw()] {
+            if raw.unit() != Unit::Nanoseconds {
+                let name = raw.name();
                 return invalid(format!("{name:?} must be registered with Unit::Nanoseconds"));
             }
         }
         if count > MAX_STAGES {
             return invalid(format!("{name} has {count} stages, but the limit is {MAX_STAGES}"));
         }
+
         let any: &dyn Any = &stages;
         let histograms = any.downcast_ref().cloned().map(StageSeries::Histograms);
         let counters = || any.downcast_ref().cloned().map(StageSeries::Counters);
         let Some(stages) = histograms.or_else(counters) else {
             return invalid(format!("the stages of {name} must be histograms or counters"));
         };
-        let registry = total.place().registry().unwrap_or_default();
-        let slowest = registry.slowest_of(&name, S::VALUES)?;
-        let held = total.place().held();
-        Ok(Stages { total, held, stages, slowest })
+
+        let registry = total.raw().registry().unwrap_or_default();
+        let slowest =
+            registry.with_tables(|tables| tables.slowest.get_or_create(&name, S::VALUES))?;
+        let guard = total.raw().guard();
+        Ok(Stages { total, guard, stages, slowest })
     }
 
     /// Records an operation and returns its duration, which is the sum of its stages. `id`
@@ -125,7 +128,7 @@ impl<S: LabelEnum> Stages<S> {
         drop(group);
         // Skip an operation whose series was unregistered. Snapshots cannot report it, and it could
         // displace another operation from the list of the slowest.
-        if self.slowest.admits(sum) && !self.held.as_ref().is_some_and(HeldSlot::is_unregistered) {
+        if self.slowest.admits(sum) && !self.guard.as_ref().is_some_and(HeldSlot::is_unregistered) {
             self.slowest.offer(total.slot, id, timer.start, sum, nanos);
         }
         Duration::from_nanos(sum)

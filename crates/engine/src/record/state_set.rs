@@ -2,7 +2,7 @@
 
 use super::family::enums::LabelEnum;
 use super::gauge;
-use super::handle::HandleSlot;
+use super::handle::RawHandle;
 use crate::registry::HeldSlot;
 use crate::{Buckets, Error, Kind};
 use std::fmt;
@@ -33,8 +33,8 @@ use tachometer_kernel::record::GaugeChange;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 pub struct StateSet<S: LabelEnum> {
-    /// The slot that holds the index of the active state.
-    place: HandleSlot,
+    /// Its slot holds the index of the active state.
+    raw: RawHandle,
     states: PhantomData<fn(S)>,
 }
 
@@ -43,7 +43,7 @@ impl<S: LabelEnum> StateSet<S> {
     /// [`Registry::global`](crate::Registry::global) on first use. See
     /// [`Gauge::new`](crate::Gauge::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        StateSet { place: HandleSlot::unbound(name, help), states: PhantomData }
+        StateSet { raw: RawHandle::unbound(name, help), states: PhantomData }
     }
 
     /// Registers a `static` handle immediately, so that its series are exported before its first
@@ -53,8 +53,7 @@ impl<S: LabelEnum> StateSet<S> {
     /// Returns an error if the name is not valid as both a metric name and a label name, or is
     /// already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.place
-            .register(Kind::StateSet, &Buckets::Auto, || state_labels::<S>(&self.place.name()))
+        self.raw.register(Kind::StateSet, &Buckets::Auto, || state_labels::<S>(&self.raw.name()))
     }
 
     /// Unregisters the series of all states, as described for
@@ -63,18 +62,18 @@ impl<S: LabelEnum> StateSet<S> {
     /// This affects every handle to the same series. It does nothing if one of those handles is a
     /// `static`.
     pub fn unregister(&self) {
-        self.place.unregister();
+        self.raw.unregister();
     }
 
-    pub(crate) fn from_held(held: HeldSlot) -> Self {
-        StateSet { place: HandleSlot::bound(held), states: PhantomData }
+    pub(crate) fn from_guard(guard: HeldSlot) -> Self {
+        StateSet { raw: RawHandle::bound(guard), states: PhantomData }
     }
 
     /// Returns the slot (the storage index) of the gauge that holds the index of the active state.
     /// Registers a `static` if necessary.
     #[inline(always)]
     fn slot(&self) -> u32 {
-        self.place.scalar(Kind::StateSet, || state_labels::<S>(&self.place.name()))
+        self.raw.scalar(Kind::StateSet, || state_labels::<S>(&self.raw.name()))
     }
 
     /// Sets the state.
@@ -103,12 +102,12 @@ impl<S: LabelEnum> Clone for StateSet<S> {
     /// Returns another handle to the same state set. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         self.slot();
-        StateSet { place: self.place.duplicate(), states: PhantomData }
+        StateSet { raw: self.raw.duplicate(), states: PhantomData }
     }
 }
 
 impl<S: LabelEnum> fmt::Debug for StateSet<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("StateSet").field("place", &self.place).finish()
+        f.debug_struct("StateSet").field("raw", &self.raw).finish()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::histogram::HistogramRef;
 use crate::limits::MAX_SAMPLE_EVERY;
-use crate::time::{clock, manual_time};
+use crate::time::{clock, timer_clock};
 use std::cell::Cell;
 use std::mem;
 use std::num::NonZeroU32;
@@ -170,10 +170,10 @@ impl Drop for SampledTimer<'_> {
 
 /// Returns this call's weight, or zero if it is not sampled.
 ///
-/// Each thread has a *sampling word* for each histogram. Its low 32 bits count down to the next
-/// sample. The high bits hold the N with which the current gap was drawn. The next sample uses that
-/// N as its weight, not the N of its own call site. The estimates then stay unbiased even if call
-/// sites with different N share a histogram.
+/// Each thread has one word of sampling state for each histogram. Its low 32 bits count down to the
+/// next sample. The high bits hold the N with which the current gap was drawn. The next sample uses
+/// that N as its weight, not the N of its own call site. The estimates then stay unbiased even if
+/// call sites with different N share a histogram.
 #[inline(always)]
 fn draw(slot: u32, one_in: u32) -> u32 {
     let Some(word) = sampling_word(slot) else { return 1 };
@@ -192,7 +192,7 @@ fn draw(slot: u32, one_in: u32) -> u32 {
 fn start_next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
     // A simulation times every call. A sampling word keeps its countdown when it is reused by
     // another thread or histogram, so sampling would differ between two runs.
-    if cfg!(madsim) || manual_time::is_installed() {
+    if cfg!(madsim) || timer_clock::is_installed() {
         return 1;
     }
     let Some(word) = sampling_word(slot) else { return 1 };

@@ -22,8 +22,7 @@ scalar_handle! {
     UpDownCounter,
     /// A borrowed reference to an up-down counter. Family lookups return it, and
     /// [`Group`](crate::Group) methods accept it.
-    UpDownCounterRef,
-    UpDownCounter
+    UpDownCounterRef
 }
 
 impl UpDownCounter {
@@ -42,7 +41,7 @@ impl UpDownCounter {
     /// Adds `n`, which may be negative.
     #[inline(always)]
     pub fn add(&self, n: i64) {
-        if !try_add(self.place.route().scalar(), n as u64) {
+        if !try_add(self.raw.route().scalar(), n as u64) {
             self.add_slowly(n);
         }
     }

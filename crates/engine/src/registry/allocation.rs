@@ -1,7 +1,7 @@
-//! Allocates the *slots* of a series: its positions in each thread's storage.
+//! Allocates the slots of a series, which are its positions in each thread's storage.
 //!
-//! A float histogram counts values at its declared bounds. It also has a *detail* slot, which holds
-//! fine-grained HDR buckets of the same values.
+//! A float histogram counts each value twice: in the buckets of its declared bounds, and in
+//! fine-grained HDR buckets. The HDR buckets have a separate slot.
 
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::{Class, Full, Range, Slots};
@@ -9,9 +9,9 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::{Definition, Kind, Precision};
 
-/// Stands in for the detail slot of a series that has none, either because the series is not a
-/// float histogram or because no slot was available.
-pub(crate) const NO_DETAIL: u32 = u32::MAX;
+/// Stands in for the HDR slot of a series that has none, either because the series is not a float
+/// histogram or because no slot was available.
+pub(crate) const NO_HDR_SLOT: u32 = u32::MAX;
 
 /// The class of slots that a metric needs.
 pub(super) fn class_of(definition: &Definition) -> Class {
@@ -39,8 +39,8 @@ pub(super) fn is_float(kind: Kind) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Allocation {
     pub(super) range: Range,
-    /// The detail slot, or [`NO_DETAIL`].
-    pub(super) detail: u32,
+    /// The HDR slot, or [`NO_HDR_SLOT`].
+    pub(super) hdr_slot: u32,
 }
 
 impl Allocation {
@@ -59,34 +59,32 @@ impl Allocation {
         } else {
             slots.allot(class_of(definition), len)
         }?;
-        let detail = if definition.kind == Kind::FloatHistogram {
-            allot_detail(slots, definition)
-        } else {
-            NO_DETAIL
-        };
-        // The detail adds a histogram, so prepare the calling thread's memory again to cover it.
-        if detail != NO_DETAIL {
+        if definition.kind != Kind::FloatHistogram {
+            return Ok(Allocation { range, hdr_slot: NO_HDR_SLOT });
+        }
+
+        let hdr_slot = allocate_hdr_slot(slots, definition);
+        // The calling thread's memory was prepared before the HDR slot existed, so prepare it
+        // again.
+        if hdr_slot != NO_HDR_SLOT {
             slots.prepare_for(range);
         }
-        Ok(Allocation { range, detail })
+        Ok(Allocation { range, hdr_slot })
     }
 }
 
-/// Allocates the detail slot of a float histogram, which holds its HDR buckets. Returns
-/// [`NO_DETAIL`] if no slot is available. The histogram then still counts exactly at its bounds.
-pub(crate) fn allot_detail(slots: &mut Slots, definition: &Definition) -> u32 {
+/// Allocates the slot for the HDR buckets of a float histogram. Returns [`NO_HDR_SLOT`] if no slot
+/// is available. The histogram then still counts exactly at its bounds.
+pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u32 {
     let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
-    range.map_or(NO_DETAIL, |range| slot_to_u32(range.slot))
+    range.map_or(NO_HDR_SLOT, |range| slot_to_u32(range.slot))
 }
 
-/// Releases a slot from [`allot_detail`].
-pub(crate) fn retire_detail(detail: u32, precision: Precision) {
-    if detail != NO_DETAIL {
-        retire(Range {
-            class: Class::Histogram(precision.figures()),
-            slot: detail as usize,
-            len: 1,
-        });
+/// Releases a slot from [`allocate_hdr_slot`].
+pub(crate) fn retire_hdr_slot(hdr_slot: u32, precision: Precision) {
+    if hdr_slot != NO_HDR_SLOT {
+        let class = Class::Histogram(precision.figures());
+        retire(Range { class, slot: hdr_slot as usize, len: 1 });
     }
 }
 

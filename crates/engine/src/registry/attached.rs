@@ -2,7 +2,7 @@
 //! a second time can then find the state from its first registration.
 
 use super::Registry;
-use super::contents::Attached;
+use super::contents::AttachedValues;
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
@@ -28,22 +28,20 @@ pub fn attached<T: Any + Send + Sync>(
 ) -> Arc<T> {
     let key = (TypeId::of::<T>(), key.to_owned());
     let search =
-        |attached: &Attached| attached.binary_search_by(|(existing, _)| existing.cmp(&key));
+        |attached: &AttachedValues| attached.binary_search_by(|(existing, _)| existing.cmp(&key));
     let existing = registry.inner.with_tables(|tables| {
         let attached = &registry.contents(&mut tables.scopes).attached;
         search(attached).ok().map(|index| attached[index].1.clone())
     });
     let value = existing.unwrap_or_else(|| {
-        let new = Arc::new(make());
+        let new_value = Arc::new(make());
         registry.inner.with_tables(|tables| {
             let attached = &mut registry.contents(&mut tables.scopes).attached;
-            match search(attached) {
-                Ok(index) => attached[index].1.clone(),
-                Err(index) => {
-                    attached.insert(index, (key.clone(), new.clone()));
-                    new.clone()
-                }
-            }
+            let index = search(attached).unwrap_or_else(|index| {
+                attached.insert(index, (key.clone(), new_value.clone()));
+                index
+            });
+            attached[index].1.clone()
         })
     });
     value.downcast().expect("the key includes the type")

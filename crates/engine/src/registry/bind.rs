@@ -1,11 +1,9 @@
-//! Binds a metric to storage: finds or creates its series, and returns their *slots*, which are
-//! their positions in each thread's storage.
-//!
-//! A series' *own* labels are the labels that it has in addition to the labels of its scope.
+//! Binds a metric to storage: finds or creates its series, and returns their slots, which are their
+//! positions in each thread's storage.
 
 use super::allocation::{Allocation, class_of};
-use super::held::Flag;
 use super::labels::check_and_sort;
+use super::registration::Flag;
 use super::series_labels::{SeriesLabels, as_strs};
 use super::{HeldSlot, Registration, Registry, Rejected};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_REJECTED};
@@ -21,8 +19,8 @@ use tachometer_model::layout::ValueSource;
 use tachometer_model::snapshot::REJECTED_RECORDS;
 
 impl Registry {
-    /// Registers one series for each set of own labels in `combinations`, in neighbouring slots, or
-    /// finds them if they are already registered.
+    /// Registers one series for each label set in `combinations`, in neighbouring slots, or finds
+    /// the series if they are already registered. Each series also gets the labels of the scope.
     pub(crate) fn bind(
         &self,
         definition: &Definition,
@@ -37,52 +35,56 @@ impl Registry {
         combinations: &[Vec<(String, String)>],
     ) -> Result<HeldSlot, Error> {
         definition.check()?;
-        let own =
-            combinations.iter().map(|own| self.own_labels(own.iter().map(as_strs), definition));
-        let own = own.collect::<Result<Vec<_>, _>>()?;
-        if own.is_empty() {
+        let label_sets = combinations
+            .iter()
+            .map(|labels| self.checked_own_labels(labels.iter().map(as_strs), definition))
+            .collect::<Result<Vec<_>, _>>()?;
+        if label_sets.is_empty() {
             let reason = "it has no series: its label enum has no values".to_owned();
             return Err(Error::InvalidName { name: definition.name.clone(), reason });
         }
-        check_distinct(definition, &own)?;
+        check_distinct(definition, &label_sets)?;
+
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
-        let labels: Vec<_> = own.iter().map(|own| tables.interner.intern_pairs(own)).collect();
+        let labels: Vec<_> =
+            label_sets.iter().map(|set| tables.interner.intern_pairs(set)).collect();
         // The application's metrics take precedence, so evict any conflicting series that were
         // imported from another library or process.
         tables.evict_conflicting(definition);
-        for own in &labels {
-            tables.evict(&definition.name, SeriesLabels::new(&self.scope, own));
+        for own_labels in &labels {
+            tables.evict(&definition.name, SeriesLabels::new(&self.scope, own_labels));
         }
         tables.check_conflicts(definition)?;
         if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
             return Ok(existing);
         }
+
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
         // Create the family only now, so that a failed allocation does not claim the name.
-        let registered = tables.family_unchecked(definition).definition.clone();
+        let definition = tables.family_unchecked(definition).definition.clone();
         let contents = self.contents(&mut tables.scopes);
-        let held = HeldSlot::owning(registered, allocation, &contents.scope, &labels);
-        contents.add(held.registration());
-        tables.insert(held.registration());
-        Ok(held)
+        let guard = HeldSlot::owning(definition, allocation, &contents.scope, &labels);
+        contents.add(guard.registration());
+        tables.insert(guard.registration());
+        Ok(guard)
     }
 
     /// Validates the labels that a series has in addition to those of this scope, and returns them
     /// as [`checked_labels`](super::checked_labels) does.
     ///
     /// The state label of a state set stays even if it is empty, because OpenMetrics requires it.
-    pub(super) fn own_labels<'a>(
+    pub(super) fn checked_own_labels<'a>(
         &self,
-        own: impl Iterator<Item = (&'a str, &'a str)>,
+        own_labels: impl Iterator<Item = (&'a str, &'a str)>,
         definition: &Definition,
     ) -> Result<Vec<(&'a str, &'a str)>, Error> {
-        let mut own: Vec<_> = own.collect();
-        check_and_sort(&self.scope, &mut own, definition.kind)?;
-        own.retain(|(name, value)| {
+        let mut own_labels: Vec<_> = own_labels.collect();
+        check_and_sort(&self.scope, &mut own_labels, definition.kind)?;
+        own_labels.retain(|(name, value)| {
             !value.is_empty() || definition.kind == Kind::StateSet && *name == definition.name
         });
-        Ok(own)
+        Ok(own_labels)
     }
 
     /// Registers a series whose value comes from `source` instead of a slot. Registering the same
@@ -90,15 +92,16 @@ impl Registry {
     pub(crate) fn bind_without_slot(
         &self,
         definition: &Definition,
-        own: Vec<(String, String)>,
+        own_labels: Vec<(String, String)>,
         source: ValueSource,
     ) -> Result<(), Error> {
         definition.check()?;
-        let own = self.own_labels(own.iter().map(as_strs), definition)?;
+        let own_labels = self.checked_own_labels(own_labels.iter().map(as_strs), definition)?;
+
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        let own = tables.interner.intern_pairs(&own);
-        let labels = SeriesLabels::new(&self.scope, &own);
+        let own_labels = tables.interner.intern_pairs(&own_labels);
+        let labels = SeriesLabels::new(&self.scope, &own_labels);
         tables.evict_conflicting(definition);
         tables.evict(&definition.name, labels);
         let family = tables.get_or_create_family(definition)?;
@@ -115,10 +118,15 @@ impl Registry {
                 }),
             };
         }
-        let registered = family.definition.clone();
+
+        let definition = family.definition.clone();
         let contents = self.contents(&mut tables.scopes);
-        let registration =
-            Registration::without_slot(registered, source, Some(contents.scope.clone()), own);
+        let registration = Registration::without_slot(
+            definition,
+            source,
+            Some(contents.scope.clone()),
+            own_labels,
+        );
         contents.add(&registration);
         tables.insert(&registration);
         Ok(())
@@ -134,42 +142,42 @@ impl Registry {
         combinations: &[Vec<(String, String)>],
     ) -> Route {
         match self.bind(definition, combinations) {
-            Ok(held) => {
+            Ok(guard) => {
                 // If another thread has just unregistered the series, register them again.
-                if !self.pin(&held) {
+                if !self.pin(&guard) {
                     return self.bind_static(definition, combinations);
                 }
                 // A `static` cannot store the `HeldSlot`, so leak it to keep the series in use.
                 // Otherwise a family or an adapter that shares the series could expire it as idle.
-                std::mem::ManuallyDrop::new(held).route()
+                std::mem::ManuallyDrop::new(guard).route()
             }
             Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
         }
     }
 
-    /// Keeps the series of `held` from being unregistered. Returns `false` if they were
+    /// Keeps the series of `guard` from being unregistered. Returns `false` if they were
     /// unregistered in the meantime.
-    fn pin(&self, held: &HeldSlot) -> bool {
+    fn pin(&self, guard: &HeldSlot) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
-        for registration in held.owners() {
+        for registration in guard.owners() {
             registration.set(Flag::Pinned);
         }
-        held.owners().all(|registration| !registration.is(Flag::Ended))
+        guard.owners().all(|registration| !registration.has(Flag::Ended))
     }
 
     /// Logs the rejection, and returns slots for the `len` series of a rejected `static` handle.
     #[cold]
     pub(crate) fn reject(&self, definition: &Definition, len: usize, error: Error) -> HeldSlot {
-        let refused = format!("the metric {:?} is refused: {error}", definition.name);
-        let (held, is_new) = self.bind_rejected(definition, len, error);
+        let message = format!(
+            "the metric {:?} is refused: {error} (its updates are counted in {REJECTED_RECORDS})",
+            definition.name
+        );
+        let (guard, is_new) = self.bind_rejected(definition, len, error);
         if is_new {
-            log_message(
-                Level::Error,
-                format_args!("{refused} (its updates are counted in {REJECTED_RECORDS})"),
-            );
+            log_message(Level::Error, message);
         }
-        held
+        guard
     }
 
     /// Returns the slots of a rejected handle, and whether this is its first rejection.
@@ -184,30 +192,38 @@ impl Registry {
         if let Some(existing) = tables.rejected.iter().find(is_same) {
             return (existing.slots.clone(), false);
         }
+
         let has_capacity = tables.rejected.len() < MAX_REJECTED;
-        let range = has_capacity.then(|| slots.allot(class, len).ok()).flatten();
+        let range = if has_capacity { slots.allot(class, len).ok() } else { None };
         // Only the number of updates is exported, so the unit does not matter. Use nanoseconds,
         // because a histogram in some other units needs a second slot for durations.
-        let count_only = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
-        let held = match range {
-            Some(range) => HeldSlot::unlabelled(count_only, range),
-            None => HeldSlot::sink(count_only),
+        let counting_definition =
+            Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
+        let guard = match range {
+            Some(range) => HeldSlot::unlabelled(counting_definition, range),
+            None => HeldSlot::sink(counting_definition),
         };
-        // Handles without slots of their own share a slot called a *sink*. There is one sink for
-        // histograms and one for all other kinds. The updates of a sink are exported under the name
-        // of its first handle, so only that handle is added to the list.
+
+        // Handles that got no slots share a sink slot: one for histograms, and one for all other
+        // kinds. The updates of a sink are exported under the name of its first handle, so only
+        // that handle is added to the list.
         let shares_sink = |entry: &Rejected| {
             entry.slots.range().is_none()
                 && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
         };
         let is_new = range.is_some() || !tables.rejected.iter().any(shares_sink);
         if is_new {
-            let (name, kind) = (definition.name.clone(), definition.kind);
-            tables.rejected.push(Rejected { name, error, slots: held.clone(), kind });
+            let name = definition.name.clone();
+            tables.rejected.push(Rejected {
+                name,
+                error,
+                slots: guard.clone(),
+                kind: definition.kind,
+            });
             // Make the next snapshot rebuild its list of series, so that it includes the new entry.
             tables.edits.discard();
         }
-        (held, is_new)
+        (guard, is_new)
     }
 }
 
@@ -224,14 +240,10 @@ pub(super) fn retry_after_reclaim<T>(register: impl Fn() -> Result<T, Error>) ->
 fn check_distinct(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Result<(), Error> {
     let mut sorted: Vec<_> = labels.iter().collect();
     sorted.sort();
-    match sorted.windows(2).find(|pair| pair[0] == pair[1]) {
-        None => Ok(()),
-        Some(pair) => {
-            let reason = format!(
-                "two of its series have the labels {:?}; give each variant of a label enum a distinct value",
-                pair[0]
-            );
-            Err(Error::InvalidName { name: definition.name.clone(), reason })
-        }
-    }
+    let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) else { return Ok(()) };
+    let reason = format!(
+        "two of its series have the labels {:?}; give each variant of a label enum a distinct value",
+        pair[0]
+    );
+    Err(Error::InvalidName { name: definition.name.clone(), reason })
 }

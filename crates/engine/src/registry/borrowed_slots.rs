@@ -1,7 +1,7 @@
 //! The state of a [standalone](crate::standalone) series in one registry.
 //!
-//! A standalone series is created outside any registry. It owns its storage, its *slots*, and lends
-//! them to each registry that includes it.
+//! A standalone series is created outside any registry. It owns its storage slots, and lends them
+//! to each registry that includes it.
 //!
 //! The `standalone` module depends on the `registry` module. To avoid a dependency cycle, a
 //! registry accesses standalone series only through the trait [`StandaloneSeries`].
@@ -37,8 +37,8 @@ pub(crate) trait StandaloneSeries: Any + Debug + Send + Sync {
 #[derive(Debug)]
 pub(crate) struct BorrowedSlots {
     series: Arc<dyn StandaloneSeries>,
-    /// The list to which the series is added if the registry *evicts* it: removes it in favour of
-    /// a conflicting metric of the application.
+    /// The list to which the series is added if the registry evicts it in favour of a conflicting
+    /// metric of the application.
     refused: Weak<RefusedSeries>,
     /// Allocated on first use, because most series never need it.
     state: OnceBox<Mutex<State>>,
@@ -140,18 +140,18 @@ impl RefusedSeries {
     /// remaining series.
     pub(crate) fn retain<S: StandaloneSeries>(&self, keep: impl Fn(&S) -> bool) -> Vec<Arc<S>> {
         let _setup = locks::setup();
-        let mut kept = Vec::new();
+        let mut remaining = Vec::new();
         lock(&self.list).retain(|series| {
             let Some(series) = series.upgrade() else { return false };
             let series: Arc<dyn Any + Send + Sync> = series;
             let series: Arc<S> = series.downcast().expect("a metric's series have one type");
-            let is_kept = keep(&series);
-            if is_kept {
-                kept.push(series);
+            let should_keep = keep(&series);
+            if should_keep {
+                remaining.push(series);
             }
-            is_kept
+            should_keep
         });
-        self.has_series.store(!kept.is_empty(), Ordering::Relaxed);
-        kept
+        self.has_series.store(!remaining.is_empty(), Ordering::Relaxed);
+        remaining
     }
 }

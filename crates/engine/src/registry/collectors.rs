@@ -1,7 +1,7 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
 use super::hook::{CollectorHook, StartCallback};
-use super::{Inner, Registry};
+use super::{Registry, RegistryInner};
 use std::any::Any;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -11,7 +11,7 @@ use tachometer_kernel::locks;
 /// callback registered.
 #[derive(Clone, Debug)]
 pub struct Collector {
-    registry: Weak<Inner>,
+    registry: Weak<RegistryInner>,
     id: u64,
 }
 
@@ -123,13 +123,12 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
     start();
 }
 
-impl Inner {
+impl RegistryInner {
     /// Runs the callbacks that [`when_running`] has deferred. Called when an engine starts on the
     /// registry.
     pub(crate) fn run_start_callbacks(&self) {
-        for StartCallback(start) in
-            self.with_tables(|tables| std::mem::take(&mut tables.start_callbacks))
-        {
+        let callbacks = self.with_tables(|tables| std::mem::take(&mut tables.start_callbacks));
+        for StartCallback(start) in callbacks {
             start();
         }
     }
@@ -140,39 +139,37 @@ impl Inner {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();
         }
-        let (mut live, mut dead) = (Vec::new(), Vec::new());
+        let (mut live_hooks, mut orphaned_ids) = (Vec::new(), Vec::new());
         // `fork` waits for this lock, so a child never inherits the registry's tables locked.
         let no_fork = locks::cutter();
-        self.for_each(
+        self.visit_in_chunks(
             |tables| &mut tables.collectors,
             |id, hook| Some((id, hook.clone())),
             |(id, hook)| {
                 if hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0) {
-                    live.push(hook)
+                    live_hooks.push(hook)
                 } else {
-                    dead.push(id)
+                    orphaned_ids.push(id)
                 }
             },
         );
         drop(no_fork);
-        for id in dead {
+        for id in orphaned_ids {
             self.remove_collector(id);
         }
-        live
+        live_hooks
     }
 
     fn remove_collector(&self, id: u64) {
         // Drop the callback only after the locks are released, because its destructor may use the
         // registry.
-        let _removed = {
-            let _setup = locks::setup();
-            let mut tables = self.lock();
-            let Some(hook) = tables.collectors.remove(id) else { return };
+        let _removed = self.with_tables(|tables| {
+            let hook = tables.collectors.remove(id)?;
             let scope = tables.scopes.remove_from(&hook.scope, |contents| {
                 contents.collectors.retain(|other| *other != id);
             });
-            (hook, scope)
-        };
+            Some((hook, scope))
+        });
     }
 }
 

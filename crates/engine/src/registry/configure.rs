@@ -47,12 +47,8 @@ impl Registry {
         if kind != Kind::Histogram {
             return explicit.unwrap_or(Precision::Two);
         }
-        let finalize = || {
-            let _setup = locks::setup();
-            let mut tables = self.inner.lock();
-            tables.settings.finalize(name);
-            Box::new(tables.settings.configured.clone())
-        };
+        let finalize =
+            || self.inner.with_tables(|tables| Box::new(tables.settings.finalize(name).clone()));
         self.inner.final_settings.get_or_init(finalize).precision_for(name, explicit)
     }
 }

@@ -1,8 +1,8 @@
 //! Tracks the registrations of each scope, so that unregistering a scope or expiring its idle
 //! series does not scan other scopes.
 
-use super::held::Registration;
-use super::members::Members;
+use super::dynamic::DynamicFamily;
+use super::registration::Registration;
 use super::scope::Scope;
 use super::sorted_list::{Keyed, SortedList};
 use foldhash::fast::FixedState;
@@ -14,7 +14,7 @@ use tachometer_model::layout::Labels;
 
 /// The values that are [attached](super::attached::attached) to one scope. Each entry is
 /// `((type, key), value)`, and the entries are sorted by type and key.
-pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
+pub(super) type AttachedValues = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
 /// The current registrations of a scope.
 #[derive(Debug)]
@@ -24,10 +24,10 @@ pub(super) struct ScopeContents {
     /// without labels, because that scope cannot be unregistered.
     pub(super) registrations: SortedList<Weak<Registration>>,
     /// The families with dynamic labels.
-    pub(super) families: Vec<Arc<Members>>,
+    pub(super) families: Vec<Arc<DynamicFamily>>,
     /// Keys in the registry's list of collectors.
     pub(super) collectors: Vec<u64>,
-    pub(super) attached: Attached,
+    pub(super) attached: AttachedValues,
 }
 
 impl ScopeContents {
@@ -83,7 +83,7 @@ impl Scopes {
     }
 
     /// Returns the families that were registered through `scope`.
-    pub(super) fn families_of(&self, scope: &Scope) -> &[Arc<Members>] {
+    pub(super) fn families_of(&self, scope: &Scope) -> &[Arc<DynamicFamily>] {
         self.by_labels.get(&key_of(&scope.labels)).map_or(&[], |contents| &contents.families)
     }
 
@@ -125,8 +125,8 @@ impl Scopes {
     pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<ScopeContents> {
         let scopes_with = |label: &(String, String)| {
             let hash = hash_of(label);
-            let from = self.label_index.range((hash, Labels::default())..);
-            from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
+            let entries = self.label_index.range((hash, Labels::default())..);
+            entries.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
         };
         // A matching scope has every label, so it is enough to check the scopes that have the
         // rarest label. To find that label, advance the list of scopes of each label in turn until

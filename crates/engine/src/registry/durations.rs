@@ -1,45 +1,48 @@
 //! Detects when a histogram with a [pair of slots](tachometer_model::durations) records its first
 //! duration.
 //!
-//! A histogram in a unit such as seconds is *paired*: each series has two storage slots, one for
-//! integers in whole units and one for durations in billionths of the unit.
+//! Each series of a histogram in a unit such as seconds has two storage slots: one for integers in
+//! whole units, and one for durations in billionths of the unit.
 
-use super::Inner;
-use super::scan::{CHUNK, Cursor, Progress, entries_after};
+use super::RegistryInner;
+use super::scan::{CHUNK_LEN, Cursor, Progress, entries_after};
 use crate::logging::{Level, log_message};
 use crate::{Definition, Unit};
 use std::sync::Arc;
 use tachometer_model::durations::second_of_pair;
 use tachometer_model::layout::ValueSource;
 
-impl Inner {
+impl RegistryInner {
     /// Finds the paired histograms that have recorded their first duration, and makes snapshots
     /// show their values in billionths of the declared unit from now on.
     ///
     /// Called for each snapshot, once the updates of all threads have been collected. `has_values`
     /// returns whether a slot is non-empty.
     pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
-        let mut last_name: Option<String> = None;
+        let mut resume_after: Option<String> = None;
         loop {
             // Scan in chunks, so that the lock is held only briefly.
             let tables = self.lock();
-            let chunk = entries_after(&tables.paired, last_name.as_deref()).take(CHUNK);
-            let (mut without_durations, mut resume_after) = (Vec::new(), None);
+            let chunk =
+                entries_after(&tables.paired_histograms, resume_after.as_deref()).take(CHUNK_LEN);
+            let mut without_durations = Vec::new();
+            resume_after = None;
             for (index, (name, paired_definition)) in chunk.enumerate() {
-                // A histogram gets its paired definition with its first duration.
                 if paired_definition.is_none() {
                     without_durations.push(tables.families[name].definition.clone());
                 }
-                resume_after = (index + 1 == CHUNK).then(|| name.clone());
+                if index + 1 == CHUNK_LEN {
+                    resume_after = Some(name.clone());
+                }
             }
             drop(tables);
-            for definition in without_durations.iter() {
+
+            for definition in &without_durations {
                 self.switch_unit_if_has_durations(definition, &has_values);
             }
             if resume_after.is_none() {
                 return;
             }
-            last_name = resume_after;
         }
     }
 
@@ -57,16 +60,18 @@ impl Inner {
         let is_seconds = name.strip_suffix("_total").unwrap_or(name).ends_with("_seconds");
         let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
         let paired_definition = Arc::new(Definition { unit, ..(**definition).clone() });
+
         let mut tables = self.lock();
         let family = tables.families.get(name);
         // The metric may have been unregistered or replaced while the lock was released.
         if !family.is_some_and(|family| Arc::ptr_eq(&family.definition, definition)) {
             return;
         }
-        tables.paired.insert(name.clone(), Some(paired_definition));
+        tables.paired_histograms.insert(name.clone(), Some(paired_definition));
         // Make the next snapshot rebuild its list of series, with the new definition.
         tables.edits.discard();
         drop(tables);
+
         if self.any_slot(definition, has_values) {
             let message = format!(
                 "the histogram {name:?} has both integers and durations: its integers count as \
@@ -77,18 +82,18 @@ impl Inner {
         }
     }
 
-    /// Whether `test` returns `true` for the slot of any series of a histogram. `test` runs outside
-    /// the lock.
-    fn any_slot(&self, definition: &Arc<Definition>, test: impl Fn(usize) -> bool) -> bool {
+    /// Whether `predicate` returns `true` for the slot of any series of a histogram. `predicate`
+    /// runs outside the lock.
+    fn any_slot(&self, definition: &Arc<Definition>, predicate: impl Fn(usize) -> bool) -> bool {
         let mut cursor = Cursor::new(definition.clone());
-        let mut slots = Vec::with_capacity(CHUNK);
+        let mut slots = Vec::with_capacity(CHUNK_LEN);
         loop {
             let progress = cursor.advance(self, |series| {
                 if let ValueSource::Histogram(slot) = series.source() {
                     slots.push(slot);
                 }
             });
-            let found = slots.drain(..).any(&test);
+            let found = slots.drain(..).any(&predicate);
             if found || progress != Progress::More {
                 return found;
             }

@@ -1,7 +1,7 @@
 //! The series that were added and removed since the latest layout.
 //!
-//! A *layout* lists the series of a snapshot. The next layout is usually made by applying these
-//! edits to the previous layout, which is cheaper than building it from scratch.
+//! A layout lists the series of a snapshot. The next layout is usually made by applying these edits
+//! to the previous layout, which is cheaper than building it from scratch.
 
 use super::series::Series;
 use super::series_labels::Labelled as _;
@@ -31,15 +31,15 @@ impl Edit {
     /// Returns the edit that adds `series`.
     ///
     /// Some histograms [change their unit](tachometer_model::durations) when they record their
-    /// first duration. After that change, `with_durations` is the definition with the new unit, and
-    /// snapshots use it instead of `definition`.
+    /// first duration. After that change, `paired_definition` is the definition with the new unit,
+    /// and snapshots use it instead of `definition`.
     pub(super) fn add(
         definition: &Arc<Definition>,
-        with_durations: Option<&Arc<Definition>>,
+        paired_definition: Option<&Arc<Definition>>,
         series: &Series,
     ) -> Edit {
-        let source = series.layout_source(with_durations.is_some());
-        Edit::new(with_durations.unwrap_or(definition), series, Some(source))
+        let source = series.layout_source(paired_definition.is_some());
+        Edit::new(paired_definition.unwrap_or(definition), series, Some(source))
     }
 
     pub(super) fn remove(series: &Series) -> Edit {
@@ -62,7 +62,7 @@ impl Edit {
 #[derive(Debug, Default)]
 pub(super) struct EditLog {
     /// The ID of the layout that the edits follow; `None` if edits are not being logged.
-    since: Option<u64>,
+    layout_id: Option<u64>,
     edits: Vec<Edit>,
     capacity: usize,
 }
@@ -70,7 +70,7 @@ pub(super) struct EditLog {
 impl EditLog {
     /// Appends the result of `edit`, if edits are being logged. Discards the log if it is full.
     pub(super) fn push(&mut self, edit: impl FnOnce() -> Edit) {
-        match self.since {
+        match self.layout_id {
             Some(_) if self.edits.len() < self.capacity => self.edits.push(edit()),
             Some(_) => self.discard(),
             None => {}
@@ -84,22 +84,20 @@ impl EditLog {
 
     /// Whether nothing has changed since the layout `id`.
     pub(super) fn is_empty_since(&self, id: u64) -> bool {
-        self.since == Some(id) && self.edits.is_empty()
+        self.layout_id == Some(id) && self.edits.is_empty()
     }
 
-    /// Starts a log for the layout `next`, which has about `series_count` series.
+    /// Starts a log for the layout `next_id`, which has about `series_count` series.
     ///
     /// Returns the ID of the previous layout and the edits since then, unless that log was
     /// discarded.
-    pub(super) fn restart(&mut self, next: u64, series_count: usize) -> Option<(u64, Vec<Edit>)> {
-        let last = std::mem::replace(
-            self,
-            EditLog {
-                since: Some(next),
-                edits: Vec::new(),
-                capacity: MIN_CAPACITY + series_count / 2,
-            },
-        );
-        Some((last.since?, last.edits))
+    pub(super) fn restart(
+        &mut self,
+        next_id: u64,
+        series_count: usize,
+    ) -> Option<(u64, Vec<Edit>)> {
+        self.capacity = MIN_CAPACITY + series_count / 2;
+        let edits = std::mem::take(&mut self.edits);
+        self.layout_id.replace(next_id).map(|previous_id| (previous_id, edits))
     }
 }

@@ -1,33 +1,35 @@
 //! Expiry of idle series, in families with dynamic labels and in adapters for other libraries.
 //!
-//! Each snapshot begins with a *cut*, which collects the updates of all threads. After each cut, a
-//! *sweep* [advances the expiry state](super::idle::Idle::step) of each series that can expire.
+//! Updates reach such a series through a lease, which is a revocable claim on its storage slot.
+//! During each snapshot, a sweep visits the series and [advances](super::idle::Idle::step) their
+//! expiry:
 //!
-//! Updates reach such a series through a *lease*, a revocable claim on its storage. When the series
-//! has been idle for its expiry time, its lease is revoked and the series is *expiring*. The series
-//! is removed if a later cut finds no new update. That cut must have begun after the revocation and
-//! be [settled](super::idle::SweepContext::settled). An update or a lookup before the removal keeps
-//! the series. [`tachometer_kernel::lease`] explains why no update is lost.
+//! 1. When a series has been idle for its expiry time, the sweep revokes its lease.
+//! 2. A later sweep removes the series if it still has no new update, and no thread can still be
+//!    using the revoked lease.
+//!
+//! An update or a lookup between the two steps keeps the series. [`tachometer_kernel::lease`]
+//! explains why no update is lost.
 
-use super::held::Flag;
+use super::dynamic::DynamicFamily;
 use super::idle::{Sweep, SweepContext};
-use super::members::Members;
-use super::scan::CHUNK;
-use super::{HeldSlot, Inner, Registry, checked_labels};
+use super::registration::Flag;
+use super::scan::CHUNK_LEN;
+use super::{HeldSlot, Registry, RegistryInner, checked_labels};
 use crate::Kind;
 use std::ops::Bound::{Excluded, Unbounded};
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use tachometer_kernel::locks;
 use tachometer_model::layout::Labels;
 
-impl Inner {
+impl RegistryInner {
     /// Removes idle series. Called after a cut.
-    pub(crate) fn expire(&self, generation: &SweepContext<'_>) {
-        self.for_each_due_family(|members| members.sweep(generation));
-        self.for_each(
+    pub(crate) fn expire(&self, context: &SweepContext<'_>) {
+        self.for_each_due_family(|family| family.sweep(context));
+        self.visit_in_chunks(
             |tables| &mut tables.sweepers,
             |_, sweeper| sweeper.upgrade(),
-            |sweeper| sweeper.sweep(generation),
+            |sweeper| sweeper.sweep(context),
         );
         // Free unused label sets. `prune` checks one batch of sets, and returns `true` if it freed
         // more than an eighth of them. The work of this loop is therefore proportional to the
@@ -36,24 +38,28 @@ impl Inner {
     }
 
     /// Calls `visit`, outside the lock, with the families of each scope that has requested a sweep.
-    fn for_each_due_family(&self, mut visit: impl FnMut(&Members)) {
-        let (mut start, mut due) = (Unbounded, Vec::new());
+    fn for_each_due_family(&self, mut visit: impl FnMut(&DynamicFamily)) {
+        let mut start = Unbounded;
+        let mut due_families = Vec::new();
         loop {
             let tables = self.lock();
-            let chunk =
-                tables.scopes.by_labels.range::<(u64, Labels), _>((start, Unbounded)).take(CHUNK);
-            let mut last = None;
+            let chunk = tables
+                .scopes
+                .by_labels
+                .range::<(u64, Labels), _>((start, Unbounded))
+                .take(CHUNK_LEN);
+            let mut last_key = None;
             for (key, contents) in chunk {
                 if contents.scope.take_sweep_request() {
-                    due.extend_from_slice(&contents.families);
+                    due_families.extend_from_slice(&contents.families);
                 }
-                last = Some(key);
+                last_key = Some(key);
             }
-            let Some(last) = last else { return };
-            start = Excluded(last.clone());
+            let Some(last_key) = last_key else { return };
+            start = Excluded(last_key.clone());
             drop(tables);
-            for members in due.drain(..) {
-                visit(&members);
+            for family in due_families.drain(..) {
+                visit(&family);
             }
         }
     }
@@ -64,9 +70,9 @@ pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
     registry.inner.with_tables(|tables| tables.sweepers.push(sweeper));
 }
 
-/// Removes the series of `held` immediately, unless another handle shares it. A series can be
-/// shared when an adapter converts two different names to the same metric name. `own` has the
-/// series' labels other than those of the registry's scope.
+/// Removes the series of `guard` immediately, unless another handle shares it. A series can be
+/// shared when an adapter converts two different names to the same metric name. `own_labels` has
+/// the series' labels other than those of the registry's scope.
 ///
 /// Returns `true` if the series is no longer registered. Its storage is freed when the last
 /// [`HeldSlot`] is dropped.
@@ -74,27 +80,26 @@ pub fn unbind(
     registry: &Registry,
     name: &str,
     kind: Kind,
-    own: Vec<(String, String)>,
-    held: &HeldSlot,
+    own_labels: Vec<(String, String)>,
+    guard: &HeldSlot,
 ) -> bool {
-    let all = [&registry.scope[..], &own[..]].concat();
-    let Ok(labels) = checked_labels(all, kind) else { return false };
+    let labels = [&registry.scope[..], &own_labels[..]].concat();
+    let Ok(labels) = checked_labels(labels, kind) else { return false };
     let _setup = locks::setup();
     let mut tables = registry.inner.lock();
-    let family = tables.families.get(name);
-    if held.registration().is(Flag::Ended) {
+    if guard.registration().has(Flag::Ended) {
         return true;
     }
-    let Some(series) = family.and_then(|family| family.series.get((&labels).into())) else {
-        return false;
-    };
+
+    let Some(family) = tables.families.get(name) else { return false };
+    let Some(series) = family.series.get((&labels).into()) else { return false };
     // The result of `has_other_holders` stays valid, because no new handle to the series can be
     // created while the lock is held.
-    if !Arc::ptr_eq(&series.registration, held.registration()) || held.has_other_holders() {
+    if !series.belongs_to(guard.registration()) || guard.has_other_holders() {
         return false;
     }
-    tables.remove(held.registration(), (&labels).into());
-    tables.scopes.remove_expired(held.registration());
+    tables.remove(guard.registration(), (&labels).into());
+    tables.scopes.remove_expired(guard.registration());
     tables.remove_family_if_unused(name);
     true
 }

@@ -1,21 +1,17 @@
 //! The registry's side of [external series](crate::external), whose values are set directly instead
 //! of being recorded through handles.
 //!
-//! Their values are stored in a [`Page`](tachometer_model::page::Page). A page holds the values of
-//! many series and is replaced in one piece, so a snapshot has all values of one update or none.
-//! Each series keeps its place on the page until the series is removed.
+//! The values of all series of one table are replaced together, so a snapshot has all values of one
+//! update or none.
 //!
 //! The application's metrics take precedence. An external series is evicted if the application
 //! registers the same series, or the same name with a different definition. The
 //! [`Table`](crate::external::Table) that owns the series detects the eviction with
 //! [`ExternalHandle::is_evicted`].
-//!
-//! A family is *imported* if it was registered only for external and
-//! [standalone](crate::standalone) series.
 
-use super::held::Flag;
+use super::registration::Flag;
 use super::series_labels::SeriesLabels;
-use super::{Family, Registration, Registry, Tables, checked_labels};
+use super::{MetricFamily, Registration, Registry, Tables, checked_labels};
 use crate::sketch::FinalQuantile;
 use crate::{Definition, Error, Kind};
 use std::sync::Arc;
@@ -31,7 +27,7 @@ pub(crate) struct NewSeries {
     pub(crate) definition: Definition,
     /// The labels, in any order. They take precedence over the labels of the scope.
     pub(crate) labels: Vec<(String, String)>,
-    /// The location of the series' value on its page.
+    /// The location of the series' value in its table.
     pub(crate) external: ExternalSeries,
 }
 
@@ -101,14 +97,15 @@ impl Registry {
         set_values: impl FnOnce(),
     ) -> Vec<Result<ExternalHandle, Refusal>> {
         let check = |NewSeries { definition, labels, external }| {
-            let all =
+            let all_labels =
                 super::inherited_labels(&self.scope, &labels).chain(&labels).cloned().collect();
-            match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
+            match definition.check().and_then(|()| checked_labels(all_labels, definition.kind)) {
                 Ok(labels) => Ok((definition, labels, external)),
                 Err(error) => Err(Refusal { name: definition.name, cause: Cause::Invalid, error }),
             }
         };
         let checked: Vec<_> = added.into_iter().map(check).collect();
+
         // The cutter's lock keeps snapshots from seeing a partial update, so the registry's lock
         // can be released between series.
         let _cutter = locks::cutter();
@@ -135,8 +132,8 @@ impl Registry {
             .with_tables(|tables| tables.final_quantiles.insert(handle.registration.id(), values));
     }
 
-    /// [Ends](super::end) the given series. Their page must hold their final values, and must not
-    /// be updated again.
+    /// [Ends](super::unregister) the given series. Their table must hold their final values, and
+    /// must not be updated again.
     pub(crate) fn end_external(&self, handles: &[ExternalHandle]) {
         self.inner.unregister_with(|tables, _| {
             for handle in handles {
@@ -157,18 +154,18 @@ pub fn needs_scrape_times(registry: &Registry) -> bool {
     registry.inner.with_tables(|tables| tables.needs_scrape_times)
 }
 
-impl Family {
+impl MetricFamily {
     /// Whether an external series that has `definition` can join this family. The family's own
     /// definition does not change when a series joins.
     ///
     /// The result never depends on the series' value. For example, a float counter can always join
     /// a counter of integers, and is then exported without its fraction.
-    fn admits(&self, definition: &Definition) -> bool {
+    fn accepts(&self, definition: &Definition) -> bool {
         let current = &*self.definition;
-        let has_same_shape =
+        let has_same_hdr_buckets =
             (current.unit, current.precision) == (definition.unit, definition.precision);
         match (current.kind, definition.kind) {
-            (own, other) if is_counter(own) && is_counter(other) => true,
+            _ if is_counter(current.kind) && is_counter(definition.kind) => true,
             // Programs may disagree about a metric's type, or omit it. A family of these kinds
             // stores floats, so it can hold the value of any of these series.
             (
@@ -176,17 +173,38 @@ impl Family {
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
             ) if self.is_imported => true,
             (Kind::Gauge, Kind::Gauge | Kind::Summary) => current.unit == definition.unit,
-            (Kind::Histogram, Kind::Histogram) => has_same_shape,
+            (Kind::Histogram, Kind::Histogram) => has_same_hdr_buckets,
             (Kind::FloatHistogram, Kind::FloatHistogram) => {
-                has_same_shape && current.bounds() == definition.bounds()
+                has_same_hdr_buckets && current.bounds() == definition.bounds()
             }
-            (own, other) => own == other && current.unit == definition.unit,
+            _ => current.kind == definition.kind && current.unit == definition.unit,
+        }
+    }
+
+    /// Classifies the conflict with an external series of `definition` by how its table can resolve
+    /// it: by splitting the histogram into plain series, by converting its buckets, or not at all.
+    fn conflict_cause(&self, definition: &Definition) -> Cause {
+        let current = &*self.definition;
+        let are_float_histograms =
+            current.kind == Kind::FloatHistogram && definition.kind == Kind::FloatHistogram;
+        if self.is_imported && (are_float_histograms || is_buckets_of(current, definition)) {
+            Cause::Bounds
+        } else if current.name == definition.name && can_reshape(definition, current) {
+            Cause::Shape
+        } else {
+            Cause::Conflict
         }
     }
 
     fn has_live_series(&self) -> bool {
-        self.all_series().any(|series| !series.registration.is(Flag::Ended))
+        self.all_series().any(|series| !series.registration.has(Flag::Ended))
     }
+}
+
+/// Whether `metric` has the name of the `_bucket` samples of the float histogram `histogram`.
+fn is_buckets_of(metric: &Definition, histogram: &Definition) -> bool {
+    histogram.kind == Kind::FloatHistogram
+        && metric.name.strip_suffix("_bucket") == Some(&histogram.name)
 }
 
 /// Whether a histogram defined by `from` can be converted to the different bucket layout of `to`.
@@ -216,33 +234,17 @@ impl Tables {
         self.had_imported_series = true;
         while let Some(conflicting) = self.conflicting_family(&definition) {
             let current = conflicting.definition.clone();
-            let is_float_histogram = |metric: &Definition| metric.kind == Kind::FloatHistogram;
-            let is_buckets_of = |part: &Definition, histogram: &Definition| {
-                is_float_histogram(histogram)
-                    && part.name.strip_suffix("_bucket") == Some(&histogram.name)
-            };
             // Evict an imported family whose series have all ended. Also evict the external float
             // histogram `NAME` if the new series is named `NAME_bucket`. The table that owns the
-            // histogram then *splits* it into plain `_bucket`, `_sum` and `_count` series.
-            if conflicting.is_imported
-                && (!conflicting.has_live_series() || is_buckets_of(&definition, &current))
-            {
-                self.evict_family(&current.name);
-                continue;
+            // histogram then splits it into plain `_bucket`, `_sum` and `_count` series.
+            let can_evict = conflicting.is_imported
+                && (!conflicting.has_live_series() || is_buckets_of(&definition, &current));
+            if !can_evict {
+                return Err(refuse(conflicting.conflict_cause(&definition), current.to_string()));
             }
-            // Whether splitting the new histogram in the same way would resolve the conflict.
-            let can_split = conflicting.is_imported
-                && (is_float_histogram(&current) && is_float_histogram(&definition)
-                    || is_buckets_of(&current, &definition));
-            let cause = if can_split {
-                Cause::Bounds
-            } else if current.name == definition.name && can_reshape(&definition, &current) {
-                Cause::Shape
-            } else {
-                Cause::Conflict
-            };
-            return Err(refuse(cause, current.to_string()));
+            self.evict_family(&current.name);
         }
+
         let labels = self.interner.intern(&labels);
         let family = match self.families.get_mut(&definition.name) {
             Some(family) => family,
@@ -256,6 +258,7 @@ impl Tables {
         if family.live_series((&labels).into()).is_some() {
             return Err(refuse(Cause::Conflict, format!("{current} with the same labels")));
         }
+
         // Add the new series' bounds to the bounds that the metric exports. This is possible
         // because the count at any bound can be computed from the histogram's HDR buckets.
         let mut has_new_bounds = false;
@@ -267,6 +270,7 @@ impl Tables {
             family.definition = Arc::new(Definition { buckets, ..(**current).clone() });
             has_new_bounds = true;
         }
+
         let source = ValueSource::External(Arc::new(external));
         let registration =
             Registration::without_slot(family.definition.clone(), source, None, labels);
@@ -280,12 +284,10 @@ impl Tables {
 
     /// Returns the family that conflicts with an external series of `definition`, either by its
     /// metric name or by a derived name such as `NAME_bucket`.
-    fn conflicting_family(&self, definition: &Definition) -> Option<&Family> {
+    fn conflicting_family(&self, definition: &Definition) -> Option<&MetricFamily> {
         match self.families.get(&definition.name) {
-            Some(family) => (!family.admits(definition)).then_some(family),
-            None => {
-                self.families.get(definition.claims().find_map(|claim| self.claims.get(&claim))?)
-            }
+            Some(family) => (!family.accepts(definition)).then_some(family),
+            None => self.sample_name_owner(definition),
         }
     }
 
@@ -316,11 +318,13 @@ impl Tables {
         {
             return;
         }
-        let claimed = definition.claims().filter_map(|claim| self.claims.get(&claim).cloned());
-        let names: Vec<String> = claimed.chain([definition.name.clone()]).collect();
+        let owners = definition
+            .claims()
+            .filter_map(|sample_name| self.sample_names.get(&sample_name).cloned());
+        let names: Vec<String> = owners.chain([definition.name.clone()]).collect();
         for name in names {
             let conflicts =
-                |family: &Family| family.is_imported && *family.definition != *definition;
+                |family: &MetricFamily| family.is_imported && *family.definition != *definition;
             if self.families.get(&name).is_some_and(conflicts) {
                 self.evict_family(&name);
             }
@@ -329,8 +333,8 @@ impl Tables {
 
     /// Removes the series that has `labels`, if it is external or [standalone](crate::standalone).
     pub(super) fn evict(&mut self, name: &str, labels: SeriesLabels<'_>) {
-        // Loop, because a waiting series takes the place of the removed one and may be external
-        // too.
+        // Another series with these labels may be waiting to replace the removed series, and may
+        // have to be evicted too.
         while self.had_imported_series
             && let Some(series) =
                 self.families.get(name).and_then(|family| family.series.get(labels))

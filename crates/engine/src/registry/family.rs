@@ -1,7 +1,7 @@
 //! The series of one metric in a registry.
 
-use super::held::Flag;
-use super::members::Members;
+use super::dynamic::DynamicFamily;
+use super::registration::Flag;
 use super::series::Series;
 use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::{Keyed, SortedList};
@@ -12,26 +12,25 @@ use tachometer_model::layout::Labels;
 
 /// One metric: its definition and all of its series, whether or not it has labels.
 #[derive(Debug)]
-pub(crate) struct Family {
+pub(crate) struct MetricFamily {
     pub(crate) definition: Arc<Definition>,
-    /// The series that snapshots include. A series that has *ended* (was unregistered) stays here
-    /// until its final value has been published.
+    /// The series that snapshots include. A series that was unregistered stays here until its final
+    /// value has been published.
     pub(super) series: SortedList<Series>,
     /// The series that wait for an ended series with the same labels to be removed, oldest first.
     pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
-    /// If this metric has labels whose values are only known at run time, the tables that find its
-    /// series by those values. There is one table for each set of constant labels that the metric
-    /// was registered with.
-    pub(super) dynamic_families: SortedList<DynamicFamily>,
-    /// Whether the metric was registered only for *imported* series, which are
-    /// [external](super::external) or [standalone](crate::standalone).
+    /// The lookup tables for labels whose values are only known at run time. There is one for each
+    /// set of constant labels that the metric was registered with.
+    pub(super) dynamic_families: SortedList<DynamicFamilyEntry>,
+    /// Whether the metric was registered only for [external](super::external) or
+    /// [standalone](crate::standalone) series, and not by the application itself.
     pub(crate) is_imported: bool,
 }
 
-impl Family {
-    pub(super) fn new(definition: Arc<Definition>) -> Family {
+impl MetricFamily {
+    pub(super) fn new(definition: Arc<Definition>) -> MetricFamily {
         let (series, waiting, dynamic_families) = Default::default();
-        Family { definition, series, waiting, dynamic_families, is_imported: false }
+        MetricFamily { definition, series, waiting, dynamic_families, is_imported: false }
     }
 
     /// All series, including the waiting series.
@@ -58,32 +57,32 @@ impl Family {
     /// The series that has `labels` and has not ended.
     pub(super) fn live_series(&self, labels: SeriesLabels<'_>) -> Option<&Series> {
         let newest = self.waiting_with(labels).last().or_else(|| self.series.get(labels));
-        newest.filter(|series| !series.registration.is(Flag::Ended))
+        newest.filter(|series| !series.registration.has(Flag::Ended))
     }
 }
 
-/// An entry of [`Family::dynamic_families`].
+/// An entry of [`MetricFamily::dynamic_families`].
 #[derive(Debug)]
-pub(super) struct DynamicFamily {
-    /// The [key](SeriesLabels::key) of the constant labels of `members`.
+pub(super) struct DynamicFamilyEntry {
+    /// The [key](SeriesLabels::key) of the constant labels of `family`.
     key: u32,
-    pub(super) members: Arc<Members>,
+    pub(super) family: Arc<DynamicFamily>,
 }
 
-impl DynamicFamily {
-    pub(super) fn new(members: Arc<Members>) -> DynamicFamily {
-        DynamicFamily { key: members.constant_labels().key(), members }
+impl DynamicFamilyEntry {
+    pub(super) fn new(family: Arc<DynamicFamily>) -> DynamicFamilyEntry {
+        DynamicFamilyEntry { key: family.constant_labels().key(), family }
     }
 }
 
-impl Keyed for DynamicFamily {
+impl Keyed for DynamicFamilyEntry {
     fn key(&self) -> usize {
         self.key as usize
     }
 }
 
-impl Labelled for DynamicFamily {
+impl Labelled for DynamicFamilyEntry {
     fn labels(&self) -> SeriesLabels<'_> {
-        self.members.constant_labels()
+        self.family.constant_labels()
     }
 }

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
-/// A *collector*: a function that is called before the values for each snapshot are read.
+/// A function that is called before the values for each snapshot are read.
 #[derive(Clone)]
 pub(crate) struct CollectorHook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,

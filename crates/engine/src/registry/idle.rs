@@ -1,11 +1,11 @@
 //! Tracks how long a series has been idle, and decides when it [expires](super::expiry).
 //!
 //! Updates reach such a series through a [lease](tachometer_kernel::lease), a revocable claim on
-//! its storage slot. An idle series first has its lease revoked, and is then *expiring*. It is
-//! removed if a later *cut* (the step that reads all updates for a snapshot) finds it still unused.
+//! its storage slot. An idle series first has its lease revoked, and is removed if a later snapshot
+//! finds it still unused.
 
 use super::allocation::width_of;
-use super::held::HeldSlot;
+use super::registration::HeldSlot;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::histogram::Extremes;
@@ -15,12 +15,12 @@ use tachometer_model::Kind;
 pub struct SweepContext<'a> {
     /// The time of the snapshot on the engine's monotonic clock.
     pub now: Duration,
-    /// Whether the snapshot's cut includes every update that was made through a lease that had been
-    /// revoked before the cut.
-    pub settled: bool,
+    /// Whether the snapshot includes every update that was made through a lease that an earlier
+    /// sweep has revoked.
+    pub(crate) is_settled: bool,
     /// Takes a slot and its metric type. Returns the value of a scalar, or the number of values of
     /// a histogram.
-    pub value: &'a dyn Fn(usize, Kind) -> u64,
+    pub(crate) read_total: &'a dyn Fn(usize, Kind) -> u64,
     /// Takes the slot of a histogram. Returns its minimum and maximum since the last call, and
     /// resets them. Do not use this for a histogram that snapshots export, because the snapshots
     /// would miss those extremes.
@@ -31,10 +31,10 @@ pub struct SweepContext<'a> {
 
 impl SweepContext<'_> {
     /// Returns a number that changes when a counter or histogram is updated.
-    pub fn count_of(&self, held: &HeldSlot) -> u64 {
-        let (definition, first) = (held.definition(), held.slot());
-        (first..first + width_of(definition))
-            .map(|slot| (self.value)(slot, definition.kind))
+    pub fn count_of(&self, guard: &HeldSlot) -> u64 {
+        let definition = guard.definition();
+        (guard.slot()..guard.slot() + width_of(definition))
+            .map(|slot| (self.read_total)(slot, definition.kind))
             .fold(0, u64::wrapping_add)
     }
 }
@@ -51,7 +51,7 @@ impl fmt::Debug for SweepContext<'_> {
 /// that is held during a registration, because a registration may be waiting for the cut.
 pub trait Sweep: Send + Sync + fmt::Debug {
     /// Takes each series that can expire through one [step](Idle::step).
-    fn sweep(&self, generation: &SweepContext<'_>);
+    fn sweep(&self, context: &SweepContext<'_>);
 }
 
 /// How long a series has been idle.
@@ -64,7 +64,7 @@ pub struct Idle {
     last_count: u64,
     /// When the series was last in use, on the engine's monotonic clock; zero before its first
     /// snapshot.
-    active_ns: u64,
+    last_used_ns: u64,
     /// Whether the series' lease was revoked, and the series has not been used since.
     is_expiring: bool,
 }
@@ -84,9 +84,9 @@ pub enum Step {
 
 impl Idle {
     /// Stores the current count of the series, and returns `true` if it has changed.
-    pub fn update_count(&mut self, value: u64) -> bool {
-        let has_changed = self.last_count() != value;
-        self.last_count = value;
+    pub fn update_count(&mut self, count: u64) -> bool {
+        let has_changed = self.last_count() != count;
+        self.last_count = count;
         has_changed
     }
 
@@ -101,8 +101,8 @@ impl Idle {
     }
 
     /// Restarts the idle time at the next snapshot.
-    pub fn restart_idle_time(&mut self) {
-        self.active_ns = 0;
+    pub(super) fn restart_idle_time(&mut self) {
+        self.last_used_ns = 0;
     }
 
     /// Advances the expiry state after a snapshot. `was_used` is whether the series was used since
@@ -110,23 +110,24 @@ impl Idle {
     /// expire.
     pub fn step(
         &mut self,
-        generation: &SweepContext<'_>,
+        context: &SweepContext<'_>,
         was_used: bool,
         is_due: impl FnOnce(Duration) -> bool,
     ) -> Step {
-        // Use at least one, because zero in `active_ns` means that the idle time has not started.
-        let now = u64::try_from(generation.now.as_nanos()).unwrap_or(u64::MAX).max(1);
+        // Use at least one, because zero in `last_used_ns` means that the idle time has not
+        // started.
+        let now = u64::try_from(context.now.as_nanos()).unwrap_or(u64::MAX).max(1);
         // The clock restarts when another engine takes over the registry. If that has left
-        // `active_ns` in the future, restart the idle time.
-        self.active_ns = self.active_ns.min(now);
-        if was_used || self.active_ns == 0 {
-            self.active_ns = now;
+        // `last_used_ns` in the future, restart the idle time.
+        self.last_used_ns = self.last_used_ns.min(now);
+        if was_used || self.last_used_ns == 0 {
+            self.last_used_ns = now;
             return if std::mem::take(&mut self.is_expiring) { Step::Renew } else { Step::Keep };
         }
         if self.is_expiring {
-            return if generation.settled { Step::Unregister } else { Step::Keep };
+            return if context.is_settled { Step::Unregister } else { Step::Keep };
         }
-        self.is_expiring = is_due(Duration::from_nanos(now - self.active_ns));
+        self.is_expiring = is_due(Duration::from_nanos(now - self.last_used_ns));
         if self.is_expiring { Step::Revoke } else { Step::Keep }
     }
 }

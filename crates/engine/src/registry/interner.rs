@@ -16,9 +16,9 @@ const MIN_SETS: usize = 14;
 /// Distinct label sets.
 ///
 /// Snapshots can still refer to a set after its series is removed, so the set cannot be freed at
-/// that point. Instead, unused sets are *pruned* (found and dropped) a few at a time: when new sets
-/// are added, and after each snapshot. The sets are spread over small hash tables, so that no large
-/// table is ever rebuilt under the registry's lock.
+/// that point. Instead, unused sets are pruned a few at a time: when new sets are added, and after
+/// each snapshot. The sets are spread over small hash tables, so that no large table is ever
+/// rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 pub(super) struct Interner {
     /// In ascending order of the hashes that they cover.
@@ -50,13 +50,13 @@ impl Bucket {
     /// Moves the half of the sets with the higher hashes to a new bucket. Returns the lowest hash
     /// in the new bucket, and that bucket.
     fn split(&mut self) -> (u64, Bucket) {
-        let mut all: Vec<_> = self.by_hash.drain().collect();
-        self.len_after_pruning = all.len() / 2;
+        let mut sets: Vec<_> = self.by_hash.drain().collect();
+        self.len_after_pruning = sets.len() / 2;
         let (_, &mut (start, _), _) =
-            all.select_nth_unstable_by_key(self.len_after_pruning, |(hash, _)| *hash);
+            sets.select_nth_unstable_by_key(self.len_after_pruning, |(hash, _)| *hash);
         let mut by_hash = HashMap::with_capacity_and_hasher(MAX_SETS, RandomState::default());
-        by_hash.extend(all.drain(self.len_after_pruning..));
-        self.by_hash.extend(all);
+        by_hash.extend(sets.drain(self.len_after_pruning..));
+        self.by_hash.extend(sets);
         (start, Bucket { len_after_pruning: by_hash.len(), by_hash })
     }
 }
@@ -85,10 +85,10 @@ impl Interner {
         make: impl FnOnce() -> Labels,
     ) -> Labels {
         let index = self.bucket_of(hash);
-        let added = match self.buckets[index].by_hash.entry(hash) {
+        let new_set = match self.buckets[index].by_hash.entry(hash) {
             Entry::Occupied(shared) if is_match(shared.get()) => return shared.get().clone(),
             Entry::Occupied(_) => return make(),
-            Entry::Vacant(free) => free.insert(make()).clone(),
+            Entry::Vacant(entry) => entry.insert(make()).clone(),
         };
         let bucket = &mut self.buckets[index];
         // Prune the bucket when it has doubled in size, and split it if it is still nearly full.
@@ -100,7 +100,7 @@ impl Interner {
                 self.buckets.insert(index + 1, upper);
             }
         }
-        added
+        new_set
     }
 
     /// Returns the index of the bucket for `hash`. Creates the first bucket if there is none.
@@ -120,12 +120,12 @@ impl Interner {
         let Some(bucket) = self.buckets.get_mut(self.cursor) else { return false };
         let old_len = bucket.by_hash.len();
         bucket.prune();
-        let dropped = old_len - bucket.len_after_pruning;
+        let dropped_count = old_len - bucket.len_after_pruning;
         if bucket.len_after_pruning == 0 && self.cursor > 0 {
             self.buckets.remove(self.cursor);
             self.starts.remove(self.cursor - 1);
         }
-        dropped > old_len / 8
+        dropped_count > old_len / 8
     }
 }
 
@@ -144,13 +144,13 @@ mod tests {
     #[test]
     fn sets_stay_shared_while_buckets_are_split_and_removed() {
         let mut interner = Interner::default();
-        let mut all: Vec<_> = (0..10 * MAX_SETS).map(|id| intern(&mut interner, id)).collect();
+        let mut sets: Vec<_> = (0..10 * MAX_SETS).map(|id| intern(&mut interner, id)).collect();
         assert!(interner.buckets.iter().all(|bucket| bucket.by_hash.len() <= MAX_SETS));
-        for kept in [all.len(), 3] {
-            all.truncate(kept);
+        for kept in [sets.len(), 3] {
+            sets.truncate(kept);
             while interner.prune() {}
             assert_eq!(len(&interner), kept);
-            for (id, set) in all.iter().enumerate() {
+            for (id, set) in sets.iter().enumerate() {
                 assert_eq!(intern(&mut interner, id).address(), set.address());
             }
         }

@@ -45,10 +45,10 @@ pub(super) fn check_and_sort<S: AsRef<str> + Ord>(
     Ok(())
 }
 
-/// Returns the labels of `scope` that a series does not override with one of its `own` labels.
+/// Returns the labels of `scope` that a series does not override with one of its `own_labels`.
 pub(crate) fn inherited_labels<'a>(
     scope: &'a [(String, String)],
-    own: &'a [(String, String)],
+    own_labels: &'a [(String, String)],
 ) -> impl Iterator<Item = &'a (String, String)> {
-    scope.iter().filter(|(name, _)| own.iter().all(|other| other.0 != *name))
+    scope.iter().filter(|(name, _)| own_labels.iter().all(|other| other.0 != *name))
 }

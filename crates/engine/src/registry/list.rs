@@ -8,21 +8,21 @@ use std::collections::BTreeMap;
 pub(super) struct List<T> {
     pub(super) entries: BTreeMap<u64, T>,
     /// The key of the next value to be inserted.
-    pub(super) next: u64,
+    pub(super) next_key: u64,
 }
 
 impl<T> Default for List<T> {
     fn default() -> Self {
-        List { entries: BTreeMap::new(), next: 0 }
+        List { entries: BTreeMap::new(), next_key: 0 }
     }
 }
 
 impl<T> List<T> {
     /// Appends `value` and returns its key.
     pub(super) fn push(&mut self, value: T) -> u64 {
-        self.entries.insert(self.next, value);
-        self.next += 1;
-        self.next - 1
+        self.entries.insert(self.next_key, value);
+        self.next_key += 1;
+        self.next_key - 1
     }
 
     pub(super) fn remove(&mut self, key: u64) -> Option<T> {

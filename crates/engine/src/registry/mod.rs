@@ -1,44 +1,41 @@
-//! Registries, which map the names and labels of series to their slots. A *slot* is the position of
-//! a series in each thread's storage, its *shard*.
+//! Registries, which map the names and labels of series to their slots. A slot is the position of a
+//! series in each thread's storage.
 //!
-//! A registry is only a namespace: all registries of a process share the same shards and slots, and
-//! the same *cuts*, which read a consistent state from all shards. Most programs use
-//! [`Registry::global`], where `static` handles register on first use. Tests and tenants can create
-//! separate registries. [`Registry::scope`] returns a view of a registry that adds constant labels
-//! to all of its series.
+//! A registry is only a namespace: all registries of a process share the same storage. Most
+//! programs use [`Registry::global`], where `static` handles register on first use. Tests and
+//! tenants can create separate registries. [`Registry::scope`] returns a view of a registry that
+//! adds constant labels to all of its series.
 //!
 //! The modules form three layers, and none imports from a later layer:
 //!
-//! 1. The parts of a registry, such as [`held`], [`series`], [`members`] and [`contents`].
+//! 1. The parts of a registry, such as [`registration`], [`series`], [`dynamic`] and [`contents`].
 //! 2. The tables that own those parts, in [`state`].
-//! 3. The operations on the tables, such as [`bind`], [`end`], [`expiry`] and [`layout`], and the
-//!    submodules of [`members`] that change a family.
+//! 3. The operations on the tables, such as [`bind`], [`unregister`], [`expiry`] and [`layout`],
+//!    and the submodules of [`dynamic`] that change a family.
 
 pub(crate) mod allocation;
 pub(crate) mod attached;
 mod bind;
-pub(crate) mod borrowed;
 pub(crate) mod borrowed_slots;
 pub(crate) mod collectors;
 pub(crate) mod configure;
 mod contents;
 mod durations;
+pub(crate) mod dynamic;
 mod edits;
-mod end;
 pub(crate) mod expiry;
 pub(crate) mod external;
 mod family;
-pub(crate) mod held;
 mod hook;
 pub(crate) mod idle;
 mod interner;
 mod labels;
 pub(crate) mod layout;
 mod list;
-pub(crate) mod members;
+pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;
-mod resumption;
+mod resume_state;
 mod scan;
 mod scope;
 mod series;
@@ -46,25 +43,27 @@ mod series_labels;
 pub(crate) mod settings;
 pub(crate) mod slowest;
 mod sorted_list;
+pub(crate) mod standalone;
 mod state;
+mod unregister;
 
 pub use settings::RegistrySettings;
 
 pub use collectors::Collector;
-pub use held::HeldSlot;
-pub(crate) use held::Registration;
 pub(crate) use hook::CollectorHook;
 pub use labels::checked_labels;
 pub(crate) use labels::inherited_labels;
+pub use registration::HeldSlot;
+pub(crate) use registration::Registration;
 pub use rejected::Rejected;
 use series::Series;
-pub(crate) use state::{Inner, Tables};
+pub(crate) use state::{RegistryInner, Tables};
 
 use crate::declaration::Bundle;
 use crate::time::engine_clock::unix_now;
 use crate::{Definition, Error, Kind};
 use contents::{ScopeContents, Scopes};
-use family::Family;
+use family::MetricFamily;
 use once_cell::sync::Lazy;
 use scope::Scope;
 use std::fmt;
@@ -77,7 +76,7 @@ use tachometer_model::labels::Labels;
 /// A namespace of metrics. Clones refer to the same registry.
 #[derive(Clone)]
 pub struct Registry {
-    pub(crate) inner: Arc<Inner>,
+    pub(crate) inner: Arc<RegistryInner>,
     /// The labels that this view adds to every series.
     scope: Labels,
 }
@@ -93,7 +92,7 @@ impl fmt::Debug for Registry {
 /// as the callbacks of [`Registry::before_snapshots`].
 #[derive(Clone)]
 pub struct WeakRegistry {
-    inner: Weak<Inner>,
+    inner: Weak<RegistryInner>,
     scope: Labels,
 }
 
@@ -122,7 +121,7 @@ impl Default for Registry {
 impl Registry {
     /// Creates an empty registry.
     pub fn new() -> Self {
-        Registry { inner: Arc::new(Inner::default()), scope: Labels::default() }
+        Registry { inner: Arc::new(RegistryInner::default()), scope: Labels::default() }
     }
 
     /// Returns the registry in which `static` handles register on first use.
@@ -170,12 +169,7 @@ impl Registry {
     }
 
     fn new_scope(&self) -> Arc<Scope> {
-        Scope::new(Arc::<Inner>::downgrade(&self.inner), self.scope.clone())
-    }
-
-    /// Returns `true` if the bundle `name` was [declared](declare_bundle) under `prefix`.
-    pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
-        self.inner.with_tables(|tables| tables.has_bundle(name, prefix))
+        Scope::new(Arc::<RegistryInner>::downgrade(&self.inner), self.scope.clone())
     }
 
     /// Returns the `static` handles that could not be registered, with their errors. Their updates
@@ -185,14 +179,14 @@ impl Registry {
     }
 }
 
-/// Returns a view of `registry` without the scope labels whose names also occur in `own`. Register
-/// a series in that view to let its `own` labels override the labels of the scope.
-pub fn scope_without_overridden(registry: &Registry, own: &[(String, String)]) -> Registry {
-    let kept: Vec<_> = inherited_labels(&registry.scope, own).cloned().collect();
-    if kept.len() == registry.scope.len() {
+/// Returns a view of `registry` without the scope labels whose names also occur in `labels`.
+/// Register a series in that view to let its `labels` override the labels of the scope.
+pub fn scope_without_overridden(registry: &Registry, labels: &[(String, String)]) -> Registry {
+    let inherited: Vec<_> = inherited_labels(&registry.scope, labels).cloned().collect();
+    if inherited.len() == registry.scope.len() {
         return registry.clone();
     }
-    Registry { inner: registry.inner.clone(), scope: kept.into() }
+    Registry { inner: registry.inner.clone(), scope: inherited.into() }
 }
 
 /// Returns `true` if `registry` has a metric of this name, even if that is a family without series.
@@ -221,17 +215,14 @@ pub fn registry_id(registry: &Registry) -> u64 {
 /// Adds `bundle` to [`Registry::bundles`], unless it is already listed or is one of tachometer's
 /// self-monitoring bundles.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
-    if bundle.prefix().starts_with("tachometer_")
-        || registry.has_bundle(bundle.name(), bundle.prefix())
-    {
+    if bundle.prefix().starts_with("tachometer_") {
         return;
     }
-    let bundle = Arc::new(bundle.clone());
-    let _setup = locks::setup();
-    let mut tables = registry.inner.lock();
-    if !tables.has_bundle(bundle.name(), bundle.prefix()) {
-        tables.bundles.push(bundle);
-    }
+    registry.inner.with_tables(|tables| {
+        if !tables.has_bundle(bundle.name(), bundle.prefix()) {
+            tables.bundles.push(Arc::new(bundle.clone()));
+        }
+    });
 }
 
 /// Returns the names of all registered metrics and the names that their samples use, such as
@@ -245,7 +236,7 @@ pub fn registered_names(registry: &Registry) -> Vec<String> {
         rest.next().map(|(_, family)| family.definition.clone())
     };
     let first = definition_after(None);
-    let all: Vec<_> = std::iter::successors(first, |last| definition_after(Some(last))).collect();
-    let names = all.iter().map(|definition| definition.name.clone());
-    names.chain(all.iter().flat_map(|definition| definition.claims())).collect()
+    let metrics = Vec::from_iter(std::iter::successors(first, |last| definition_after(Some(last))));
+    let names = metrics.iter().map(|definition| definition.name.clone());
+    names.chain(metrics.iter().flat_map(|definition| definition.claims())).collect()
 }

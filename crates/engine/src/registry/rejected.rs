@@ -1,6 +1,6 @@
 //! The record of a `static` handle that a registry has rejected.
 
-use super::held::HeldSlot;
+use super::registration::HeldSlot;
 use tachometer_model::{Error, Kind};
 
 /// A `static` handle that could not be registered.

@@ -2,8 +2,9 @@
 //! series or starts a new one.
 //!
 //! Unlike other series, a standalone series can be reset, and it keeps its value while it is
-//! unregistered. The following rules are applied after each *cut* (the step that reads a consistent
-//! state from all threads), so that standalone series stay consistent with the rest of a snapshot:
+//! unregistered. The following rules are applied during each snapshot, once the updates of all
+//! threads have been collected, so that standalone series stay consistent with the rest of a
+//! snapshot:
 //!
 //! - A counter that is reset starts a new series only if its value is lower than in the last
 //!   snapshot, as in Prometheus. A reset alone is not enough, because programs often mirror an
@@ -11,14 +12,14 @@
 //! - For the same reason, a series that is recreated after its metric was cleared continues the old
 //!   series, unless one of its counts is lower.
 //! - A series that is unregistered and registered again remains the same series. Readers that saw
-//!   it end use its final value as the *baseline*, from which they compute increases.
+//!   it end use its final value as the baseline from which they compute increases.
 
 use super::borrowed_slots::BorrowedSlots;
 use super::edits::Edit;
-use super::held::{Flag, next_registration_id};
-use super::resumption::{is_below_baseline, was_reset};
-use super::scan::CHUNK;
-use super::{Inner, Registration, Tables};
+use super::registration::{Flag, next_registration_id};
+use super::resume_state::{is_below_baseline, was_reset};
+use super::scan::CHUNK_LEN;
+use super::{Registration, RegistryInner, Tables};
 use crate::Kind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,9 +31,8 @@ use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSou
 use tachometer_model::page::Baseline;
 use tachometer_model::snapshot::Columns;
 
-/// The number of times that a standalone counter in this process was reset or was *widened*, that
-/// is, turned from an integer counter into a float counter. Relaxed: the count is accessed only
-/// under the cutter's lock.
+/// The number of times that a standalone counter in this process was reset, or was widened from an
+/// integer to a float. Relaxed: the count is accessed only under the cutter's lock.
 static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
 /// Records that a standalone counter was reset or widened. After its next cut, each engine then
@@ -52,7 +52,7 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
     predecessor
 }
 
-impl Inner {
+impl RegistryInner {
     /// Applies the rules of this module after a cut. `ended_count` is the number of registrations
     /// that ended before the cut, and `last` has the values of the previous snapshot.
     pub(crate) fn apply_resumption_rules(
@@ -67,13 +67,14 @@ impl Inner {
         }
         let count = DISCONTINUITIES.load(Ordering::Relaxed);
         let must_compare =
-            std::mem::replace(&mut tables.resumption.discontinuities, count) != count;
-        for registration in std::mem::take(&mut tables.resumption.resumed) {
+            std::mem::replace(&mut tables.resume_state.discontinuities, count) != count;
+        for registration in std::mem::take(&mut tables.resume_state.resumed) {
             if let Some(registration) = registration.upgrade() {
                 tables.restart_if_below_baseline(&registration, cutter);
             }
         }
         drop(tables);
+
         if must_compare {
             let counters =
                 last.layout.families.iter().filter(|family| is_counter(family.definition.kind));
@@ -81,9 +82,9 @@ impl Inner {
                 self.restart_decreased_counters(family, cutter, last);
             }
         }
-        for start in (0..ended_count).step_by(CHUNK) {
+        for start in (0..ended_count).step_by(CHUNK_LEN) {
             let mut tables = self.lock();
-            for index in start..ended_count.min(start + CHUNK) {
+            for index in start..ended_count.min(start + CHUNK_LEN) {
                 let ended = tables.ended[index].clone();
                 tables.supersede(&ended, cutter);
             }
@@ -116,13 +117,13 @@ impl Inner {
         if changed.is_empty() {
             return;
         }
+
         let mut tables = self.lock();
-        let all = tables.families.get(name).into_iter().flat_map(|family| family.series.iter());
-        let found = all.filter_map(|series| {
+        let Some(family) = tables.families.get(name) else { return };
+        let registrations = Vec::from_iter(family.series.iter().filter_map(|series| {
             Some((*changed.get(&series.registration.id())?, series.registration.clone()))
-        });
-        let found: Vec<_> = found.collect();
-        for (series, registration) in found {
+        }));
+        for (series, registration) in registrations {
             if has_decreased(series) {
                 tables.restart(&registration);
             } else if let Some(borrowed) = registration.borrowed() {
@@ -136,14 +137,15 @@ impl Inner {
     /// lock.
     pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
         let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
-        for start in (0..ended_count).step_by(CHUNK) {
+        for start in (0..ended_count).step_by(CHUNK_LEN) {
             let tables = self.lock();
-            let ended = tables.ended.range(start..ended_count.min(start + CHUNK));
+            let ended = tables.ended.range(start..ended_count.min(start + CHUNK_LEN));
             for registration in ended.filter(|registration| registration.is_resumable()) {
                 names.insert(registration.definition.name.clone());
                 resumable.insert(registration.id(), registration.clone());
             }
         }
+
         let families = columns.layout.families.iter();
         for family in families.filter(|family| names.contains(&family.definition.name)) {
             for series in &family.series {
@@ -159,7 +161,7 @@ impl Registration {
     /// Whether this is an unregistered standalone counter or histogram that the application still
     /// holds, and so could register again.
     pub(super) fn is_resumable(&self) -> bool {
-        self.is(Flag::Excluded)
+        self.has(Flag::Excluded)
             && is_cumulative(self.definition.kind)
             && self.borrowed().is_some_and(BorrowedSlots::is_shared)
     }
@@ -169,14 +171,12 @@ impl Tables {
     /// Saves `last` as the final state of `ended`, so that a later registration can resume from it.
     fn keep_final_value(&mut self, ended: &Registration, last: Predecessor) {
         let Some(borrowed) = ended.borrowed() else { return };
-        self.resumption.remember(ended, borrowed, last);
+        self.resume_state.remember(ended, borrowed, last);
         // If the series has already been registered again, the new registration is waiting behind
         // `ended`. Resume it now.
-        let family = self.families.get(&ended.definition.name);
-        let waiting =
-            family.into_iter().flat_map(|family| family.series_with(ended.labels_at(0)).skip(1));
-        for series in waiting {
-            self.resumption.resume(&series.registration);
+        let Some(family) = self.families.get(&ended.definition.name) else { return };
+        for series in family.series_with(ended.labels_at(0)).skip(1) {
+            self.resume_state.resume(&series.registration);
         }
     }
 
@@ -197,7 +197,7 @@ impl Tables {
         let Some(borrowed) = registration.borrowed() else { return };
         let Some(family) = self.families.get(&registration.definition.name) else { return };
         let exported = family.series.get(registration.labels_at(0));
-        let exported = exported.filter(|series| Arc::ptr_eq(&series.registration, registration));
+        let exported = exported.filter(|series| series.belongs_to(registration));
         if let Some(series) = exported {
             self.edits.push(|| Edit::remove(series));
         }
@@ -213,13 +213,10 @@ impl Tables {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = ended.labels_at(0);
-        let next = family
-            .series_with(labels)
-            .skip_while(|series| !Arc::ptr_eq(&series.registration, ended))
-            .nth(1);
+        let next = family.series_with(labels).skip_while(|series| !series.belongs_to(ended)).nth(1);
         let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
-            || ended.is(Flag::Cleared) && new.series().continues(&**old.series(), cutter)
+            || ended.has(Flag::Cleared) && new.series().continues(&**old.series(), cutter)
         {
             // `Duration::MAX` is a placeholder for the creation time. The next layout takes the
             // real time from the previous layout.

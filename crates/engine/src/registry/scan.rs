@@ -5,14 +5,14 @@
 
 use super::list::List;
 use super::sorted_list::Keyed as _;
-use super::{Inner, Series, Tables};
+use super::{RegistryInner, Series, Tables};
 use crate::Definition;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 /// The maximum number of entries that are processed each time the registry is locked.
-pub(super) const CHUNK: usize = 256;
+pub(super) const CHUNK_LEN: usize = 256;
 
 /// Returns the entries of `map` whose names come after `name`, or all entries if `name` is `None`.
 pub(super) fn entries_after<'a, V>(
@@ -50,20 +50,19 @@ impl Cursor {
     /// Calls `visit` for the next chunk of series, under the registry's lock.
     pub(super) fn advance(
         &mut self,
-        registry: &Inner,
+        registry: &RegistryInner,
         mut visit: impl FnMut(&mut Series),
     ) -> Progress {
         let mut tables = registry.lock();
-        let family = tables.families.get_mut(&self.definition.name);
-        let Some(family) =
-            family.filter(|family| Arc::ptr_eq(&family.definition, &self.definition))
-        else {
-            return Progress::Removed;
+        let family = match tables.families.get_mut(&self.definition.name) {
+            Some(family) if Arc::ptr_eq(&family.definition, &self.definition) => family,
+            _ => return Progress::Removed,
         };
+
         let mut visited = 0;
         for group in family.series.groups_from(self.next_key) {
             // The cursor stores only a key, so all series with the same key must be in one chunk.
-            if visited > 0 && visited + group.len() > CHUNK {
+            if visited > 0 && visited + group.len() > CHUNK_LEN {
                 self.next_key = group[0].key();
                 return Progress::More;
             }
@@ -76,24 +75,24 @@ impl Cursor {
     }
 }
 
-impl Inner {
+impl RegistryInner {
     /// Visits the entries that `list` has at the start of the call. `copy` receives each key and
     /// entry under the registry's lock, and `visit` receives the result outside the lock. If `copy`
     /// returns `None`, the entry is removed.
-    pub(super) fn for_each<T, C>(
+    pub(super) fn visit_in_chunks<T, C>(
         &self,
         list: fn(&mut Tables) -> &mut List<T>,
         copy: impl Fn(u64, &T) -> Option<C>,
         mut visit: impl FnMut(C),
     ) {
         let mut start = 0;
-        let end = list(&mut self.lock()).next;
+        let end = list(&mut self.lock()).next_key;
         let (mut copies, mut keys_to_remove) = (Vec::new(), Vec::new());
         while start < end {
             let mut tables = self.lock();
             let entries = &mut list(&mut tables).entries;
             let mut rest = entries.range(start..end);
-            for (key, entry) in rest.by_ref().take(CHUNK) {
+            for (key, entry) in rest.by_ref().take(CHUNK_LEN) {
                 match copy(*key, entry) {
                     Some(copy) => copies.push(copy),
                     None => keys_to_remove.push(*key),

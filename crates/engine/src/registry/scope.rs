@@ -1,7 +1,7 @@
 //! The link from a series or a family to its scope and registry.
 //!
-//! A scope also records whether its families need a *sweep*: a pass during the next snapshot that
-//! removes idle and unwanted series.
+//! A scope also records whether its families need to be swept for idle series during the next
+//! snapshot.
 
 use std::any::Any;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -12,12 +12,12 @@ use tachometer_model::layout::Labels;
 /// The state that the series and handles of one scope share.
 #[derive(Debug)]
 pub(super) struct Scope {
-    /// The registry's `Inner` state. Its type is erased, so that the modules that define series
-    /// need not import the tables that own the series.
+    /// The `RegistryInner` of the scope's registry. Its type is erased, so that the modules that
+    /// define series need not import the tables that own the series.
     pub(super) owner: Weak<dyn Any + Send + Sync>,
     pub(super) labels: Labels,
     /// Incremented whenever a handle of the scope is dropped. It starts at one, because zero has a
-    /// special meaning in `Members::pending_removals`.
+    /// special meaning in `DynamicFamily::pending_removals`.
     dropped_handles: AtomicU64,
     /// Whether the scope's families must be swept during the next snapshot.
     is_sweep_requested: AtomicBool,

@@ -1,13 +1,13 @@
 //! A series in the tables of a registry.
 
 use super::borrowed_slots::BorrowedSlots;
-use super::held::{HeldSlot, Registration};
+use super::registration::{HeldSlot, Registration};
 use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::Keyed;
 use std::sync::Arc;
 use tachometer_model::layout::ValueSource;
 
-/// One series of a [`Family`](super::family::Family).
+/// One series of a [`MetricFamily`](super::family::MetricFamily).
 #[derive(Debug)]
 pub(super) struct Series {
     /// Keeps the series' storage slots allocated. The handles of the series share this reference.
@@ -16,10 +16,9 @@ pub(super) struct Series {
     key: u32,
     /// Its index among the series of `registration`. Three bytes keep this type at two words.
     index: [u8; 3],
-    /// Initially, the registry's count of [layout](super::layout) builds when the series was
-    /// registered. A build increments that count and skips the series that have the new value,
-    /// because they were registered after the build began.
-    pub(super) epoch: u8,
+    /// The registry's build number when the series was registered. A [layout](super::layout) build
+    /// compares it with its own number, to skip the series that were registered after it began.
+    pub(super) build_number: u8,
 }
 
 impl Keyed for Series {
@@ -35,11 +34,11 @@ impl Labelled for Series {
 }
 
 impl Series {
-    pub(super) fn new(registration: &Arc<Registration>, index: usize, epoch: u8) -> Series {
+    pub(super) fn new(registration: &Arc<Registration>, index: usize, build_number: u8) -> Series {
         assert!(index < 1 << 24, "a registration has fewer than 2^24 series");
         let key = registration.labels_at(index).key();
         let [index @ .., _] = (index as u32).to_le_bytes();
-        Series { registration: registration.clone(), key, index, epoch }
+        Series { registration: registration.clone(), key, index, build_number }
     }
 
     fn index(&self) -> usize {
@@ -47,10 +46,14 @@ impl Series {
         u32::from_le_bytes([low, middle, high, 0]) as usize
     }
 
-    /// Replaces this series with `next`, which has the same labels. Keeps the old epoch, so that a
-    /// layout build in progress does not skip these labels as new.
+    /// Replaces this series with `next`, which has the same labels. Keeps the old build number, so
+    /// that a layout build in progress does not skip these labels as new.
     pub(super) fn replace(&mut self, next: Series) {
-        *self = Series { epoch: self.epoch, ..next };
+        *self = Series { build_number: self.build_number, ..next };
+    }
+
+    pub(super) fn belongs_to(&self, registration: &Arc<Registration>) -> bool {
+        Arc::ptr_eq(&self.registration, registration)
     }
 
     pub(super) fn source(&self) -> ValueSource {
@@ -59,7 +62,7 @@ impl Series {
 
     /// Returns the slots of a [standalone](crate::standalone) series, if they begin at `slot`.
     pub(super) fn borrowed_at(&self, slot: usize) -> Option<&BorrowedSlots> {
-        self.registration.borrowed().filter(|_| self.source().slot() == Some(slot))
+        self.registration.borrowed().filter(|borrowed| borrowed.source().slot() == Some(slot))
     }
 
     /// Whether it is an [external](super::external) series.
@@ -79,7 +82,7 @@ impl Series {
     }
 
     /// Returns a value that keeps the series' slot allocated, or `None` if the series has no slot.
-    pub(super) fn hold(&self) -> Option<HeldSlot> {
+    pub(super) fn acquire(&self) -> Option<HeldSlot> {
         Some(HeldSlot::sharing(self.source().slot()?, &[&self.registration]))
     }
 }

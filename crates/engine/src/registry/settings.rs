@@ -22,7 +22,7 @@ use tachometer_model::{Buckets, Precision};
 ///     .precision_of("raft_*", Precision::One)
 ///     .family_limit(5_000);
 /// registry.configure(settings)?;
-/// registry.histogram("raft_commit_batch_entries", "Entries a commit.")?; // one significant figure
+/// registry.histogram("raft_commit_batch_entries", "Entries per commit.")?; // one significant figure
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
@@ -98,13 +98,9 @@ impl RegistrySettings {
 
 /// The value of the narrowest pattern that matches `name`: the full name, or else the longest
 /// prefix.
-pub(super) fn narrowest_match<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
-    let rank = |(pattern, value): &(String, T)| match pattern.strip_suffix('*') {
-        Some(prefix) if name.starts_with(prefix) => Some((prefix.len(), *value)),
-        None if pattern == name => Some((usize::MAX, *value)),
-        _ => None,
-    };
-    by_pattern.iter().filter_map(rank).max_by_key(|(rank, _)| *rank).map(|(_, value)| value)
+pub(crate) fn narrowest_match<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
+    let matches = by_pattern.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
+    matches.max_by_key(|(pattern, _)| (pattern == name, pattern.len())).map(|(_, value)| *value)
 }
 
 /// Checks settings without applying them.
@@ -165,15 +161,10 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Returns the default series limit for the family `name`, and makes the settings final.
-    pub(crate) fn finalize_family_limit(&mut self, name: &str) -> usize {
-        self.finalize(name);
-        self.configured.family_limit
-    }
-
-    /// Makes the settings final, because the metric `name` depends on them.
-    pub(super) fn finalize(&mut self, name: &str) {
+    /// Returns the settings and makes them final, because the metric `name` depends on them.
+    pub(super) fn finalize(&mut self, name: &str) -> &RegistrySettings {
         self.finalized_by.get_or_insert_with(|| name.to_owned());
+        &self.configured
     }
 }
 

@@ -23,16 +23,16 @@ const HEADER_WORDS: usize = 3;
 
 /// The slowest operations of all series of one metric.
 #[derive(Debug)]
-pub(crate) struct Slowest {
+pub(crate) struct SlowestTable {
     metric: Arc<StagedMetric>,
     table: Table<{ HEADER_WORDS + MAX_STAGES }>,
     /// Ensures that the warning about missed operations is logged only once.
     warning: Once,
 }
 
-impl Slowest {
+impl SlowestTable {
     /// Returns `false` if an operation that took `total_ns` is too fast to be kept, so that the
-    /// caller can skip [`Slowest::offer`].
+    /// caller can skip [`SlowestTable::offer`].
     #[inline(always)]
     pub(crate) fn admits(&self, total_ns: u64) -> bool {
         self.table.admits(total_ns)
@@ -55,15 +55,15 @@ impl Slowest {
 
 /// The tables of the slowest operations in a registry, one for each metric.
 #[derive(Debug, Default)]
-pub(crate) struct SlowestTables(Vec<Arc<Slowest>>);
+pub(crate) struct SlowestTables(Vec<Arc<SlowestTable>>);
 
 impl SlowestTables {
     /// Returns the table of the histogram `name`, and creates it if necessary.
-    pub(super) fn get_or_create(
+    pub(crate) fn get_or_create(
         &mut self,
         name: &str,
         stages: &[&str],
-    ) -> Result<Arc<Slowest>, Error> {
+    ) -> Result<Arc<SlowestTable>, Error> {
         if let Some(existing) = self.0.iter().find(|existing| existing.metric.name == name) {
             if existing.metric.stages == stages {
                 return Ok(existing.clone());
@@ -75,7 +75,7 @@ impl SlowestTables {
             return Err(Error::InvalidSetting { setting: "stages", reason });
         }
         let stages = stages.iter().map(|stage| (*stage).to_owned()).collect();
-        let slowest = Arc::new(Slowest {
+        let slowest = Arc::new(SlowestTable {
             metric: Arc::new(StagedMetric { name: name.to_owned(), stages }),
             table: Table::new(SLOWEST_OPERATIONS, RECORDS),
             warning: Once::new(),
@@ -86,11 +86,11 @@ impl SlowestTables {
 
     /// Returns all tables, and removes from the list those that no handle refers to any more. The
     /// result includes the removed tables, so that their last operations are still reported.
-    pub(crate) fn list_and_prune(&mut self) -> Vec<Arc<Slowest>> {
-        let mut all: Vec<_> =
+    pub(crate) fn list_and_prune(&mut self) -> Vec<Arc<SlowestTable>> {
+        let mut tables: Vec<_> =
             self.0.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
-        all.extend(self.0.iter().cloned());
-        all
+        tables.extend(self.0.iter().cloned());
+        tables
     }
 }
 
@@ -106,8 +106,8 @@ pub(crate) struct DrainedOperations {
 impl DrainedOperations {
     /// Empties `tables`. Call this before reading the values for a snapshot, so that the snapshot's
     /// histograms include all of these operations.
-    pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> DrainedOperations {
-        let drain = |slowest: &Arc<Slowest>| {
+    pub(crate) fn from_tables(tables: &[Arc<SlowestTable>]) -> DrainedOperations {
+        let drain = |slowest: &Arc<SlowestTable>| {
             let mut records = Vec::new();
             let missed = slowest.table.take(|record| records.push(record));
             if missed > 0 {
@@ -132,14 +132,13 @@ impl DrainedOperations {
     /// time at which they were drained.
     pub(crate) fn resolve(self, layout: &Layout, unix_now: Duration) -> Vec<SlowOperation> {
         let DrainedOperations { by_metric, now: Some(now) } = self else { return Vec::new() };
-        let mut found = Vec::new();
+        let mut operations = Vec::new();
         for (metric, records) in by_metric {
             let Some(family) = layout.family(&metric.name) else { continue };
             for series in &family.series {
                 let slot = series.source.slot().map(|slot| slot as u64);
-                for [_, id, start, nanos @ ..] in
-                    records.iter().filter(|record| Some(record[0]) == slot)
-                {
+                let series_records = records.iter().filter(|record| Some(record[0]) == slot);
+                for [_slot, id, start, nanos @ ..] in series_records {
                     let age = Duration::from_nanos(now.ns_since(Stamp::from_bits(*start)));
                     let parts = SlowOperationParts {
                         metric: metric.clone(),
@@ -148,11 +147,11 @@ impl DrainedOperations {
                         start: unix_now.saturating_sub(age),
                         nanos: *nanos,
                     };
-                    found.push(parts.assemble());
+                    operations.push(parts.assemble());
                 }
             }
         }
-        found.sort_by_key(|operation| (Reverse(operation.duration()), operation.start()));
-        found
+        operations.sort_by_key(|operation| (Reverse(operation.duration()), operation.start()));
+        operations
     }
 }

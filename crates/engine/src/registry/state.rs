@@ -1,23 +1,22 @@
 //! The tables of a registry.
 
 use super::contents::Scopes;
+use super::dynamic::{DynamicFamily, RecentKeys};
 use super::edits::{Edit, EditLog};
-use super::family::Family;
-use super::held::{HeldSlot, Registration};
+use super::family::MetricFamily;
 use super::hook::{CollectorHook, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
 use super::list::List;
-use super::members::{Members, RecentKeys};
+use super::registration::{HeldSlot, Registration};
 use super::rejected::Rejected;
-use super::resumption::Resumption;
+use super::resume_state::ResumeState;
 use super::scope::Scope;
 use super::series::Series;
 use super::series_labels::SeriesLabels;
 use super::settings::{RegistrySettings, Settings};
-use super::slowest::{Slowest, SlowestTables};
+use super::slowest::SlowestTables;
 use once_cell::race::OnceBox;
-use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, Weak};
@@ -27,11 +26,12 @@ use tachometer_kernel::time::Instant;
 use tachometer_model::definition::{DefinitionExt as _, is_cumulative};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::snapshot::Snapshot;
 use tachometer_model::{Definition, Error, Kind};
 
 /// The state that all clones and scopes of a registry share.
 #[derive(Debug, Default)]
-pub(crate) struct Inner {
+pub(crate) struct RegistryInner {
     tables: Mutex<Tables>,
     /// Makes locking fair. A thread holds this while it waits for `tables`, so a scan that unlocks
     /// and relocks `tables` for each chunk cannot overtake the waiting thread.
@@ -60,19 +60,19 @@ impl Default for CreationTime {
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
     /// The metrics, by name.
-    pub(crate) families: BTreeMap<String, Family>,
+    pub(crate) families: BTreeMap<String, MetricFamily>,
     /// Maps each name that a family's samples use, such as `size_bucket`, to the family's name.
-    pub(super) claims: BTreeMap<String, String>,
+    pub(super) sample_names: BTreeMap<String, String>,
     /// The histograms whose series have a [pair of slots](tachometer_model::durations), by name.
     /// The value is `None` until the histogram has recorded a duration, and is then the definition
     /// that snapshots use.
-    pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
+    pub(super) paired_histograms: BTreeMap<String, Option<Arc<Definition>>>,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
-    /// The registrations that have [ended](super::end) and are still exported, oldest first.
+    /// The registrations that have [ended](super::unregister) and are still exported, oldest first.
     pub(super) ended: VecDeque<Arc<Registration>>,
     /// The families of up-down counters that have an overflow series.
-    pub(super) overflowed: List<Weak<Members>>,
+    pub(super) overflowed_families: List<Weak<DynamicFamily>>,
     /// The series that were added and removed since the latest [layout](super::layout).
     pub(super) edits: EditLog,
     /// The label sets that series share.
@@ -83,15 +83,14 @@ pub(crate) struct Tables {
     /// [standalone](crate::standalone) series.
     pub(super) had_imported_series: bool,
     /// What standalone series need in order to continue earlier registrations.
-    pub(super) resumption: Resumption,
+    pub(super) resume_state: ResumeState,
     /// The values from which the quantiles of ended summaries were computed, by the ID of each
     /// quantile's registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::sketch::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) needs_scrape_times: bool,
-    /// The number of layout builds that were started, modulo 256. This is unrelated to the kernel's
-    /// epochs.
-    pub(super) epoch: u8,
+    /// The number of layout builds that were started, modulo 256.
+    pub(super) build_number: u8,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
     /// The hooks that are called before each snapshot.
@@ -107,7 +106,7 @@ pub(crate) struct Tables {
     engine_fork_generation: Option<u64>,
     /// The previous engine's `engine_fork_generation` and its last complete snapshot. The next
     /// engine takes the creation times of the series from that snapshot.
-    pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
+    pub(super) last_snapshot: Option<(u64, Arc<Snapshot>)>,
     /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
@@ -117,19 +116,19 @@ pub(crate) struct Tables {
 
 impl Scope {
     /// Returns the registry of the scope, if it still exists.
-    pub(super) fn registry(&self) -> Option<Arc<Inner>> {
+    pub(super) fn registry(&self) -> Option<Arc<RegistryInner>> {
         self.owner.upgrade()?.downcast().ok()
     }
 }
 
 impl HeldSlot {
     /// Returns the registry of the series, if it still exists.
-    pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
+    pub(crate) fn registry(&self) -> Option<Arc<RegistryInner>> {
         self.owners().next()?.scope.as_ref()?.registry()
     }
 }
 
-impl Inner {
+impl RegistryInner {
     pub(crate) fn lock(&self) -> Held<'_, Tables> {
         let _turnstile = lock(&self.turnstile);
         lock(&self.tables)
@@ -142,47 +141,29 @@ impl Inner {
         access(&mut self.lock())
     }
 
-    /// Returns the table of the slowest operations of the histogram `name`, and creates it if
-    /// necessary.
-    pub(crate) fn slowest_of(&self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
-        self.with_tables(|tables| tables.slowest.get_or_create(name, stages))
-    }
-
-    /// Marks the registry as served by an engine. `fork_generation` is [`locks::forks`] in the
-    /// calling process. Returns the previous engine's last snapshot, or an error if an engine is
-    /// already running.
-    pub(crate) fn claim_engine<T: Any + Send + Sync>(
-        &self,
-        fork_generation: u64,
-    ) -> Result<Option<Arc<T>>, Error> {
+    /// Marks the registry as served by an engine. Returns the last snapshot of the previous engine
+    /// in this process, or an error if an engine is already running.
+    pub(crate) fn claim_engine(&self) -> Result<Option<Arc<Snapshot>>, Error> {
         let _setup = locks::setup();
         let mut tables = self.lock();
-        if tables.engine_fork_generation == Some(fork_generation) {
+        if tables.has_engine() {
             return Err(Error::AlreadyRunning);
         }
-        tables.engine_fork_generation = Some(fork_generation);
-        let last_snapshot =
-            tables.last_snapshot.take().filter(|(generation, _)| *generation == fork_generation);
-        Ok(last_snapshot.and_then(|(_, snapshot)| snapshot.downcast().ok()))
+        tables.engine_fork_generation = Some(locks::forks());
+        let last = tables.last_snapshot.take().filter(|(forks, _)| *forks == locks::forks());
+        Ok(last.map(|(_, snapshot)| snapshot))
     }
 
     /// Marks the engine as stopped, and keeps its last complete snapshot for the next engine.
-    pub(crate) fn release_engine<T: Any + Send + Sync>(
-        &self,
-        fork_generation: u64,
-        last_snapshot: Option<Arc<T>>,
-    ) {
-        let setup = locks::setup();
-        let mut tables = self.lock();
-        tables.engine_fork_generation = None;
-        tables.last_snapshot =
-            last_snapshot.map(|last_snapshot| (fork_generation, last_snapshot as _));
-        tables.edits.discard();
-        let removed = tables.remove_ended(usize::MAX);
-        // Unlock before dropping the removed series, because the destructor of a gauge callback may
-        // use the registry.
-        drop((tables, setup));
-        drop(removed);
+    pub(crate) fn release_engine(&self, fork_generation: u64, snapshot: Option<Arc<Snapshot>>) {
+        // Drop the removed series only after the locks are released, because the destructor of a
+        // gauge callback may use the registry.
+        let _removed = self.with_tables(|tables| {
+            tables.engine_fork_generation = None;
+            tables.last_snapshot = snapshot.map(|snapshot| (fork_generation, snapshot));
+            tables.edits.discard();
+            tables.remove_ended(usize::MAX)
+        });
     }
 }
 
@@ -192,7 +173,7 @@ impl Tables {
         self.engine_fork_generation == Some(locks::forks())
     }
 
-    pub(super) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
+    pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
         self.bundles.iter().any(|bundle| (bundle.name(), bundle.prefix()) == (name, prefix))
     }
 
@@ -200,37 +181,39 @@ impl Tables {
     pub(crate) fn check_conflicts(&self, definition: &Definition) -> Result<(), Error> {
         let other = match self.families.get(&definition.name) {
             Some(family) => (*family.definition != *definition).then_some(family),
-            None => {
-                let taken = definition.claims().find_map(|claim| self.claims.get(&claim));
-                taken.map(|owner| &self.families[owner])
-            }
+            None => self.sample_name_owner(definition),
         };
-        match other.map(|family| family.definition.to_string()) {
-            Some(existing) => Err(Error::Conflict { existing, refused: definition.to_string() }),
-            None => Ok(()),
-        }
+        let Some(other) = other else { return Ok(()) };
+        let existing = other.definition.to_string();
+        Err(Error::Conflict { existing, refused: definition.to_string() })
+    }
+
+    /// Returns the family that already uses one of the sample names of `definition`.
+    pub(super) fn sample_name_owner(&self, definition: &Definition) -> Option<&MetricFamily> {
+        self.families
+            .get(definition.claims().find_map(|sample_name| self.sample_names.get(&sample_name))?)
     }
 
     /// Returns the family of `definition`, creating it if its name is free.
     pub(crate) fn get_or_create_family(
         &mut self,
         definition: &Definition,
-    ) -> Result<&mut Family, Error> {
+    ) -> Result<&mut MetricFamily, Error> {
         self.check_conflicts(definition)?;
         Ok(self.family_unchecked(definition))
     }
 
     /// Returns the family of a `definition` that has passed [`Tables::check_conflicts`]. Creates
     /// the family if necessary, and clears its `is_imported` flag.
-    pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut Family {
+    pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut MetricFamily {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
-            for claim in definition.claims() {
-                self.claims.insert(claim, definition.name.clone());
+            for sample_name in definition.claims() {
+                self.sample_names.insert(sample_name, definition.name.clone());
             }
             if DurationScale::of(definition).is_paired() {
-                self.paired.insert(definition.name.clone(), None);
+                self.paired_histograms.insert(definition.name.clone(), None);
             }
-            Family::new(Arc::new(definition.clone()))
+            MetricFamily::new(Arc::new(definition.clone()))
         });
         family.is_imported = false;
         family
@@ -240,14 +223,14 @@ impl Tables {
     /// name is kept if a dynamic family may still add series.
     pub(super) fn remove_family_if_unused(&mut self, name: &str) {
         let is_unused =
-            |family: &Family| family.series.is_empty() && family.dynamic_families.is_empty();
+            |family: &MetricFamily| family.series.is_empty() && family.dynamic_families.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
             return;
         }
-        self.paired.remove(name);
+        self.paired_histograms.remove(name);
         if let Some(family) = self.families.remove(name) {
-            for claim in family.definition.claims() {
-                self.claims.remove(&claim);
+            for sample_name in family.definition.claims() {
+                self.sample_names.remove(&sample_name);
             }
         }
     }
@@ -262,23 +245,24 @@ impl Tables {
         labels: &[Labels],
     ) -> Result<Option<HeldSlot>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
-        let found: Vec<_> = labels
+        let matches: Vec<_> = labels
             .iter()
-            .filter_map(|own| family.live_series(SeriesLabels::new(scope, own)))
+            .filter_map(|own_labels| family.live_series(SeriesLabels::new(scope, own_labels)))
             .collect();
-        if found.is_empty() {
+        if matches.is_empty() {
             return Ok(None);
         }
-        let slots: Vec<_> = found.iter().filter_map(|series| series.source().slot()).collect();
+
+        let slots: Vec<_> = matches.iter().filter_map(|series| series.source().slot()).collect();
         let width = DurationScale::of(definition).width();
         let expected = |index| ValueSource::nth(definition.kind, slots[0], index * width);
-        let mut sources = found.iter().map(|series| series.source()).enumerate();
+        let mut sources = matches.iter().map(|series| series.source()).enumerate();
         let mut is_complete = slots.len() == labels.len()
             && (definition.kind == Kind::FloatHistogram
                 || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
             // A subset of another set's states is a conflict.
-            is_complete &= found[0].registration.labels().len() == labels.len();
+            is_complete &= matches[0].registration.labels().len() == labels.len();
         }
         if !is_complete {
             let existing = format!(
@@ -287,9 +271,10 @@ impl Tables {
             let refused = format!("{definition} with {} series", labels.len());
             return Err(Error::Conflict { existing, refused });
         }
+
         // Hold every registration involved. Otherwise, series that were registered separately could
         // expire separately.
-        let mut owners: Vec<_> = found.iter().map(|series| &series.registration).collect();
+        let mut owners: Vec<_> = matches.iter().map(|series| &series.registration).collect();
         owners.dedup_by(|a, b| Arc::ptr_eq(a, b));
         Ok(Some(HeldSlot::sharing(slots[0], &owners)))
     }
@@ -299,10 +284,14 @@ impl Tables {
         let definition = &registration.definition;
         let family =
             self.families.get_mut(&definition.name).expect("made by `get_or_create_family`");
-        let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
-        let paired_definition = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
+        let is_paired = DurationScale::of(definition).is_paired();
+        let paired_definition = if is_paired {
+            self.paired_histograms.get(&definition.name).and_then(Option::as_ref)
+        } else {
+            None
+        };
         for (index, labels) in registration.labels().enumerate() {
-            let series = Series::new(registration, index, self.epoch);
+            let series = Series::new(registration, index, self.build_number);
             match family.series.get_mut(labels) {
                 None => {
                     self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
@@ -330,23 +319,24 @@ impl Tables {
         let name = &registration.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
         let Some(entry) = family.series.get_mut(labels) else { return };
-        let is_target = |series: &Series| Arc::ptr_eq(&series.registration, registration);
         let mut waiting = Vec::new();
         if !family.waiting.is_empty() {
             waiting = family.waiting.remove(&labels.to_labels()).unwrap_or_default();
         }
-        if is_target(entry) {
+
+        if entry.belongs_to(registration) {
             self.edits.push(|| Edit::remove(entry));
             if waiting.is_empty() {
                 family.series.take(labels);
             } else {
                 let next = waiting.remove(0);
-                let paired_definition = self.paired.get(name).and_then(Option::as_ref);
+                let paired_definition = self.paired_histograms.get(name).and_then(Option::as_ref);
                 self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
                 entry.replace(next);
             }
         }
-        waiting.retain(|series| !is_target(series));
+
+        waiting.retain(|series| !series.belongs_to(registration));
         if !waiting.is_empty() {
             family.waiting.insert(labels.to_labels(), waiting);
         }

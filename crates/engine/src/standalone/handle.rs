@@ -3,15 +3,15 @@
 //! With many series, the cost of an update is dominated by cache misses. A handle therefore has
 //! copies of everything that an update needs, and rarely reads the [`Series`] itself.
 //!
-//! A series is normally updated in the calling thread's own storage, its *shard*. A *sparse* series
-//! is updated in storage that all threads share; see [`cells`](super::cells).
+//! A series is normally updated in the calling thread's private shard. An unsharded series is
+//! updated in storage that all threads share; see [`series`](super::series).
 
-use super::cells::{NO_SLOT, SPARSE, Series};
-use super::detail::LocalDetail;
-use super::metric::Common;
+use super::local_buckets::LocalDetail;
+use super::metric::MetricState;
+use super::series::{NO_SLOT, Series, UNSHARDED};
 use crate::record::float::cells::BucketCells;
 use crate::record::gauge;
-use crate::registry::allocation::NO_DETAIL;
+use crate::registry::allocation::NO_HDR_SLOT;
 use std::cell::Cell;
 use std::fmt;
 use std::ops::Deref;
@@ -22,26 +22,26 @@ use tachometer_kernel::record::{
     Access, GaugeChange, Update, apply_shared, try_add, try_add_float, try_change_gauge,
 };
 
-/// To detect that a sparse series is updated often, one in this many of its updates is sampled.
+/// To detect that an unsharded series is updated often, one in this many of its updates is sampled.
 const SAMPLE_EVERY: u32 = 16;
 
 /// A shared reference to a series. Callers must use only the methods that apply to its type.
 pub struct Handle {
     series: Arc<Series>,
-    /// A copy of the series' route: its slot, plus [`SPARSE`] if it is not updated in the shards.
-    /// The copy may still have that flag after it was cleared in the series. Release and acquire,
-    /// so that the change of the series' route happens before each update of a shard.
+    /// A copy of the series' route: its slot, plus [`UNSHARDED`] if it is not updated in the
+    /// shards. The copy may still have that flag after it was cleared in the series. Release and
+    /// acquire, so that the change of the series' route happens before each update of a shard.
     route: AtomicU32,
-    /// A copy of the slot of a histogram's HDR buckets (its *detail*), or [`NO_DETAIL`] if that
-    /// slot is not known yet. Release and acquire, like the field of the series.
-    detail: AtomicU32,
+    /// A copy of the slot of a histogram's HDR buckets, or [`NO_HDR_SLOT`] if that slot is not
+    /// known yet. Release and acquire, like the field of the series.
+    hdr_slot: AtomicU32,
 }
 
 impl From<Arc<Series>> for Handle {
     #[inline(always)]
     fn from(series: Arc<Series>) -> Handle {
-        let (route, detail) = (series.route(), series.detail.load(Ordering::Acquire));
-        Handle { series, route: route.into(), detail: detail.into() }
+        let (route, hdr_slot) = (series.route(), series.hdr_slot.load(Ordering::Acquire));
+        Handle { series, route: route.into(), hdr_slot: hdr_slot.into() }
     }
 }
 
@@ -75,7 +75,7 @@ impl Handle {
 
     #[inline(always)]
     fn first_slot(&self) -> u32 {
-        self.cached_route() & !SPARSE
+        self.cached_route() & !UNSHARDED
     }
 
     /// Adds to a counter of integers.
@@ -110,7 +110,7 @@ impl Handle {
         if self.first_slot() == NO_SLOT {
             return self.apply_locked(updates);
         }
-        if self.cached_route() & SPARSE != 0 {
+        if self.cached_route() & UNSHARDED != 0 {
             if let Some(epoch) = apply_shared(updates.clone()) {
                 if is_sampled() {
                     self.series.count_updates(epoch, SAMPLE_EVERY);
@@ -120,7 +120,7 @@ impl Handle {
             }
             // `apply_shared` fails if the thread is holding back a group of updates, which it will
             // write to its own shard. The series must therefore move to the shards.
-            self.series.make_dense();
+            self.series.move_to_shards();
             self.route.store(self.series.slot, Ordering::Release);
         }
         let access = Access::enter();
@@ -168,7 +168,7 @@ impl Handle {
 
     #[inline(always)]
     fn change_gauge(&self, change: GaugeChange) {
-        // A gauge that has a slot is never sparse.
+        // A gauge that has a slot never has the flag `UNSHARDED`.
         if !try_change_gauge(self.cached_route(), change) {
             self.change_gauge_slowly(change);
         }
@@ -188,13 +188,13 @@ impl Handle {
 #[derive(Clone)]
 pub struct HistogramHandle {
     handle: Handle,
-    /// Points to the `Common` that the series keeps alive. A second `Arc` would make all threads
-    /// that look up series of one metric contend for its reference count.
-    common: NonNull<Common>,
+    /// Points to the `MetricState` that the series keeps alive. A second `Arc` would make all
+    /// threads that look up series of one metric contend for its reference count.
+    metric: NonNull<MetricState>,
 }
 
 #[allow(unsafe_code)]
-// SAFETY: the pointer stands for a `&Common`, and `Common` is `Sync`.
+// SAFETY: the pointer stands for a `&MetricState`, and `MetricState` is `Sync`.
 unsafe impl Send for HistogramHandle {}
 #[allow(unsafe_code)]
 // SAFETY: as above.
@@ -207,7 +207,7 @@ impl std::panic::RefUnwindSafe for HistogramHandle {}
 impl From<Arc<Series>> for HistogramHandle {
     #[inline(always)]
     fn from(series: Arc<Series>) -> HistogramHandle {
-        HistogramHandle { common: NonNull::from(&*series.common), handle: series.into() }
+        HistogramHandle { metric: NonNull::from(&*series.metric), handle: series.into() }
     }
 }
 
@@ -229,15 +229,15 @@ impl fmt::Debug for HistogramHandle {
 impl HistogramHandle {
     #[inline(always)]
     #[allow(unsafe_code)]
-    fn common(&self) -> &Common {
-        // SAFETY: `self.handle` owns the series, whose `common` field is never replaced.
-        unsafe { self.common.as_ref() }
+    fn metric(&self) -> &MetricState {
+        // SAFETY: `self.handle` owns the series, whose `metric` field is never replaced.
+        unsafe { self.metric.as_ref() }
     }
 
     /// Adds a value.
     #[inline(always)]
     pub fn observe(&self, value: f64) {
-        if !self.cells(self.handle.cached_route()).try_observe(&self.common().bounds, value) {
+        if !self.cells(self.handle.cached_route()).try_observe(&self.metric().bounds, value) {
             self.observe_slowly(value);
         }
     }
@@ -245,44 +245,45 @@ impl HistogramHandle {
     #[inline(never)]
     fn observe_slowly(&self, value: f64) {
         let cells = self.cells(self.handle.first_slot());
-        self.handle.apply(cells.updates(&self.common().bounds, value, 1));
+        self.handle.apply(cells.updates(&self.metric().bounds, value, 1));
     }
 
     /// Adds values that were counted elsewhere, as one update. `counts` has one entry for each
-    /// bucket. `detail` must have buffered the values that `counts` describes.
+    /// bucket. `hdr_buckets` must have buffered the values that `counts` describes.
     pub fn add_buckets(
         &self,
         sum: f64,
         counts: impl Iterator<Item = u64> + Clone,
-        detail: &LocalDetail,
+        hdr_buckets: &LocalDetail,
     ) {
         let cells = self.cells(self.handle.first_slot());
         // The first slot holds the sum, and the buckets follow it.
-        let slots = cells.slot + 1..cells.slot + self.common().value_type.slot_count() as u32;
-        let used = slots.zip(counts).filter(|(_, n)| *n != 0);
+        let slots = cells.slot + 1..cells.slot + self.metric().value_type.slot_count() as u32;
+        let non_empty = slots.zip(counts).filter(|(_, n)| *n != 0);
         let sum = Update::AddFloat { slot: cells.slot, value: sum };
-        let buckets = used.map(|(slot, n)| Update::Add { slot, n });
-        self.handle.apply([sum].into_iter().chain(buckets).chain(detail.updates(cells.detail)));
+        let buckets = non_empty.map(|(slot, n)| Update::Add { slot, n });
+        self.handle
+            .apply([sum].into_iter().chain(buckets).chain(hdr_buckets.updates(cells.hdr_slot)));
     }
 
     /// Returns the storage that an update writes to, given the series' first slot or its route.
     #[inline(always)]
     fn cells(&self, slot: u32) -> BucketCells {
-        let mut detail = self.handle.detail.load(Ordering::Acquire);
-        if detail == NO_DETAIL && self.common().is_included.load(Ordering::Relaxed) {
-            detail = self.reload_detail();
+        let mut hdr_slot = self.handle.hdr_slot.load(Ordering::Acquire);
+        if hdr_slot == NO_HDR_SLOT && self.metric().is_included.load(Ordering::Relaxed) {
+            hdr_slot = self.reload_hdr_slot();
         }
-        BucketCells { slot, detail, scale: self.common().scale }
+        BucketCells { slot, hdr_slot, scale: self.metric().scale }
     }
 
     #[cold]
-    fn reload_detail(&self) -> u32 {
-        let detail = self.handle.series.detail.load(Ordering::Acquire);
+    fn reload_hdr_slot(&self) -> u32 {
+        let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
         // Skip a redundant store, which would make threads contend for the handle's cache line.
-        if detail != NO_DETAIL {
-            self.handle.detail.store(detail, Ordering::Release);
+        if hdr_slot != NO_HDR_SLOT {
+            self.handle.hdr_slot.store(hdr_slot, Ordering::Release);
         }
-        detail
+        hdr_slot
     }
 }
 

@@ -3,19 +3,19 @@
 //! Each series of the metric is registered there, and the registry reads the series' own storage
 //! slots. In a conflict, the registry's own metrics take precedence.
 //!
-//! A series is *refused* if it cannot be registered or was evicted. Before each snapshot, the
-//! values of refused series are copied and [published](Publisher) as external series instead. The
-//! publisher can resolve some conflicts, such as a histogram whose bounds differ from those of its
-//! family. It reports the series that it cannot export.
+//! The registry may refuse a series, or evict it later. Before each snapshot, the values of such
+//! series are copied and [published](Publisher) as external series instead. The publisher can
+//! resolve some conflicts, such as a histogram whose bounds differ from those of its family. It
+//! reports the series that it cannot export.
 
-use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
+use super::series::{HDR_PRECISION, Series};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::limits::MAX_HELP_BYTES;
-use crate::registry::allocation::{NO_DETAIL, allot_detail};
-use crate::registry::borrowed::Ending;
+use crate::registry::allocation::{NO_HDR_SLOT, allocate_hdr_slot};
 use crate::registry::borrowed_slots::{BorrowedSlots, RefusedSeries, StandaloneSeries as _};
 use crate::registry::collectors::add_named_collector;
+use crate::registry::standalone::EndReason;
 use crate::{Collector, Definition, Kind, Registry, Unit, WeakRegistry};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -52,13 +52,12 @@ impl Inclusion {
     pub fn new(registry: &Registry, metric: Metric, description: Description) -> Inclusion {
         let Description { name, help, .. } = &description;
         let help = truncate(help, MAX_HELP_BYTES);
-        let definition = match &metric.common().value_type {
+        let definition = match &metric.state().value_type {
             Type::Counter => Definition::new(name, help, Kind::Counter, Unit::None),
             Type::FloatCounter => Definition::new(name, help, Kind::FloatCounter, Unit::None),
-            Type::Histogram(bounds) => Definition {
-                precision: DETAIL_PRECISION,
-                ..explicit_definition(name, help, bounds)
-            },
+            Type::Histogram(bounds) => {
+                Definition { precision: HDR_PRECISION, ..explicit_definition(name, help, bounds) }
+            }
             _ => Definition::new(name, help, Kind::Gauge, Unit::None),
         };
         let state = Arc::new(InclusionState {
@@ -72,6 +71,7 @@ impl Inclusion {
             description,
             refused: Arc::default(),
         });
+
         let publisher = Publisher::new(registry);
         let collector_state = state.clone();
         let refused_series_collector =
@@ -80,8 +80,9 @@ impl Inclusion {
                     publisher.publish(&[collector_state.read_refused()]);
                 }
             });
-        metric.common().is_included.store(true, Ordering::Relaxed);
-        let mut inclusions = metric.common().lock_inclusions();
+
+        metric.state().is_included.store(true, Ordering::Relaxed);
+        let mut inclusions = metric.state().lock_inclusions();
         for series in metric.series() {
             state.add(&series);
         }
@@ -93,10 +94,10 @@ impl Inclusion {
 
 impl Drop for Inclusion {
     fn drop(&mut self) {
-        let mut inclusions = self.metric.common().lock_inclusions();
+        let mut inclusions = self.metric.state().lock_inclusions();
         inclusions.list.retain(|state| !Arc::ptr_eq(state, &self.state));
         for series in self.metric.series() {
-            self.state.end(&series, Ending::Excluded);
+            self.state.end(&series, EndReason::Excluded);
         }
         drop(inclusions);
         self.refused_series_collector.unregister();
@@ -120,15 +121,15 @@ pub(super) struct InclusionState {
 impl InclusionState {
     fn labels<'a>(&'a self, series: &'a Series) -> impl Iterator<Item = (&'a str, &'a str)> {
         let Description { constant, keys, .. } = &self.description;
-        let own = keys.iter().map(String::as_str).zip(series.label_values());
-        own.chain(constant.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+        let variable = keys.iter().map(String::as_str).zip(series.label_values());
+        variable.chain(constant.iter().map(|(name, value)| (name.as_str(), value.as_str())))
     }
 
     /// The registry, if it still exists and this inclusion covers `series`.
     fn registry_of(&self, series: &Arc<Series>) -> Option<Registry> {
         let is_included =
             self.only_series.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
-        self.registry.upgrade().filter(|_| is_included)
+        if is_included { self.registry.upgrade() } else { None }
     }
 
     /// Registers `series` if this inclusion covers it. On failure, adds it to the refused series.
@@ -136,19 +137,23 @@ impl InclusionState {
         let Some(registry) = self.registry_of(series) else { return };
         let lend_slots = |slots: &mut Slots| {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
-            if is_histogram && series.detail.load(Ordering::Relaxed) == NO_DETAIL {
+            if is_histogram && series.hdr_slot.load(Ordering::Relaxed) == NO_HDR_SLOT {
                 // Release: pairs with the acquire load through which an update reads the slot.
-                series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
+                series
+                    .hdr_slot
+                    .store(allocate_hdr_slot(slots, &self.definition), Ordering::Release);
             }
             BorrowedSlots::new(series.clone(), &self.refused)
         };
         let slot = series.slot as usize;
-        let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend_slots);
-        // If a float counter cannot be added, turn the integer counter of that name into a float
-        // counter and try again.
-        let widen = || series.is_float_counter() && registry.widen_counter(&self.definition.name);
+        let add =
+            || registry.add_standalone(&self.definition, self.labels(series), slot, lend_slots);
         let can_add = self.is_valid && !series.slots().is_empty();
-        let is_added = can_add && (add() || widen() && add());
+        let mut is_added = can_add && add();
+        if can_add && !is_added && series.is_float_counter() {
+            // The name may belong to an integer counter. Turn that into a float counter and retry.
+            is_added = registry.widen_counter(&self.definition.name) && add();
+        }
         if !is_added {
             let _setup = locks::setup();
             self.refused.push(Arc::<Series>::downgrade(series));
@@ -156,15 +161,14 @@ impl InclusionState {
     }
 
     /// Ends a series. The next snapshot includes its final value.
-    pub(super) fn end(&self, series: &Arc<Series>, ending: Ending) {
-        if let Some(registry) = self.registry_of(series) {
-            registry.end_borrowed(
-                &self.definition,
-                self.labels(series),
-                series.slot as usize,
-                ending,
-            );
-        }
+    pub(super) fn end(&self, series: &Arc<Series>, reason: EndReason) {
+        let Some(registry) = self.registry_of(series) else { return };
+        registry.end_standalone(
+            &self.definition,
+            self.labels(series),
+            series.slot as usize,
+            reason,
+        );
     }
 
     /// Returns the current values of the refused series, and forgets those that were removed.
@@ -172,14 +176,14 @@ impl InclusionState {
         let is_included = |series: &Series| {
             self.only_series.is_some() || !series.is_removed.load(Ordering::Relaxed)
         };
-        let all = self.refused.retain(is_included);
+        let refused = self.refused.retain(is_included);
         let read = |series: &Arc<Series>| {
             let labels = self.labels(series).map(|(name, value)| (name.into(), value.into()));
             (labels.collect(), read_value(series))
         };
         let name = self.definition.name.clone();
         let help = self.definition.help.clone();
-        CollectedFamily { name, help, series: all.iter().map(read).collect() }
+        CollectedFamily { name, help, series: refused.iter().map(read).collect() }
     }
 }
 

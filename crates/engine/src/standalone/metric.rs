@@ -1,12 +1,12 @@
 //! A standalone metric, with one series or with a map of them.
 
-use super::cells::Series;
 use super::inclusion::InclusionState;
+use super::series::Series;
 use crate::LabelSet;
 use crate::record::float::bounds::Bounds;
 use crate::record::label_values::with_packed;
-use crate::registry::borrowed::Ending;
-use crate::registry::members::key::{Packed, hash_of, is_key};
+use crate::registry::dynamic::key::{Packed, hash_of, is_key};
+use crate::registry::standalone::EndReason;
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -66,13 +66,13 @@ impl Type {
 }
 
 /// The state that all series of one metric share.
-pub(super) struct Common {
+pub(super) struct MetricState {
     pub(super) value_type: Type,
     pub(super) bounds: Bounds,
     /// The factor that converts an observed value to the integer unit of a histogram's HDR buckets.
     pub(super) scale: f64,
     /// Whether a registry has ever included one of the series, which may then have HDR buckets.
-    /// Relaxed: it is only a hint for handles to reload their series' detail slot.
+    /// Relaxed: it is only a hint for handles to reload their series' HDR slot.
     pub(super) is_included: AtomicBool,
     /// A value that the creator of the metric supplied; see [`Series::attachment`].
     pub(super) attachment: Box<dyn Any + Send + Sync>,
@@ -81,14 +81,15 @@ pub(super) struct Common {
     inclusions: Mutex<Vec<Arc<InclusionState>>>,
 }
 
-crate::debug! { Common { value_type } }
+crate::debug! { MetricState { value_type } }
 
-impl Common {
-    fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
+impl MetricState {
+    fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<MetricState> {
         let bounds = if let Type::Histogram(bounds) = &value_type { &bounds[..] } else { &[] };
-        let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
+        let scale = detail_unit("", bounds).divisor() as f64;
+        let bounds = Bounds::new(bounds);
         let (is_included, inclusions) = Default::default();
-        Arc::new(Common { value_type, bounds, scale, is_included, attachment, inclusions })
+        Arc::new(MetricState { value_type, bounds, scale, is_included, attachment, inclusions })
     }
 
     /// Locks the list of inclusions.
@@ -127,8 +128,8 @@ impl Metric {
         values: &[impl AsRef<str>],
     ) -> Arc<Series> {
         locks::reclaim_if_due();
-        let common = Common::new(value_type, Box::new(attachment));
-        with_packed(values, |values| Arc::new(Series::new(&common, values)))
+        let metric = MetricState::new(value_type, Box::new(attachment));
+        with_packed(values, |values| Arc::new(Series::new(&metric, values)))
     }
 
     /// Returns the series that exist now, in no particular order.
@@ -139,10 +140,10 @@ impl Metric {
         }
     }
 
-    pub(super) fn common(&self) -> &Common {
+    pub(super) fn state(&self) -> &MetricState {
         match self {
-            Metric::One(series) => &series.common,
-            Metric::Many(map) => &map.common,
+            Metric::One(series) => &series.metric,
+            Metric::Many(map) => &map.metric,
         }
     }
 }
@@ -151,7 +152,7 @@ impl Metric {
 #[derive(Debug)]
 pub struct SeriesMap {
     table: Table<Series>,
-    common: Arc<Common>,
+    metric: Arc<MetricState>,
 }
 
 // A panic cannot leave the map half changed, because no application code runs during a change.
@@ -161,7 +162,10 @@ impl std::panic::RefUnwindSafe for SeriesMap {}
 impl SeriesMap {
     /// Creates an empty map. See [`Metric::new_series`] for `attachment`.
     pub fn new(value_type: Type, attachment: impl Any + Send + Sync) -> SeriesMap {
-        SeriesMap { table: Table::new(), common: Common::new(value_type, Box::new(attachment)) }
+        SeriesMap {
+            table: Table::new(),
+            metric: MetricState::new(value_type, Box::new(attachment)),
+        }
     }
 
     /// Returns the series of `values`, if it exists. This takes no lock.
@@ -213,9 +217,9 @@ impl SeriesMap {
     /// Returns the series of `values`, and creates it if necessary.
     pub fn get_or_create(&self, values: &[&str]) -> Arc<Series> {
         locks::reclaim_if_due();
-        let inclusions = self.common.lock_inclusions();
+        let inclusions = self.metric.lock_inclusions();
         self.find_locked(values).unwrap_or_else(|| {
-            let series = Arc::new(with_packed(values, |values| Series::new(&self.common, values)));
+            let series = Arc::new(with_packed(values, |values| Series::new(&self.metric, values)));
             // Register the series first, so that no snapshot contains an update of an unregistered
             // series.
             for inclusion in inclusions.list.iter() {
@@ -228,24 +232,24 @@ impl SeriesMap {
 
     /// Removes the series of `values`, and returns whether it existed. Its handles keep working.
     pub fn remove(&self, values: &[&str]) -> bool {
-        self.remove_found(Ending::Removed, || Vec::from_iter(self.find_locked(values))) > 0
+        self.remove_found(EndReason::Removed, || Vec::from_iter(self.find_locked(values))) > 0
     }
 
     /// Removes all series.
     pub fn clear(&self) {
-        self.remove_found(Ending::Cleared, || self.table.to_vec());
+        self.remove_found(EndReason::Cleared, || self.table.to_vec());
     }
 
     /// Removes the series that `find` returns, ends them in each registry, and returns how many
     /// there were.
-    fn remove_found(&self, ending: Ending, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
-        let inclusions = self.common.lock_inclusions();
+    fn remove_found(&self, reason: EndReason, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
+        let inclusions = self.metric.lock_inclusions();
         let removed = find();
         for series in &removed {
             self.table.remove(series);
             series.is_removed.store(true, Ordering::Relaxed);
             for inclusion in inclusions.list.iter() {
-                inclusion.end(series, ending);
+                inclusion.end(series, reason);
             }
         }
         drop(inclusions);

@@ -1,11 +1,10 @@
 //! Reads the values of standalone series without an engine.
 //!
-//! The values come from a *cut*, which adds a consistent set of updates from all threads to the
-//! totals of the process. Each total is one word, and a series' *slots* are the indices of its
-//! words.
+//! The values come from a cut, which adds a consistent set of updates from all threads to the
+//! totals of the process. The totals have one word for each storage slot.
 
-use super::cells::{HistogramValue, Series};
 use super::metric::Type;
+use super::series::{HistogramValue, Series};
 use crate::record::read::with_cut;
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,8 +18,8 @@ const MAX_DIRECT_READS: usize = 256;
 /// therefore before any cut that contains an update of it.
 static CREATED_SERIES: AtomicU64 = AtomicU64::new(0);
 
-/// Counts a series whose slots were just allocated, and returns its *creation number*: the number
-/// of series that were created before it.
+/// Counts a series whose slots were just allocated, and returns the number of series that were
+/// created before it.
 pub(super) fn next_creation_number() -> u64 {
     CREATED_SERIES.fetch_add(1, Ordering::Relaxed)
 }
@@ -58,12 +57,8 @@ impl Totals {
             other => !other.is_gauge() && series.len() > MAX_DIRECT_READS,
         });
         if !needs_cut {
-            return Totals {
-                first_slot: 0,
-                words: Vec::new(),
-                created_series: 0,
-                reads_directly: true,
-            };
+            let words = Vec::new();
+            return Totals { first_slot: 0, words, created_series: 0, reads_directly: true };
         }
         let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
         let first = slots().map(|range| range.start).min();
@@ -91,8 +86,10 @@ impl Totals {
                 series.latest(slot..slot + 1)
             };
         }
-        let word = self.words.get(slot.wrapping_sub(self.first_slot));
-        word.copied().filter(|_| series.creation_number < self.created_series).unwrap_or(0)
+        if series.creation_number >= self.created_series {
+            return 0;
+        }
+        self.words.get(slot.wrapping_sub(self.first_slot)).copied().unwrap_or(0)
     }
 
     /// Returns the value of a counter or a gauge.

@@ -29,21 +29,28 @@ const SLICES: u32 = 3;
 pub struct Summaries {
     name: String,
     help: String,
-    settings: SummarySettings,
-    /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0
-    /// instead of NaN, and a name that ends in `sum` or `count` does not get that suffix again.
-    like_exporter: bool,
+    config: Config,
     precision: Precision,
-    expire_after: Option<Duration>,
     /// The labels of the scope that the metric was registered through.
     scope: LabelPairs,
     time: Arc<SnapshotTime>,
     /// Ensures that `collect` and `time` are added to the registry's callbacks only once.
     hooks_added: Once,
-    /// Locked only under [`locks::external`], which `fork` waits for.
+    /// Locked only under [`locks::external`], which `fork` waits for. Do not log while it is
+    /// locked, because a logger that records metrics could deadlock.
     state: Mutex<State>,
     /// Raised while the registry refuses to publish a series.
     conflict: Condition,
+}
+
+/// The settings on which all registrations of one metric must agree.
+#[derive(Clone, Debug, PartialEq)]
+struct Config {
+    settings: SummarySettings,
+    /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0
+    /// instead of NaN, and a name that ends in `sum` or `count` does not get that suffix again.
+    like_exporter: bool,
+    expire_after: Option<Duration>,
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
@@ -67,7 +74,7 @@ struct State {
 
 #[derive(Debug)]
 struct Series {
-    recorded: Arc<SharedState>,
+    shared: Arc<SharedState>,
     window: Window,
     /// The totals since the series was created or last expired.
     sum: f64,
@@ -117,52 +124,34 @@ impl Summaries {
         expire_after: Option<Duration>,
     ) -> Result<Arc<Summaries>, Error> {
         Definition::new(name, help, Kind::Gauge, Unit::None).check()?;
-        let collected = || {
+        let config = Config { settings, like_exporter, expire_after };
+        let family = attached(registry, name, || {
             let mut collected = Collected::new(registry);
             collected.omits_repeated_suffixes = like_exporter;
-            collected
-        };
-        let family = attached(registry, name, || Summaries {
-            name: name.to_owned(),
-            help: help.to_owned(),
-            settings: settings.clone(),
-            like_exporter,
-            precision: registry.precision_of(Kind::Histogram, name, None),
-            expire_after,
-            scope: registry.constant_labels().to_vec(),
-            time: Arc::new(SnapshotTime(AtomicU64::new(NEVER))),
-            hooks_added: Once::new(),
-            state: Mutex::new(State {
-                series: BTreeMap::new(),
-                collected: collected(),
-                is_stale: false,
-            }),
-            conflict: registry_condition(
-                registry,
-                Part::Engine,
-                format!("{name} is exported again"),
-            ),
+            let recovery = format!("{name} is exported again");
+            Summaries {
+                name: name.to_owned(),
+                help: help.to_owned(),
+                config: config.clone(),
+                precision: registry.precision_of(Kind::Histogram, name, None),
+                scope: registry.constant_labels().to_vec(),
+                time: Arc::new(SnapshotTime(AtomicU64::new(NEVER))),
+                hooks_added: Once::new(),
+                state: Mutex::new(State { series: BTreeMap::new(), collected, is_stale: false }),
+                conflict: registry_condition(registry, Part::Engine, recovery),
+            }
         });
-        let current = (&family.settings, family.like_exporter, family.expire_after);
-        if current != (&settings, like_exporter, expire_after) {
-            let existing =
-                describe(name, &family.settings, family.like_exporter, family.expire_after);
-            let refused = describe(name, &settings, like_exporter, expire_after);
-            return Err(Error::Conflict { existing, refused });
+        if family.config != config {
+            let existing = describe(name, &family.config);
+            return Err(Error::Conflict { existing, refused: describe(name, &config) });
         }
+
         family.hooks_added.call_once(|| {
             add_weak_collector(registry, &family, Summaries::collect);
             let sweep: Arc<dyn Sweep> = family.time.clone();
             add_sweeper(registry, Arc::downgrade(&sweep));
         });
         Ok(family)
-    }
-
-    /// Calls `change` with the locked state. `change` must not log, because a logger that records
-    /// metrics could deadlock.
-    fn with_state<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        let _no_fork = locks::external();
-        change(&mut self.state.lock())
     }
 
     /// Finds or creates the series with these sorted `labels`, and returns its handle and whether
@@ -176,33 +165,27 @@ impl Summaries {
         labels: LabelPairs,
         limit: usize,
     ) -> Result<Option<(Summary, bool)>, Error> {
-        self.with_state(|state| self.find_or_add(state, labels, limit))
-    }
-
-    fn find_or_add(
-        &self,
-        state: &mut State,
-        labels: LabelPairs,
-        limit: usize,
-    ) -> Result<Option<(Summary, bool)>, Error> {
+        let _no_fork = locks::external();
+        let state = &mut *self.state.lock();
         if let Some(current) = state.series.get(&labels) {
-            return Ok(Some((Summary(current.recorded.clone()), false)));
+            return Ok(Some((Summary(current.shared.clone()), false)));
         }
         if state.series.len() >= limit {
             return Ok(None);
         }
+
         // Validate the labels as they will be exported, with a `quantile` label of any value.
         let quantile = ("quantile".to_owned(), "1".to_owned());
         let all = inherited_labels(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
         checked_labels(all.collect(), Kind::Summary)?;
-        let recorded = Arc::new(SharedState {
+        let shared = Arc::new(SharedState {
             sketch: Sketch::new(self.precision),
             sum: AtomicU64::new(0),
             is_dirty: AtomicBool::new(true),
             is_expired: AtomicBool::new(false),
         });
         let mut series = Series {
-            recorded: recorded.clone(),
+            shared: shared.clone(),
             window: Window::default(),
             sum: 0.0,
             count: 0,
@@ -212,6 +195,7 @@ impl Summaries {
         series.value = Some(self.compute_value(&series));
         state.series.insert(labels.clone(), series);
         state.is_stale = true;
+
         // The first series is published at once, to find out whether the name is free.
         if state.series.len() == 1
             && let Some(error) = self.publish(state)
@@ -220,24 +204,25 @@ impl Summaries {
             state.collected.table.discard();
             return Err(error);
         }
-        Ok(Some((Summary(recorded), true)))
+        Ok(Some((Summary(shared), true)))
     }
 
     /// Updates and publishes all series, and drops the expired series that have no handles. Called
     /// before each snapshot.
     fn collect(&self) {
         let now = self.time.get();
-        let error = self.with_state(|state| {
-            let State { series, is_stale, .. } = state;
-            series.retain(|_, series| {
+        let error = {
+            let _no_fork = locks::external();
+            let state = &mut *self.state.lock();
+            state.series.retain(|_, series| {
                 // Check for handles before reading the dirty flag: without handles, nothing can set
                 // the flag afterwards.
-                let has_handles = Arc::get_mut(&mut series.recorded).is_none();
-                *is_stale |= self.update(series, now);
+                let has_handles = Arc::get_mut(&mut series.shared).is_none();
+                state.is_stale |= self.update(series, now);
                 has_handles || series.value.is_some()
             });
-            state.is_stale.then(|| self.publish(state)).flatten()
-        });
+            if state.is_stale { self.publish(state) } else { None }
+        };
         match error {
             Some(error) => self.conflict.raise(Level::Error, error),
             None => self.conflict.clear(),
@@ -246,22 +231,24 @@ impl Summaries {
 
     /// Brings the value of `series` up to date, and returns whether it has changed.
     fn update(&self, series: &mut Series, now: Option<Duration>) -> bool {
-        let recorded = &*series.recorded;
+        let shared = &*series.shared;
         // Before the first snapshot, `now` is `None`. Leave the flag set in that case, so that the
         // next call assigns a time to these values.
-        let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
-        let window = self.settings.window;
+        let is_dirty = shared.is_dirty.swap(now.is_none(), SeqCst);
+        let window = self.config.settings.window;
         let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, window));
         if is_dirty {
-            let added = series.window.drain_from(&recorded.sketch, now, window / SLICES);
+            let added = series.window.drain_from(&shared.sketch, now, window / SLICES);
             series.count = series.count.wrapping_add(added);
-            series.sum += f64::from_bits(recorded.sum.swap(0, SeqCst));
+            series.sum += f64::from_bits(shared.sum.swap(0, SeqCst));
             series.updated_at = now.unwrap_or_default();
         }
+
         let idle_for = now.unwrap_or_default().saturating_sub(series.updated_at);
-        let is_expired = !is_dirty && self.expire_after.is_some_and(|limit| idle_for >= limit);
+        let is_expired =
+            !is_dirty && self.config.expire_after.is_some_and(|limit| idle_for >= limit);
         // Relaxed: only a hint to drop cached handles.
-        recorded.is_expired.store(is_expired, Relaxed);
+        shared.is_expired.store(is_expired, Relaxed);
         if is_expired {
             series.window = Window::default();
             series.sum = 0.0;
@@ -275,14 +262,11 @@ impl Summaries {
     }
 
     fn compute_value(&self, series: &Series) -> CollectedValue {
-        let requested = &self.settings.quantiles;
-        let values = series
-            .window
-            .quantiles(series.recorded.sketch.bucket_bits, requested)
-            .into_iter()
-            .flatten();
-        let if_empty = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
-        let quantiles = requested.iter().copied().zip(values.chain(if_empty)).collect();
+        let requested = &self.config.settings.quantiles;
+        let values = series.window.quantiles(series.shared.sketch.bucket_bits, requested);
+        let if_empty = std::iter::repeat(if self.config.like_exporter { 0.0 } else { f64::NAN });
+        let values = values.into_iter().flatten().chain(if_empty);
+        let quantiles = requested.iter().copied().zip(values).collect();
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 
@@ -304,15 +288,10 @@ impl Summaries {
     }
 }
 
-/// Describes the arguments of [`Summaries::register`] for an error message.
-fn describe(
-    name: &str,
-    settings: &SummarySettings,
-    like_exporter: bool,
-    expire_after: Option<Duration>,
-) -> String {
+/// Describes a summary for an error message.
+fn describe(name: &str, Config { settings, like_exporter, expire_after }: &Config) -> String {
     let mut text = format!("summary {name:?} with {settings:?}");
-    if like_exporter {
+    if *like_exporter {
         text += ", as in metrics-exporter-prometheus";
     }
     if let Some(idle) = expire_after {
@@ -334,13 +313,11 @@ impl Drop for Summaries {
         // again before the next snapshot, the registry computes the quantiles over both uses.
         for (labels, series) in series {
             let window = Arc::new(std::mem::take(&mut series.window));
-            for &quantile in &self.settings.quantiles {
+            for &quantile in &self.config.settings.quantiles {
                 let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
-                let window = window.clone();
-                let bucket_bits = series.recorded.sketch.bucket_bits;
-                collected
-                    .table
-                    .keep_quantile_values(key, FinalQuantile { window, bucket_bits, quantile });
+                let bucket_bits = series.shared.sketch.bucket_bits;
+                let values = FinalQuantile { window: window.clone(), bucket_bits, quantile };
+                collected.table.keep_quantile_values(key, values);
             }
         }
         collected.table.end();
@@ -355,8 +332,8 @@ impl SnapshotTime {
 }
 
 impl Sweep for SnapshotTime {
-    fn sweep(&self, generation: &SweepContext<'_>) {
+    fn sweep(&self, context: &SweepContext<'_>) {
         // Relaxed: see `SnapshotTime::get`.
-        self.0.store(generation.now.as_nanos() as u64, Relaxed);
+        self.0.store(context.now.as_nanos() as u64, Relaxed);
     }
 }

@@ -96,10 +96,10 @@ impl SummarySettings {
 
 /// Checks the settings of a summary without registering one.
 pub fn check_summary(settings: &SummarySettings) -> Result<(), Error> {
-    let all = &settings.quantiles;
-    let is_valid = |(index, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..index].contains(q);
-    if all.is_empty() || !all.iter().enumerate().all(is_valid) {
-        let reason = format!("{all:?} is not a list of distinct numbers from 0 to 1");
+    let quantiles = &settings.quantiles;
+    let is_valid = |(index, q)| (0.0..=1.0).contains(q) && !quantiles[..index].contains(q);
+    if quantiles.is_empty() || !quantiles.iter().enumerate().all(is_valid) {
+        let reason = format!("{quantiles:?} is not a list of distinct numbers from 0 to 1");
         return Err(Error::InvalidSetting { setting: "quantiles", reason });
     }
     if settings.window.is_zero() {

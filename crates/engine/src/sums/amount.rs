@@ -48,7 +48,7 @@ impl Amount {
         }
     }
 
-    /// Returns the value at index `index` of `columns`.
+    /// Returns the value at `index` of `columns`.
     pub(super) fn read(definition: &Definition, columns: &Columns, index: usize) -> Amount {
         match definition.kind {
             Kind::Counter => Amount::Integer(columns.scalars[index]),

@@ -1,8 +1,7 @@
 //! Sums the series of a snapshot over labels.
 //!
-//! The *parts* of a sum are the live series that it adds up. A sum also includes the final values
-//! of *ended* series, which have expired or were unregistered. A series that no rule combines is
-//! treated as a sum of one part.
+//! Each sum adds up its parts, which are live series, and the final values of the series that have
+//! expired or were unregistered. A series that no rule combines is treated as a sum of one part.
 
 use super::amount::{Amount, merge};
 use super::rules::Rules;
@@ -36,18 +35,20 @@ impl Plan {
         let scalars = vec![0; source.scalars];
         let mut plan = Plan { source_layout_id: source.id, scalars, ..Plan::default() };
         let mut layout = Layout::unique();
+
         // A metric whose series have all ended is missing from the layout, but its sums are still
         // exported.
-        let only_ended = state.ended.iter().filter(|(name, _)| source.family(name).is_none());
-        let only_ended: Vec<_> = only_ended
+        let ended_families = state.ended.iter().filter(|(name, _)| source.family(name).is_none());
+        let ended_families: Vec<_> = ended_families
             .map(|(_, EndedMetric { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
                 series: SeriesList::default(),
             })
             .collect();
-        let mut families: Vec<_> = source.families.iter().chain(&only_ended).collect();
+        let mut families: Vec<_> = source.families.iter().chain(&ended_families).collect();
         families.sort_by_key(|family| &family.definition.name);
+
         for family in families {
             let definition = &family.definition;
             let rule = rules.for_family(source, family);
@@ -65,7 +66,8 @@ impl Plan {
                 }
                 series.push(sum);
             };
-            let ended = state.ended_of(definition);
+
+            let ended = state.ended_metric(definition);
             if ended.is_none() && !rule.affects(family) {
                 for recorded in &family.series {
                     add_sum(recorded.clone(), &[recorded.value_index]);
@@ -98,31 +100,28 @@ impl Plan {
     }
 
     /// Returns the sums. For gauges, the result is only a placeholder, which a
-    /// [`Split`](super::split::Split) replaces.
+    /// [`Splitter`](super::split::Splitter) replaces.
     pub(super) fn columns(&self, state: &SumState) -> Columns {
         let source = &state.latest.columns();
         let mut columns = Columns::with_capacity_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
         // This also copies each scalar that is the only part of its sum, because adding it to zero
         // leaves its bits unchanged.
-        for (definition, series) in
-            source.layout.series().filter(|(definition, _)| !is_histogram(definition.kind))
-        {
-            let sum = &mut columns.scalars[self.scalars[series.value_index]];
-            *sum = add_scalars(definition.kind, *sum, source.scalars[series.value_index]);
+        for (definition, series) in source.layout.series() {
+            if !is_histogram(definition.kind) {
+                let sum = &mut columns.scalars[self.scalars[series.value_index]];
+                *sum = add_scalars(definition.kind, *sum, source.scalars[series.value_index]);
+            }
         }
+
         for family in &self.layout.families {
-            let ended = state.ended_of(&family.definition);
+            let ended = state.ended_metric(&family.definition);
             for series in &family.series {
                 let ended =
                     ended.and_then(|ended| ended.sums.get(&series.labels)).map(|sum| &sum.total);
                 if is_histogram(family.definition.kind) {
-                    columns.push(sum_of(
-                        family,
-                        source,
-                        &self.histograms[series.value_index],
-                        ended,
-                    ));
+                    let parts = &self.histograms[series.value_index];
+                    columns.push(sum_histograms(family, source, parts, ended));
                 } else if let Some(bits) = ended.and_then(Amount::bits) {
                     let sum = &mut columns.scalars[series.value_index];
                     *sum = add_scalars(family.definition.kind, *sum, bits);
@@ -133,9 +132,9 @@ impl Plan {
     }
 }
 
-/// Adds up the histograms at the indices `parts` and `ended`, the total of the ended series. The
-/// result has the exemplars of the part with the newest exemplar.
-fn sum_of(
+/// Adds up the histograms at the indices `parts`, plus the total of the `ended` series. The result
+/// has the exemplars of the part with the newest exemplar.
+fn sum_histograms(
     family: &FamilyLayout,
     source: &Columns,
     parts: &[usize],
@@ -149,10 +148,10 @@ fn sum_of(
     for part in live.chain(ended.and_then(Amount::histogram)).filter(|part| !part.is_empty()) {
         merge(&mut sum, part, &family.definition);
     }
-    let latest =
+    let newest_time =
         |exemplars: &&Arc<[Exemplar]>| exemplars.iter().map(|exemplar| exemplar.unix_time).max();
     let exemplars =
-        parts.iter().filter_map(|part| source.exemplars[*part].as_ref()).max_by_key(latest);
+        parts.iter().filter_map(|part| source.exemplars[*part].as_ref()).max_by_key(newest_time);
     HistogramRow {
         histogram: Arc::new(sum),
         // The version can ignore `ended`, which changes only when the layout does.

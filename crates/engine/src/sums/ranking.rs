@@ -1,11 +1,11 @@
 //! Selects the worst groups, with hysteresis.
 //!
-//! A *group* is one value of the label that [`Worst`] names, such as one queue among thousands.
+//! A group is one value of the label that [`Worst`] names, such as one queue among thousands.
 //! Groups are ranked by their most urgent alert, and then by a score computed from a metric.
 //!
-//! A *candidate* is a group that is not selected. It replaces a selected group only if its current
-//! rank is clearly worse (see `MARGIN`) than the worst rank that the selected group had within the
-//! [hold](Worst::hold) time. This keeps the selection stable when ranks fluctuate.
+//! An unselected candidate replaces a selected group only if its current rank is clearly worse (see
+//! `MARGIN`) than the worst rank that the selected group had within the [hold](Worst::hold) time.
+//! This keeps the selection stable when ranks fluctuate.
 //!
 //! There is one exception. A candidate with a firing alert is compared with the alerts that the
 //! selected groups have now, not with their alerts within the hold time. Otherwise groups whose
@@ -140,27 +140,31 @@ impl Ranking {
             }
             _ => None,
         };
-        if let Some(warning) = warning.filter(|_| !self.has_warned) {
+        if !self.has_warned
+            && let Some(warning) = warning
+        {
             self.has_warned = true;
             log_message(Level::Warn, format!("the worst values of {label:?} {warning}"));
         }
-        match metric.and_then(|(name, is_low_worse)| Some((labelled_family(name)?, is_low_worse))) {
-            Some((family, is_low_worse)) => {
-                self.missing_metric.clear();
-                let sign = if is_low_worse { -1.0 } else { 1.0 };
-                self.scores.update(family, label, sign, snapshot);
+
+        if let Some((name, is_low_worse)) = metric
+            && let Some(family) = labelled_family(name)
+        {
+            self.missing_metric.clear();
+            let sign = if is_low_worse { -1.0 } else { 1.0 };
+            self.scores.update(family, label, sign, snapshot);
+        } else if self.groups.len() <= worst.count {
+            // All groups are selected, so they need no scores.
+            self.missing_metric.clear();
+        } else {
+            self.scores = Scores::default();
+            if let Some((name, _)) = metric {
+                let description = format!(
+                    "the worst values of {label:?} cannot be ranked by {name}, which has no series \
+                     with that label; correct the setting `by`"
+                );
+                self.missing_metric.raise(Level::Warn, description);
             }
-            None if self.groups.len() > worst.count => {
-                self.scores = Scores::default();
-                if let Some((name, _)) = metric {
-                    let description = format!(
-                        "the worst values of {label:?} cannot be ranked by {name}, which has no \
-                         series with that label; correct the setting `by`"
-                    );
-                    self.missing_metric.raise(Level::Warn, description);
-                }
-            }
-            None => self.missing_metric.clear(),
         }
     }
 
@@ -174,6 +178,7 @@ impl Ranking {
         for (group, recent_rank) in &mut self.selected {
             recent_rank.advance(now, worst.hold, [rank(group)]);
         }
+
         let candidates = self.groups.iter().filter(|group| !self.selected.contains_key(*group));
         let mut candidates: Vec<_> = candidates.map(|group| (rank(group), group)).collect();
         candidates.sort_unstable_by(|a, b| compare(b.0, a.0).then_with(|| a.1.cmp(b.1)));
@@ -248,6 +253,7 @@ impl Scores {
                 .and_modify(|total| total.add(&amount, definition))
                 .or_insert(amount);
         }
+
         // The first window begins when the engine starts, so it may be very short. Compute its
         // rates as if it had lasted `SHORTEST_WINDOW`.
         let seconds = window.max(SHORTEST_WINDOW).as_secs_f64();

@@ -1,7 +1,7 @@
 //! Decides which series are combined, and which labels their sum has.
 //!
-//! A *group* is one value of the label that [`Worst`] names. The *remainder* is the series that
-//! stands for all groups that are not exported separately. Two labels identify it, for example
+//! [`Worst`] treats each value of one label as a group, and combines the groups that it does not
+//! export separately into a remainder series. Two labels identify the remainder, for example
 //! `queue="(other)"` and `remainder="true"`.
 
 use crate::registry::settings::matches_pattern;
@@ -12,7 +12,7 @@ use tachometer_model::definition::{is_counter, is_cumulative};
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 
 /// A label's name and value.
-type Pair = (String, String);
+type Label = (String, String);
 
 /// The metrics to sum and the labels to sum them over, as pairs of a label and a name pattern.
 #[derive(Clone, Debug, Default)]
@@ -40,26 +40,21 @@ impl SumOver {
 #[derive(Debug)]
 pub(super) struct Rules {
     sum_over: SumOver,
-    /// The [`Worst`] setting, and the labels that mark the remainder.
-    worst: Option<(Arc<Worst>, [Pair; 2])>,
+    pub(super) worst: Option<Arc<Worst>>,
+    /// The labels that mark the remainder, if `worst` is set.
+    remainder_labels: Option<[Label; 2]>,
 }
 
 impl Rules {
     /// Returns `None` if no series would be combined.
     pub(super) fn new(sum_over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
-        let worst = worst.map(|worst| {
-            let remainder_labels =
-                [(worst.label.as_str(), OTHER_GROUPS), (REMAINDER_LABEL, "true")];
-            let remainder_labels =
-                remainder_labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
-            (worst, remainder_labels)
+        if sum_over.0.is_empty() && worst.is_none() {
+            return None;
+        }
+        let remainder_labels = worst.as_ref().map(|worst| {
+            [(worst.label.clone(), OTHER_GROUPS.into()), (REMAINDER_LABEL.into(), "true".into())]
         });
-        (!sum_over.0.is_empty() || worst.is_some())
-            .then(|| Rules { sum_over: sum_over.clone(), worst })
-    }
-
-    pub(super) fn worst(&self) -> Option<&Arc<Worst>> {
-        self.worst.as_ref().map(|(worst, _)| worst)
+        Some(Rules { sum_over: sum_over.clone(), worst, remainder_labels })
     }
 
     /// Returns the rule for a metric that is not part of a summary.
@@ -67,11 +62,14 @@ impl Rules {
         let sum_over = self.sum_over.0.iter();
         let sum_over =
             sum_over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
-        let summed: Vec<&str> = sum_over.map(|(label, _)| label.as_str()).collect();
-        let worst = self.worst.as_ref();
-        let worst =
-            worst.filter(|(worst, _)| worst.covers(name) && !summed.contains(&&*worst.label));
-        Rule { remainder_labels: worst.map(|(_, labels)| labels), summed }
+        let summed_labels: Vec<&str> = sum_over.map(|(label, _)| label.as_str()).collect();
+        let remainder_labels = match &self.worst {
+            Some(worst) if worst.covers(name) && !summed_labels.contains(&&*worst.label) => {
+                self.remainder_labels.as_ref()
+            }
+            _ => None,
+        };
+        Rule { remainder_labels, summed_labels }
     }
 
     /// Returns the rule for `family` of `layout`.
@@ -90,16 +88,20 @@ impl Rules {
 #[derive(Debug, Default)]
 pub(super) struct Rule<'a> {
     /// The names of the labels that the metric is summed over, which its sums do not have.
-    summed: Vec<&'a str>,
+    summed_labels: Vec<&'a str>,
     /// The labels that mark the remainder, if [`Worst`] applies to the metric. The first has the
     /// name of the group label.
-    remainder_labels: Option<&'a [Pair; 2]>,
+    remainder_labels: Option<&'a [Label; 2]>,
 }
 
 impl<'a> Rule<'a> {
     /// Returns the group of a series, which is its value for the label that [`Worst`] names.
     pub(super) fn group<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
-        labels.get(&self.remainder_labels?[0].0)
+        labels.get(self.worst_label()?)
+    }
+
+    fn worst_label(&self) -> Option<&'a str> {
+        self.remainder_labels.map(|[(name, _), _]| name.as_str())
     }
 
     /// Whether `labels`, from [`Rule::sum_labels`], are those of a sum over groups.
@@ -110,27 +112,25 @@ impl<'a> Rule<'a> {
 
     /// Whether the rule changes any series of `family`.
     pub(super) fn affects(&self, family: &FamilyLayout) -> bool {
-        has_any_label(family, &self.summed)
-            || self
-                .remainder_labels
-                .is_some_and(|[(label, _), _]| has_any_label(family, &[label.as_str()]))
+        has_any_label(family, &self.summed_labels)
+            || self.worst_label().is_some_and(|label| has_any_label(family, &[label]))
     }
 
     /// Whether a series with `labels` is part of a sum, which keeps its final value after it ends.
     pub(super) fn keeps_final_value(&self, labels: &Labels) -> bool {
-        !self.summed.is_empty() || self.group(labels).is_some()
+        !self.summed_labels.is_empty() || self.group(labels).is_some()
     }
 
     /// Returns the labels that a series has if its group is exported separately.
-    pub(super) fn own_labels(&self, labels: &'a Labels) -> Vec<&'a Pair> {
-        labels.iter().filter(|(name, _)| !self.summed.contains(&name.as_str())).collect()
+    pub(super) fn group_labels(&self, labels: &'a Labels) -> Vec<&'a Label> {
+        labels.iter().filter(|(name, _)| !self.summed_labels.contains(&name.as_str())).collect()
     }
 
     /// Returns the labels of the sum that a series is part of.
-    pub(super) fn sum_labels(&self, labels: &'a Labels) -> Vec<&'a Pair> {
-        let mut remaining = self.own_labels(labels);
-        if let Some(remainder_labels) =
-            self.remainder_labels.filter(|_| self.group(labels).is_some())
+    pub(super) fn sum_labels(&self, labels: &'a Labels) -> Vec<&'a Label> {
+        let mut remaining = self.group_labels(labels);
+        if let Some(remainder_labels) = self.remainder_labels
+            && self.group(labels).is_some()
         {
             remaining.retain(|(name, _)| remainder_labels.iter().all(|label| label.0 != *name));
             remaining.extend(remainder_labels);
@@ -148,11 +148,12 @@ fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
         family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))
     };
     let name = &counter.definition.name;
-    let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
+    let Some(base_name) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
         return false;
     };
-    let sibling =
-        |suffix| layout.family(&format!("{stem}{suffix}")).filter(|family| is_external(family));
+    let sibling = |suffix| {
+        layout.family(&format!("{base_name}{suffix}")).filter(|family| is_external(family))
+    };
     let has_buckets = sibling("_bucket").is_some_and(|family| has_any_label(family, &["le"]));
     let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
         || sibling("_sum")
@@ -163,7 +164,7 @@ fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
 }
 
 fn has_any_label(family: &FamilyLayout, labels: &[&str]) -> bool {
-    let has =
+    let has_label =
         |series: &SeriesLayout| series.labels.iter().any(|(name, _)| labels.contains(&&**name));
-    !labels.is_empty() && family.series.iter().any(has)
+    !labels.is_empty() && family.series.iter().any(has_label)
 }

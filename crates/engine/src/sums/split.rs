@@ -1,10 +1,10 @@
 //! Replaces each sum over groups by the series of the worst groups and of the remainder.
 //!
-//! A *group* is one value of the label that [`Worst`] names. The worst groups are *selected* and
-//! exported separately. The *remainder* is one series that stands for all other groups.
+//! [`Worst`] treats each value of one label as a group. The worst groups are selected and exported
+//! separately, and one remainder series stands for all other groups.
 
-use super::account::{Account, Reading};
 use super::amount::Amount;
+use super::breakdown::{Breakdown, FormerGroups, Reading};
 use super::plan::Plan;
 use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
@@ -22,10 +22,10 @@ use tachometer_model::layout::{FamilyLayout, Identity, Labels, Layout, SeriesLay
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
-/// The state that one reader keeps between exports: which groups are selected as the worst, and an
-/// [`Account`] that divides each sum between those groups and the remainder.
+/// The state that one reader keeps between exports: which groups are selected as the worst, and a
+/// [`Breakdown`] that divides each sum between those groups and the remainder.
 #[derive(Debug)]
-pub(super) struct Split {
+pub(super) struct Splitter {
     engine: EngineHandle,
     worst: Arc<Worst>,
     /// The registry's declarations of metrics, which affect how groups are ranked and gauges are
@@ -33,13 +33,14 @@ pub(super) struct Split {
     bundles: Vec<Arc<Bundle>>,
     ranking: Ranking,
     /// Keyed by the name of the metric and the labels of its sum.
-    accounts: HashMap<(String, Labels), Account>,
+    breakdowns: HashMap<(String, Labels), Breakdown>,
     /// The last layout. It is reused if possible, because encoders cache their work for each
     /// layout.
     layout: Arc<Layout>,
-    /// What `layout` was built from: the ID of the summed layout, and the identity and column index
-    /// of each series that replaces a sum.
-    layout_key: (u64, Vec<(Identity, usize)>),
+    /// The ID of the summed layout that `layout` was built from.
+    summed_layout_id: u64,
+    /// The identity and column index of each series in `layout` that replaces a sum.
+    replacements: Vec<(Identity, usize)>,
 }
 
 /// One metric that has sums over groups.
@@ -55,22 +56,23 @@ struct Metric<'a> {
 
 impl<'a> Metric<'a> {
     /// Returns the recorded series that have a group, with that group.
-    fn grouped(&self) -> impl Iterator<Item = (&'a str, &'a SeriesLayout)> {
+    fn series_with_groups(&self) -> impl Iterator<Item = (&'a str, &'a SeriesLayout)> {
         let series = self.recorded.into_iter().flat_map(|family| &family.series);
         series.filter_map(|entry| Some((self.rule.group(&entry.labels)?, entry)))
     }
 }
 
-impl Split {
-    pub(super) fn new(engine: &EngineHandle, worst: &Arc<Worst>) -> Split {
-        Split {
+impl Splitter {
+    pub(super) fn new(engine: &EngineHandle, worst: &Arc<Worst>) -> Splitter {
+        Splitter {
             engine: engine.clone(),
             worst: worst.clone(),
             bundles: Vec::new(),
             ranking: Ranking::new(engine),
-            accounts: HashMap::new(),
+            breakdowns: HashMap::new(),
             layout: Arc::default(),
-            layout_key: Default::default(),
+            summed_layout_id: 0,
+            replacements: Vec::new(),
         }
     }
 
@@ -86,10 +88,12 @@ impl Split {
             self.bundles = registry.bundles();
         }
         self.ranking.update(&self.worst, rules, &self.engine, &self.bundles, snapshot);
+
         let recorded_layout = &snapshot.columns().layout;
         let summed = columns.layout.clone();
-        let mut old_accounts = std::mem::take(&mut self.accounts);
-        let (mut families, mut layout_key) = (Vec::new(), (summed.id, Vec::new()));
+        let mut old_breakdowns = std::mem::take(&mut self.breakdowns);
+        let mut families = Vec::new();
+        let mut replacements = Vec::new();
         for sums in &summed.families {
             let FamilyLayout { definition, bounds, series } = sums;
             let recorded = recorded_layout.family(&definition.name);
@@ -98,15 +102,16 @@ impl Split {
                 families.push(sums.clone());
                 continue;
             }
+
             let (sums, ungrouped): (Vec<_>, Vec<_>) =
                 series.iter().partition(|entry| rule.is_remainder(&entry.labels));
             let metric = Metric { definition, rule, snapshot, recorded, sums };
             let mut series = if is_cumulative(definition.kind) {
-                self.split_totals(&metric, &mut old_accounts, columns)
+                self.split_totals(&metric, &mut old_breakdowns, columns)
             } else {
                 self.split_gauges(&metric, plan, columns)
             };
-            layout_key.1.extend(series.iter().map(|entry| (entry.identity(), entry.value_index)));
+            replacements.extend(series.iter().map(|entry| (entry.identity(), entry.value_index)));
             series.extend(ungrouped.into_iter().cloned());
             series.sort_by(|a, b| a.labels.cmp(&b.labels));
             // Avoid a duplicate if the application itself uses the labels of a remainder.
@@ -116,11 +121,13 @@ impl Split {
                 families.push(FamilyLayout { definition, bounds, series: series.into() });
             }
         }
-        if layout_key != self.layout_key {
+
+        if summed.id != self.summed_layout_id || replacements != self.replacements {
             let scalars = columns.scalars.len();
             let histograms = columns.histograms.len();
             self.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            self.layout_key = layout_key;
+            self.summed_layout_id = summed.id;
+            self.replacements = replacements;
         }
         columns.layout = self.layout.clone();
     }
@@ -135,25 +142,28 @@ impl Split {
     ) -> Vec<SeriesLayout> {
         let definition = metric.definition;
         let values = &metric.snapshot.columns().scalars;
-        // If this gauge is the `_min` or `_max` of another gauge, `stem` is that gauge.
-        let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
-        let stem = stem.and_then(|name| metric.snapshot.columns().layout.family(name));
-        let stem = stem
-            .map(|family| &*family.definition)
-            .filter(|definition| definition.kind == Kind::Gauge);
-        let how = self.worst.combination(definition, stem, &self.bundles);
+        let layout = &metric.snapshot.columns().layout;
+        // If this gauge is the `_min` or `_max` of another gauge, find that gauge.
+        let base_name =
+            definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
+        let base_gauge = base_name.and_then(|name| Some(&*layout.family(name)?.definition));
+        let base_gauge = base_gauge.filter(|base| base.kind == Kind::Gauge);
+        let method = self.worst.combination(definition, base_gauge, &self.bundles);
+
         // `combined` maps the index of each sum to the combined value of the unselected groups.
         let mut combined = BTreeMap::new();
         let mut series = Vec::new();
-        for (group, entry) in metric.grouped() {
+        for (group, entry) in metric.series_with_groups() {
             let bits = values[entry.value_index];
             if self.ranking.is_selected(group) {
                 series.push(SeriesLayout { value_index: columns.scalars.len(), ..entry.clone() });
                 columns.scalars.push(bits);
-            } else if how != Combine::Omit {
-                let current = combined.entry(plan.scalars[entry.value_index]);
-                current
-                    .and_modify(|current| *current = combine(how, definition.kind, *current, bits))
+            } else if method != Combine::Omit {
+                combined
+                    .entry(plan.scalars[entry.value_index])
+                    .and_modify(|current| {
+                        *current = combine(method, definition.kind, *current, bits)
+                    })
                     .or_insert(bits);
             }
         }
@@ -167,12 +177,12 @@ impl Split {
         series
     }
 
-    /// Returns the series that replace the sums of a counter or histogram. Moves the account of
-    /// each sum from `old_accounts` to `self.accounts`, and updates it.
+    /// Returns the series that replace the sums of a counter or histogram. Moves the breakdown of
+    /// each sum from `old_breakdowns` to `self.breakdowns`, and updates it.
     fn split_totals(
         &mut self,
         metric: &Metric<'_>,
-        old_accounts: &mut HashMap<(String, Labels), Account>,
+        old_breakdowns: &mut HashMap<(String, Labels), Breakdown>,
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
         let definition = metric.definition;
@@ -181,25 +191,26 @@ impl Split {
         let mut series = Vec::new();
         for sum in &metric.sums {
             let key = (definition.name.clone(), sum.labels.clone());
-            let account = old_accounts.remove(&key).and_then(|old| old.converted(definition));
-            let mut account = account.unwrap_or_else(|| Account::new(definition, sum.created()));
+            let breakdown = old_breakdowns.remove(&key).and_then(|old| old.converted(definition));
+            let mut breakdown =
+                breakdown.unwrap_or_else(|| Breakdown::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
             let total = Amount::read(definition, columns, sum.value_index);
-            account.update(total, readings, now, self.worst.handover);
+            breakdown.update(total, readings, now, self.worst.handover);
 
-            let entry = derived_series(definition, sum.labels.clone(), account.created);
+            let entry = derived_series(definition, sum.labels.clone(), breakdown.created);
             let exemplars = exemplars_of(definition, columns, sum);
-            series.push(append(columns, entry, &account.remainder, exemplars));
-            for (labels, share) in &account.shares {
+            series.push(append(columns, entry, &breakdown.remainder, exemplars));
+            for (labels, share) in &breakdown.shares {
                 let entry = derived_series(definition, labels.clone(), share.selected_at.unix);
                 let exemplars = share.last.as_ref().and_then(|last| last.exemplars.clone());
                 series.push(append(columns, entry, &share.exported, exemplars));
             }
-            if !account.departed.amount.is_zero() {
-                let entry = departed_series(definition, &sum.labels, &account);
-                series.push(append(columns, entry, &account.departed.amount, None));
+            if !breakdown.former_groups.amount.is_zero() {
+                let entry = former_groups_series(definition, &sum.labels, &breakdown.former_groups);
+                series.push(append(columns, entry, &breakdown.former_groups.amount, None));
             }
-            self.accounts.insert(key, account);
+            self.breakdowns.insert(key, breakdown);
         }
         series
     }
@@ -210,14 +221,17 @@ impl Split {
         let definition = metric.definition;
         let columns = metric.snapshot.columns();
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
-        for (_, entry) in metric.grouped().filter(|(group, _)| self.ranking.is_selected(group)) {
+        for (_, entry) in
+            metric.series_with_groups().filter(|(group, _)| self.ranking.is_selected(group))
+        {
             let sum = metric.rule.sum_labels(&entry.labels).into_iter().cloned().collect();
-            let own = metric.rule.own_labels(&entry.labels).into_iter().cloned().collect();
-            let reading = readings.entry(sum).or_default().entry(own).or_insert_with(|| Reading {
-                sources: Vec::new(),
-                amount: Amount::zero(definition),
-                exemplars: exemplars_of(definition, columns, entry),
-            });
+            let group = metric.rule.group_labels(&entry.labels).into_iter().cloned().collect();
+            let reading =
+                readings.entry(sum).or_default().entry(group).or_insert_with(|| Reading {
+                    sources: Vec::new(),
+                    amount: Amount::zero(definition),
+                    exemplars: exemplars_of(definition, columns, entry),
+                });
             reading.sources.push(entry.identity());
             reading.amount.add(&Amount::read(definition, columns, entry.value_index), definition);
         }
@@ -226,16 +240,16 @@ impl Split {
 }
 
 /// Combines two values of a gauge of `kind`, given as their bits.
-fn combine(how: Combine, kind: Kind, left: u64, right: u64) -> u64 {
+fn combine(method: Combine, kind: Kind, left: u64, right: u64) -> u64 {
     if kind == Kind::UpDownCounter {
-        return match how {
+        return match method {
             Combine::Sum => left.wrapping_add(right),
             Combine::Min => (left as i64).min(right as i64) as u64,
             Combine::Max | Combine::Omit => (left as i64).max(right as i64) as u64,
         };
     }
     let (left, right) = (f64::from_bits(left), f64::from_bits(right));
-    let value = match how {
+    let value = match method {
         Combine::Sum if !left.is_nan() && !right.is_nan() => left + right,
         Combine::Min => left.min(right),
         // `max` returns the other value if one is NaN.
@@ -249,7 +263,7 @@ fn exemplars_of(
     columns: &Columns,
     entry: &SeriesLayout,
 ) -> Option<Arc<[Exemplar]>> {
-    is_histogram(definition.kind).then(|| columns.exemplars[entry.value_index].clone()).flatten()
+    if is_histogram(definition.kind) { columns.exemplars[entry.value_index].clone() } else { None }
 }
 
 /// Returns a series that exists only in exports. Its identity, which delta exporters use to
@@ -265,19 +279,19 @@ fn derived_series(definition: &Definition, labels: Labels, created: Duration) ->
 /// Returns the series that holds the final values of groups that are no longer selected.
 ///
 /// Those values have already been exported. Delta exporters compute a new series' first increase
-/// from its *baseline*, so the baseline is set to the series' value to avoid counting it again.
-fn departed_series(
+/// from its baseline, so the baseline is set to the series' value to avoid counting it again.
+fn former_groups_series(
     definition: &Definition,
     sum: &Labels,
-    Account { departed, .. }: &Account,
+    former_groups: &FormerGroups,
 ) -> SeriesLayout {
     let mut labels = sum.to_vec();
     for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER_LABEL) {
-        *value = format!("until {}", departed.stamp);
+        *value = format!("until {}", former_groups.label_number);
     }
-    let series = derived_series(definition, labels.into(), departed.changed_at);
+    let series = derived_series(definition, labels.into(), former_groups.changed_at);
     let mut predecessor = series.to_predecessor();
-    predecessor.baseline = Some(departed.amount.to_baseline());
+    predecessor.baseline = Some(former_groups.amount.to_baseline());
     let source = ValueSource::Resumed(Arc::new((ValueSource::One, predecessor)));
     SeriesLayout { source, ..series }
 }

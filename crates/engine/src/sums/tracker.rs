@@ -1,7 +1,7 @@
 //! Keeps the final values of ended series, so that a sum does not fall when one of its series ends.
 //!
-//! A series *ends* when it expires or is unregistered. It is then in only one more snapshot, which
-//! a reader may never request. A tracker therefore looks at every snapshot.
+//! A series ends when it expires or is unregistered. It is then in only one more snapshot, which a
+//! reader may never request. A tracker therefore looks at every snapshot.
 
 use super::amount::{Amount, can_add};
 use super::rules::{Rule, Rules, SumOver};
@@ -45,8 +45,7 @@ impl EndedMetric {
             .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
     }
 
-    /// Subtracts the baseline of `series` from its sum. The *baseline* is the final value that the
-    /// series had when it ended, before it resumed.
+    /// Subtracts from its sum the value that the resumed `series` had when it ended.
     fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let Some(sum) = self.sums.get_mut(&labels) else { return };
@@ -75,7 +74,7 @@ pub struct SumState {
 }
 
 impl SumState {
-    pub(super) fn ended_of(&self, definition: &Definition) -> Option<&EndedMetric> {
+    pub(super) fn ended_metric(&self, definition: &Definition) -> Option<&EndedMetric> {
         self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
     }
 }
@@ -137,16 +136,16 @@ impl SumTracker {
         self.rules.for_family(layout, family).keeps_final_value(&series.labels)
     }
 
-    /// Advances to `now`, unless that or a later snapshot has already been processed.
-    pub fn advance(&self, now: Arc<Snapshot>) -> SumState {
+    /// Advances to `snapshot`, unless that or a later snapshot has already been processed.
+    pub fn advance(&self, snapshot: Arc<Snapshot>) -> SumState {
         let mut state = self.state.lock();
-        if now.generation() > state.latest.generation() {
-            let previous = std::mem::replace(&mut state.latest, now.clone());
-            if previous.columns().layout.id != now.columns().layout.id {
-                self.keep_ended(&mut state, previous.columns());
+        if snapshot.generation() > state.latest.generation() {
+            let previous = std::mem::replace(&mut state.latest, snapshot.clone());
+            if previous.columns().layout.id != snapshot.columns().layout.id {
+                self.add_final_values(&mut state, previous.columns());
                 widen_ended(&mut state);
                 self.subtract_resumed_baselines(&mut state, previous.columns());
-                self.limit_ended(&mut state);
+                self.enforce_limit(&mut state);
             }
         }
         state.clone()
@@ -154,10 +153,9 @@ impl SumTracker {
 
     /// Adds the final values of the series that are in `previous`, but not in the latest snapshot,
     /// to their sums.
-    fn keep_ended(&self, state: &mut SumState, previous: &Columns) {
-        for old in
-            previous.layout.families.iter().filter(|family| is_cumulative(family.definition.kind))
-        {
+    fn add_final_values(&self, state: &mut SumState, previous: &Columns) {
+        let families = previous.layout.families.iter();
+        for old in families.filter(|family| is_cumulative(family.definition.kind)) {
             let definition = &old.definition;
             let rule = self.rules.for_family(&previous.layout, old);
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
@@ -170,6 +168,7 @@ impl SumTracker {
             if removed.is_empty() {
                 continue;
             }
+
             let ended_metrics = Arc::make_mut(&mut state.ended);
             let existing = ended_metrics
                 .remove(&definition.name)
@@ -189,7 +188,7 @@ impl SumTracker {
     fn subtract_resumed_baselines(&self, state: &mut SumState, previous: &Columns) {
         for new in &state.latest.columns().layout.families {
             let definition = &new.definition;
-            if state.ended_of(definition).is_none() {
+            if state.ended_metric(definition).is_none() {
                 continue;
             }
             let old = previous.layout.family(&definition.name).into_iter();
@@ -204,14 +203,15 @@ impl SumTracker {
 
     /// Drops the sums without a live series once there are too many sums. This bounds memory use if
     /// the labels that remain in a sum keep getting new values.
-    fn limit_ended(&self, state: &mut SumState) {
-        let count = |all: &BTreeMap<_, EndedMetric>| {
-            all.values().map(|ended| ended.sums.len()).sum::<usize>()
+    fn enforce_limit(&self, state: &mut SumState) {
+        let count = |metrics: &BTreeMap<_, EndedMetric>| {
+            metrics.values().map(|ended| ended.sums.len()).sum::<usize>()
         };
         let count_before = count(&state.ended);
         if count_before <= state.limit {
             return;
         }
+
         Arc::make_mut(&mut state.ended).retain(|name, ended| {
             let rule = self.rules.for_definition(&ended.definition);
             let live = state.latest.columns().layout.family(name).into_iter();

@@ -115,11 +115,8 @@ fn calibrate_and_read() -> u64 {
 
 /// The name of the clock in use, for the engine's status.
 pub(crate) fn name() -> &'static str {
-    match counter_is_usable() {
-        true if cfg!(target_arch = "aarch64") => "cntvct",
-        true => "tsc",
-        false => "system",
-    }
+    let counter_name = if cfg!(target_arch = "aarch64") { "cntvct" } else { "tsc" };
+    if counter_is_usable() { counter_name } else { "system" }
 }
 
 /// Measures the rate unless it is already known.
@@ -162,7 +159,7 @@ pub(crate) fn refine_rate() {
     let now = read_both_clocks();
     // Relaxed, here and below: the rate publishes no other data.
     let current_rate = RATE.load(Ordering::Relaxed);
-    let rate = calibration.get_or_insert(Calibration::from(now)).update(now, current_rate);
+    let rate = calibration.get_or_insert(Calibration::new(now)).update(now, current_rate);
     if rate != current_rate && current_rate != SYSTEM_CLOCK_RATE {
         // Fails if another thread has just switched to the system clock.
         let _ = RATE.compare_exchange(current_rate, rate, Ordering::Relaxed, Ordering::Relaxed);
@@ -179,7 +176,7 @@ pub(super) fn use_system_clock() {
 /// A simultaneous reading of both clocks.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
-    tick: u64,
+    counter: u64,
     instant: Instant,
 }
 
@@ -191,12 +188,12 @@ struct Calibration {
     last: Reading,
     /// Whether the measurement restarted after an unexpected rate. If so, the next rate is
     /// accepted.
-    restarted: bool,
+    has_restarted: bool,
 }
 
 impl Calibration {
-    fn from(origin: Reading) -> Calibration {
-        Calibration { origin, last: origin, restarted: false }
+    fn new(origin: Reading) -> Calibration {
+        Calibration { origin, last: origin, has_restarted: false }
     }
 
     /// Returns the rate since the origin, or `current_rate` (zero if there is none) if it cannot be
@@ -212,23 +209,25 @@ impl Calibration {
         let recent = rate(self.last, now);
         let is_consistent =
             |rate: u64| current_rate == 0 || rate.abs_diff(current_rate) <= current_rate / 1_000;
-        if !recent.is_some_and(|rate| self.restarted || is_consistent(rate)) {
-            *self = Calibration { restarted: true, ..Calibration::from(now) };
+        if !recent.is_some_and(|rate| self.has_restarted || is_consistent(rate)) {
+            *self = Calibration { has_restarted: true, ..Calibration::new(now) };
             return current_rate;
         }
         self.last = now;
-        self.restarted = false;
+        self.has_restarted = false;
         rate(self.origin, now).unwrap_or(current_rate)
     }
 }
 
 /// Returns the rate between two readings, or `None` if the counter did not advance.
 fn rate(from: Reading, to: Reading) -> Option<u64> {
-    let ticks = to.tick.wrapping_sub(from.tick);
+    let ticks = to.counter.wrapping_sub(from.counter);
     let span = to.instant.saturating_duration_since(from.instant);
     // A huge difference means that the subtraction wrapped, because the counter went backwards.
-    let is_forward = ticks > 0 && ticks < 1 << 62;
-    let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
+    if ticks == 0 || ticks >= 1 << 62 {
+        return None;
+    }
+    let rate = ((span.as_nanos() << 32) / u128::from(ticks)) as u64;
     // Avoid the sentinel values, zero and `SYSTEM_CLOCK_RATE`.
     Some(if rate == SYSTEM_CLOCK_RATE { SYSTEM_CLOCK_RATE + 1 } else { rate.max(1) })
 }
@@ -240,7 +239,7 @@ fn read_both_clocks() -> Reading {
         let before = read_counter();
         let instant = Instant::now();
         let ticks_taken = read_counter().wrapping_sub(before);
-        (ticks_taken, Reading { tick: before.wrapping_add(ticks_taken / 2), instant })
+        (ticks_taken, Reading { counter: before.wrapping_add(ticks_taken / 2), instant })
     };
     (0..8).map(sample).min_by_key(|(ticks_taken, _)| *ticks_taken).expect("eight readings").1
 }
@@ -249,7 +248,7 @@ fn read_both_clocks() -> Reading {
 /// nanoseconds. One is added, because callers use a timestamp of zero to mean "no time".
 #[inline(never)]
 fn system_ns() -> u64 {
-    super::manual_time::TimerInstant::now().0.as_nanos() as u64 + 1
+    super::timer_clock::TimerInstant::now().0.as_nanos() as u64 + 1
 }
 
 #[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
@@ -371,7 +370,7 @@ mod tests {
     ) -> Vec<bool> {
         let run_one_second = |_| {
             now.instant += Duration::from_secs(1);
-            now.tick = now.tick.wrapping_add(3_000_000_000);
+            now.counter = now.counter.wrapping_add(3_000_000_000);
             *rate = calibration.update(*now, *rate);
             rate.abs_diff((1 << 32) / 3) < 10
         };
@@ -380,24 +379,24 @@ mod tests {
 
     #[test]
     fn the_rate_survives_clock_jumps() {
-        let mut now = Reading { tick: 5, instant: Instant::now() };
-        let (mut calibration, mut rate) = (Calibration::from(now), 0);
+        let mut now = Reading { counter: 5, instant: Instant::now() };
+        let (mut calibration, mut rate) = (Calibration::new(now), 0);
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100]);
         // The counter jumps while the system clock does not. This happens if the machine is
         // suspended (here for 10 ms, or an hour), or migrates to a host with a different counter.
-        for tick in [
-            now.tick + 30_000_000,
-            now.tick + 3_600 * 3_000_000_000,
+        for counter in [
+            now.counter + 30_000_000,
+            now.counter + 3_600 * 3_000_000_000,
             17,
             u64::MAX / 3,
             u64::MAX - 5,
         ] {
-            now.tick = tick;
-            assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100], "{tick}");
+            now.counter = counter;
+            assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100], "{counter}");
         }
         // Two consecutive jumps disturb the rate only briefly.
         for _ in 0..2 {
-            now.tick += 500_000_000;
+            now.counter += 500_000_000;
             run(&mut calibration, &mut now, &mut rate, 1);
         }
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100)[4..], [true; 96]);

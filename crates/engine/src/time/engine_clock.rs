@@ -36,7 +36,7 @@ fn read_system() -> Reading {
         let before = uptime();
         let wall = wall_clock();
         let after = uptime();
-        (after.saturating_sub(before), Reading { wall: nanos(wall), uptime: nanos(after) })
+        (after.saturating_sub(before), Reading { wall_ns: nanos(wall), uptime_ns: nanos(after) })
     };
     let (elapsed, reading) = read();
     // Retry if the thread was preempted between the reads.
@@ -48,7 +48,7 @@ pub fn unix_now() -> Duration {
     // Under madsim, each simulation has its own clocks. Bypass the process-wide `SteadyClock`,
     // which would compare readings from different simulations.
     Duration::from_nanos(if cfg!(madsim) {
-        read_system().wall
+        read_system().wall_ns
     } else {
         process_clock().time(read_system)
     })
@@ -118,7 +118,7 @@ impl ManualClock {
 
     fn read(&self) -> Reading {
         let Moment { unix, elapsed } = self.now();
-        Reading { wall: nanos(unix), uptime: nanos(elapsed) }
+        Reading { wall_ns: nanos(unix), uptime_ns: nanos(elapsed) }
     }
 }
 

@@ -16,7 +16,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 const TOLERANCE_NS: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
-const PATIENCE_NS: u64 = CLOCK_PATIENCE.as_nanos() as u64;
+const LASTING_JUMP_NS: u64 = CLOCK_PATIENCE.as_nanos() as u64;
 const SLEW_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
 /// While the engine's clock is ahead of the wall clock, it runs slow by one part in this many.
 /// Rates that are computed meanwhile are too high by the same fraction.
@@ -29,9 +29,9 @@ const MIN_PLAUSIBLE_TIME_NS: u64 = 1_000_000_000_000_000_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {
     /// Time since the Unix epoch.
-    pub(super) wall: u64,
+    pub(super) wall_ns: u64,
     /// Time since boot.
-    pub(super) uptime: u64,
+    pub(super) uptime_ns: u64,
 }
 
 /// A wall clock that ignores short-lived jumps. Reading it also advances it.
@@ -58,12 +58,17 @@ struct State {
 
 impl SteadyClock {
     pub(super) fn new(reading: Reading) -> SteadyClock {
-        let Reading { wall, uptime } = reading;
+        let Reading { wall_ns, uptime_ns } = reading;
         SteadyClock {
-            uptime_offset: AtomicU64::new(wall.wrapping_sub(uptime)),
+            uptime_offset: AtomicU64::new(wall_ns.wrapping_sub(uptime_ns)),
             wall_offset: AtomicI64::new(0),
             jumps: AtomicU64::new(0),
-            last: Mutex::new(State { reading, time: wall, wall_offset: 0, stable_since: uptime }),
+            last: Mutex::new(State {
+                reading,
+                time: wall_ns,
+                wall_offset: 0,
+                stable_since: uptime_ns,
+            }),
         }
     }
 
@@ -72,11 +77,11 @@ impl SteadyClock {
         // Never wait for the lock, because its holder may be a thread that did not survive a fork.
         // Use the last known offset instead. Relaxed: no atomic here publishes other data.
         let Ok(mut last) = self.last.try_lock() else {
-            return read().uptime.wrapping_add(self.uptime_offset.load(Ordering::Relaxed));
+            return read().uptime_ns.wrapping_add(self.uptime_offset.load(Ordering::Relaxed));
         };
         let reading = read();
         self.jumps.fetch_add(last.advance(reading).into(), Ordering::Relaxed);
-        self.uptime_offset.store(last.time.wrapping_sub(reading.uptime), Ordering::Relaxed);
+        self.uptime_offset.store(last.time.wrapping_sub(reading.uptime_ns), Ordering::Relaxed);
         self.wall_offset.store(last.wall_offset, Ordering::Relaxed);
         last.time
     }
@@ -90,32 +95,34 @@ impl SteadyClock {
 impl State {
     /// Advances the time to a new reading. Returns whether the wall clock jumped.
     fn advance(&mut self, now: Reading) -> bool {
-        let uptime_elapsed = now.uptime.saturating_sub(self.reading.uptime);
+        let uptime_elapsed = now.uptime_ns.saturating_sub(self.reading.uptime_ns);
         // After a long gap, the process may have migrated to a machine with a longer uptime, so the
         // time advances by no more than the wall clock did.
-        let elapsed = match now.wall.checked_sub(self.reading.wall) {
-            Some(wall_elapsed) if uptime_elapsed > PATIENCE_NS => uptime_elapsed.min(wall_elapsed),
+        let elapsed = match now.wall_ns.checked_sub(self.reading.wall_ns) {
+            Some(wall_elapsed) if uptime_elapsed > LASTING_JUMP_NS => {
+                uptime_elapsed.min(wall_elapsed)
+            }
             _ => uptime_elapsed,
         };
         self.time = self.time.saturating_add(elapsed);
-        let wall_offset = now.wall.wrapping_sub(self.time) as i64;
-        let jumped = wall_offset.abs_diff(self.wall_offset) > TOLERANCE_NS;
-        self.stable_since = if jumped { now.uptime } else { self.stable_since.min(now.uptime) };
-        let is_persistent = now.uptime - self.stable_since >= PATIENCE_NS;
-        if wall_offset.unsigned_abs() <= TOLERANCE_NS
-            || is_persistent
-            || self.time < MIN_PLAUSIBLE_TIME_NS && MIN_PLAUSIBLE_TIME_NS <= now.wall
-        {
-            self.time = match wall_offset.unsigned_abs() {
+
+        let wall_offset = now.wall_ns.wrapping_sub(self.time) as i64;
+        let has_jumped = wall_offset.abs_diff(self.wall_offset) > TOLERANCE_NS;
+        self.stable_since =
+            if has_jumped { now.uptime_ns } else { self.stable_since.min(now.uptime_ns) };
+        let is_persistent = now.uptime_ns - self.stable_since >= LASTING_JUMP_NS;
+        let was_unset = self.time < MIN_PLAUSIBLE_TIME_NS && MIN_PLAUSIBLE_TIME_NS <= now.wall_ns;
+        let gap_ns = wall_offset.unsigned_abs();
+        if gap_ns <= TOLERANCE_NS || is_persistent || was_unset {
+            if wall_offset < 0 && gap_ns <= SLEW_NS {
                 // The wall clock is slightly behind, so run slow instead of stepping back.
-                behind @ ..=SLEW_NS if wall_offset < 0 => {
-                    self.time - behind.min(elapsed / SLEW_DIVISOR)
-                }
-                _ => now.wall,
-            };
+                self.time -= gap_ns.min(elapsed / SLEW_DIVISOR);
+            } else {
+                self.time = now.wall_ns;
+            }
         }
-        self.wall_offset = now.wall.wrapping_sub(self.time) as i64;
+        self.wall_offset = now.wall_ns.wrapping_sub(self.time) as i64;
         self.reading = now;
-        jumped
+        has_jumped
     }
 }

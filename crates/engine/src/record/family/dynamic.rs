@@ -1,12 +1,12 @@
 //! Families whose label values are strings that are known only at run time.
 
 use super::Metric;
-use super::declared::{Declared, family_setters};
 use super::label_set::LabelSet;
+use super::lazy::{LazyFamily, family_setters};
 use super::lookup::Lookup;
 use crate::Error;
-use crate::registry::members::key::Packed;
-use crate::registry::members::{Members, Purpose};
+use crate::registry::dynamic::key::Packed;
+use crate::registry::dynamic::{DynamicFamily, Purpose};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ use std::sync::Arc;
 /// kept.inc();
 /// ```
 pub struct Family<M: Metric, const N: usize> {
-    declared: Declared<[&'static str; N]>,
+    inner: LazyFamily<[&'static str; N]>,
     metric: PhantomData<fn() -> M>,
 }
 
@@ -47,7 +47,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// [`Registry::global`](crate::Registry::global) on first use. See
     /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str, keys: [&'static str; N]) -> Self {
-        Family { declared: Declared::new(M::KIND, name, help, keys, &[]), metric: PhantomData }
+        Family { inner: LazyFamily::new(M::KIND, name, help, keys, &[]), metric: PhantomData }
     }
 
     family_setters!();
@@ -58,24 +58,24 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// Returns an error if the name is invalid or is already registered with a different
     /// definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.declared.register()
+        self.inner.register()
     }
 
-    pub(crate) fn from_members(members: Arc<Members>) -> Self {
-        Family { declared: Declared::from_members(members, [""; N]), metric: PhantomData }
+    pub(crate) fn from_registered(family: Arc<DynamicFamily>) -> Self {
+        Family { inner: LazyFamily::from_registered(family, [""; N]), metric: PhantomData }
     }
 
     /// Selects the series with the label values `values`, for an immediate update. The values must
     /// be in the order of the family's labels.
     #[inline(always)]
     pub fn at<'a>(&'a self, values: [&'a str; N]) -> Lookup<'a, M, N> {
-        Lookup::new(self.declared.members_for_record(), LabelSet::new(values))
+        Lookup::new(self.inner.family_for_update(), LabelSet::new(values))
     }
 
     /// Like [`Family::at`], with label values that are already hashed.
     #[inline(always)]
     pub fn at_set<'a>(&'a self, labels: &LabelSet<'a, N>) -> Lookup<'a, M, N> {
-        Lookup::new(self.declared.members_for_record(), *labels)
+        Lookup::new(self.inner.family_for_update(), *labels)
     }
 
     /// Like [`Family::at`], with the label values in a slice.
@@ -107,7 +107,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// Returns an owned handle to the series with the label values `values`. The series does not
     /// expire while a handle exists.
     pub fn handle(&self, values: [&str; N]) -> M {
-        self.declared.handle(&values.map(Packed::text), Purpose::Handle)
+        self.inner.handle(&values.map(Packed::text), Purpose::Handle)
     }
 
     /// Returns a handle that owns the series with the label values `values`.
@@ -136,7 +136,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn member(&self, values: [&str; N]) -> M {
-        self.declared.handle(&values.map(Packed::text), Purpose::OwningHandle)
+        self.inner.handle(&values.map(Packed::text), Purpose::OwningHandle)
     }
 
     /// Removes all series whose label `label` has the value `value`, for example after a peer has
@@ -152,7 +152,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// If label values come and go, prefer [`Family::expire_after`], which removes idle series
     /// automatically.
     pub fn forget(&self, label: &str, value: &str) {
-        self.declared.members().forget(label, value);
+        self.inner.family().forget(label, value);
     }
 
     /// Removes the series with the label values `values`, even if it has handles. Returns `false`
@@ -179,7 +179,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn remove(&self, values: [&str; N]) -> bool {
-        self.declared.members().remove(&values.map(Packed::text))
+        self.inner.family().remove(&values.map(Packed::text))
     }
 
     /// [Removes](Family::remove) every series except the overflow series. The family stays
@@ -188,7 +188,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// Prefer [`Family::expire_after`] to remove idle series, or [unregister the
     /// scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
-        self.declared.members().clear();
+        self.inner.family().clear();
     }
 
     /// Unregisters the family and all of its series, as described for
@@ -197,19 +197,19 @@ impl<M: Metric, const N: usize> Family<M, N> {
     ///
     /// A `static` family stays registered, and is only [cleared](Family::clear).
     pub fn unregister(&self) {
-        self.declared.members().unregister();
+        self.inner.family().unregister();
     }
 }
 
 impl<M: Metric, const N: usize> Clone for Family<M, N> {
     /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
-        Self::from_members(self.declared.members().clone())
+        Self::from_registered(self.inner.family().clone())
     }
 }
 
 impl<M: Metric, const N: usize> fmt::Debug for Family<M, N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.declared.debug("Family", f)
+        self.inner.debug("Family", f)
     }
 }

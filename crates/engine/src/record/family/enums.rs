@@ -1,12 +1,12 @@
 //! Families whose labels are Rust enums. Registration creates every series, and a lookup is an
 //! index calculation.
 //!
-//! The series are stored in consecutive *slots*. The family keeps a [`Route`] to the first series:
+//! The series are stored in consecutive slots. The family keeps a [`Route`] to the first series:
 //! its slot, with flags that decide whether an update may take the fast path.
 
 use super::{Metric, SeriesAt};
 use crate::declaration::Label;
-use crate::record::handle::{Combinations, HandleSlot, discard_route, histogram_setters};
+use crate::record::handle::{Combinations, RawHandle, discard_route, histogram_setters};
 use crate::registry::HeldSlot;
 use crate::{Buckets, Error, Kind};
 use std::fmt;
@@ -181,8 +181,8 @@ macro_rules! labels {
 /// Registration creates a series for every combination, starting at zero. A lookup is an index
 /// calculation, so an update costs about as much as one through a plain handle.
 pub struct EnumFamily<M: Metric, L: EnumLabels> {
-    /// The slot of the first series.
-    place: HandleSlot,
+    /// The handle of the first series.
+    raw: RawHandle,
     buckets: Buckets,
     /// Invariant in `L`: a subtype could have more combinations than there are slots.
     types: PhantomData<fn(L, M) -> L>,
@@ -193,11 +193,11 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// [`Registry::global`](crate::Registry::global) on first use. See
     /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        Self::from_slot(HandleSlot::unbound(name, help))
+        Self::from_raw(RawHandle::unbound(name, help))
     }
 
-    const fn from_slot(place: HandleSlot) -> Self {
-        EnumFamily { place, buckets: Buckets::Auto, types: PhantomData }
+    const fn from_raw(raw: RawHandle) -> Self {
+        EnumFamily { raw, buckets: Buckets::Auto, types: PhantomData }
     }
 
     histogram_setters!();
@@ -208,7 +208,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Returns an error if the name is invalid or is already registered with a different
     /// definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.place.register(M::KIND, &self.buckets, combinations::<L>)
+        self.raw.register(M::KIND, &self.buckets, combinations::<L>)
     }
 
     /// Unregisters all series of the family, as described for
@@ -217,22 +217,22 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// This affects every handle to the same series. It does nothing if one of those handles is a
     /// `static`.
     pub fn unregister(&self) {
-        self.place.unregister();
+        self.raw.unregister();
     }
 
-    pub(crate) fn place(&self) -> &HandleSlot {
-        &self.place
+    pub(crate) fn raw(&self) -> &RawHandle {
+        &self.raw
     }
 
-    pub(crate) fn from_held(held: HeldSlot) -> Self {
-        Self::from_slot(HandleSlot::bound(held))
+    pub(crate) fn from_guard(guard: HeldSlot) -> Self {
+        Self::from_raw(RawHandle::bound(guard))
     }
 
     /// Registers the family if necessary, and returns the route to the series of the first
-    /// combination. If the family has no slots of its own, returns the route to a *sink*: a shared
-    /// slot that all combinations then use.
+    /// combination. If the family has no slots of its own, returns the route to a shared sink slot
+    /// that all combinations then use.
     fn resolve(&self) -> Route {
-        self.place.resolve(M::KIND, &self.buckets, combinations::<L>)
+        self.raw.resolve(M::KIND, &self.buckets, combinations::<L>)
     }
 
     /// Returns the distance between consecutive series, in slots.
@@ -264,7 +264,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     #[inline(always)]
     pub fn at(&self, labels: L) -> M::Ref<'_> {
         let reference = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
-        let (first, index) = (self.place.route(), labels.index());
+        let (first, index) = (self.raw.route(), labels.index());
         // The compiler removes the check of the index for enums that `labels!` declares.
         if first.is_ready() && index < L::COUNT {
             reference(first, (index * Self::stride(first)) as u32)
@@ -276,7 +276,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Returns an owned handle to the series for `labels`, which can be stored or sent to another
     /// thread.
     pub fn handle(&self, labels: L) -> M {
-        M::handle(self.place.with_route(self.route_to(labels.index())))
+        M::handle(self.raw.with_route(self.route_to(labels.index())))
     }
 }
 
@@ -289,12 +289,12 @@ impl<M: Metric, L: EnumLabels> Clone for EnumFamily<M, L> {
     /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         self.resolve();
-        EnumFamily { place: self.place.duplicate(), buckets: self.buckets, types: PhantomData }
+        EnumFamily { raw: self.raw.duplicate(), buckets: self.buckets, types: PhantomData }
     }
 }
 
 impl<M: Metric, L: EnumLabels> fmt::Debug for EnumFamily<M, L> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EnumFamily").field("place", &self.place).finish()
+        f.debug_struct("EnumFamily").field("raw", &self.raw).finish()
     }
 }

@@ -1,6 +1,6 @@
 //! Label values that are hashed once and used with several families.
 
-use crate::registry::members::key::{Packed, hash_of};
+use crate::registry::dynamic::key::{Packed, hash_of};
 use std::fmt;
 
 /// `N` label values that are prepared for lookups, so that several families can use them without

@@ -2,8 +2,8 @@
 
 use super::Metric;
 use super::label_set::LabelSet;
-use crate::registry::members::key::Packed;
-use crate::registry::members::{Members, Purpose, SeriesReservation};
+use crate::registry::dynamic::key::Packed;
+use crate::registry::dynamic::{DynamicFamily, Purpose, SeriesReservation};
 use crate::{Counter, Gauge, Histogram, Kind, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
@@ -16,8 +16,8 @@ use tachometer_kernel::sync::held::Busy;
 #[derive(Clone, Copy)]
 #[must_use = "the series is not looked up until a value is recorded"]
 pub struct Lookup<'a, M: Metric, const N: usize> {
-    /// The family's series. If this is `None`, the update is discarded.
-    members: Option<&'a Members>,
+    /// If this is `None`, the update is discarded.
+    family: Option<&'a DynamicFamily>,
     /// The label values, already converted to the form that the family's table compares, so that no
     /// application code runs during the lookup.
     labels: LabelSet<'a, N>,
@@ -26,38 +26,39 @@ pub struct Lookup<'a, M: Metric, const N: usize> {
 
 impl<M: Metric, const N: usize> fmt::Debug for Lookup<'_, M, N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (family, values) = (self.members.map_or("", Members::name), &self.labels.values);
-        f.debug_struct("Lookup").field("family", &family).field("values", values).finish()
+        let name = self.family.map_or("", DynamicFamily::name);
+        let values = &self.labels.values;
+        f.debug_struct("Lookup").field("family", &name).field("values", values).finish()
     }
 }
 
 impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
     #[inline(always)]
-    pub(super) fn new(members: Option<&'a Members>, labels: LabelSet<'a, N>) -> Self {
-        Lookup { members, labels, metric: PhantomData }
+    pub(super) fn new(family: Option<&'a DynamicFamily>, labels: LabelSet<'a, N>) -> Self {
+        Lookup { family, labels, metric: PhantomData }
     }
 
     /// Updates the series. `update` takes the series' slot, which is the index of its storage, and
     /// returns the update to make.
     #[inline(always)]
     fn apply(self, update: impl Fn(u32) -> Update) {
-        if let Some(members) = self.members {
-            self.apply_to(members, SeriesReservation::NONE, update);
+        if let Some(family) = self.family {
+            self.apply_to(family, SeriesReservation::NONE, update);
         }
     }
 
-    /// Like [`Self::apply`], but does not create the series again if it was removed after it was
-    /// `reserved`.
+    /// Like [`Self::apply`], but does not create the series again if it was removed after
+    /// `reservation` was made.
     #[inline(always)]
     fn apply_to(
         self,
-        members: &Members,
-        reserved: SeriesReservation,
+        family: &DynamicFamily,
+        reservation: SeriesReservation,
         update: impl Fn(u32) -> Update,
     ) {
         let LabelSet { hash, values } = self.labels;
         if let Some(entry) = Entry::try_enter()
-            && let Some(member) = members.get(&entry, hash, &values)
+            && let Some(member) = family.get(&entry, hash, &values)
             && entry.try_apply(update(member.lease.peek(&entry)))
         {
             // Mark a gauge as used. Expiry cannot detect its updates from the value, because a
@@ -70,7 +71,7 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
         // The slow path takes references, which forces their targets into memory. Pass it copies,
         // so that the fast path can keep the originals in registers.
         let (values, update) = (values, update);
-        apply_slowly(members, hash, &values, reserved, &update);
+        apply_slowly(family, hash, &values, reservation, &update);
     }
 }
 
@@ -78,35 +79,35 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
 #[cold]
 #[inline(never)]
 fn apply_slowly(
-    members: &Members,
+    family: &DynamicFamily,
     hash: u64,
     values: &[Packed<'_>],
-    reserved: SeriesReservation,
+    reservation: SeriesReservation,
     update: &dyn Fn(u32) -> Update,
 ) {
     let access = Access::enter();
     // Discard the update if the application has removed the series since it was reserved.
-    if reserved.is_reserved()
-        && members.get(&access, hash, values).is_none()
-        && !members.may_create(reserved, hash)
+    if reservation.is_reserved()
+        && family.get(&access, hash, values).is_none()
+        && !family.may_create(reservation, hash)
     {
         return;
     }
-    if let Some(slot) = members.slot_for_update(&access, hash, values) {
+    if let Some(slot) = family.slot_for_update(&access, hash, values) {
         return access.apply(update(slot));
     }
-    if members.has_ended() {
+    if family.has_ended() {
         return;
     }
     let Some(_busy) = Busy::begin() else {
         // The thread is already inside the engine, so creating the series could deadlock. Use the
         // overflow series, which is shared by all label values that have no series of their own.
-        return access.apply(update(members.overflow_with_pending_export().slot() as u32));
+        return access.apply(update(family.overflow_with_pending_export().slot() as u32));
     };
     drop(access);
-    let Some(held) = members.join_or_overflow(values, Purpose::Update) else { return };
-    Access::enter().apply(update(held.slot() as u32));
-    members.export_pending_overflow();
+    let Some(guard) = family.get_or_overflow(values, Purpose::Update) else { return };
+    Access::enter().apply(update(guard.slot() as u32));
+    family.export_pending_overflow();
 }
 
 impl<const N: usize> Lookup<'_, Counter, N> {
@@ -173,17 +174,17 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     #[inline]
     pub(crate) fn reserve(&self) -> SeriesReservation {
         let LabelSet { hash, values } = &self.labels;
-        self.members.map_or(SeriesReservation::NONE, |members| members.reserve(*hash, values))
+        self.family.map_or(SeriesReservation::NONE, |family| family.reserve(*hash, values))
     }
 
-    /// Records a duration, unless the series was removed after it was `reserved`.
+    /// Records a duration, unless the series was removed after `reservation` was made.
     #[inline(always)]
-    pub(crate) fn record_reserved(self, duration: Duration, reserved: SeriesReservation) {
-        let Some(members) = self.members else { return };
+    pub(crate) fn record_reserved(self, duration: Duration, reservation: SeriesReservation) {
+        let Some(family) = self.family else { return };
         // Some histograms store durations in a second slot, `offset` slots after the series' first.
-        let offset = members.scale.slot(0);
-        let value = members.scale.value(duration);
-        self.apply_to(members, reserved, move |slot| Update::Record {
+        let offset = family.scale.slot(0);
+        let value = family.scale.value(duration);
+        self.apply_to(family, reservation, move |slot| Update::Record {
             slot: slot + offset,
             value,
             n: 1,
@@ -197,10 +198,10 @@ pub fn record_duration_with_exemplar<const N: usize>(
     duration: Duration,
     (trace, span): ([u8; 16], [u8; 8]),
 ) {
-    let Some(members) = series.members else { return };
-    let traced = Traced::new(members.scale.value(duration), trace, span);
-    series.apply_to(members, SeriesReservation::NONE, |slot| Update::Traced {
-        slot: members.scale.slot(slot),
+    let Some(family) = series.family else { return };
+    let traced = Traced::new(family.scale.value(duration), trace, span);
+    series.apply_to(family, SeriesReservation::NONE, |slot| Update::Traced {
+        slot: family.scale.slot(slot),
         traced,
     });
 }

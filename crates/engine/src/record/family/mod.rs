@@ -5,17 +5,17 @@
 //! in a shared table without locking or allocating. A [`Family`] limits the number of its series
 //! and can expire idle series. [`TypedFamily`] does the same for labels that are not all strings.
 
-mod declared;
 pub(crate) mod dynamic;
 pub(crate) mod enums;
 pub(crate) mod label_set;
+mod lazy;
 pub(crate) mod lookup;
 pub(crate) mod typed;
 pub(crate) mod typed_labels;
 
 use super::counter::{Counter, CounterRef};
 use super::gauge::{Gauge, GaugeRef};
-use super::handle::HandleSlot;
+use super::handle::RawHandle;
 use super::histogram::{Histogram, HistogramRef};
 use super::updown::{UpDownCounter, UpDownCounterRef};
 use crate::Kind;
@@ -37,13 +37,13 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
     #[doc(hidden)]
     fn at(series: SeriesAt<'_>) -> Self::Ref<'_>;
     #[doc(hidden)]
-    fn handle(place: HandleSlot) -> Self;
+    fn handle(raw: RawHandle) -> Self;
 }
 
 /// The location of one series of an enum family. The family is borrowed for `'a`.
 #[derive(Debug)]
 pub struct SeriesAt<'a> {
-    /// The route to the family's first series: its *slot*, or storage index, and some flags.
+    /// The route to the family's first series: its storage slot and some flags.
     route: Route,
     /// The distance from the first series, in slots.
     offset: u32,
@@ -53,7 +53,7 @@ pub struct SeriesAt<'a> {
 impl HeldSlot {
     /// Converts this slot to a handle, or returns `None` if its metric is not of the type `M`.
     pub fn into_handle<M: Metric>(self) -> Option<M> {
-        (self.definition().kind == M::KIND).then(|| M::handle(HandleSlot::bound(self)))
+        (self.definition().kind == M::KIND).then(|| M::handle(RawHandle::bound(self)))
     }
 }
 
@@ -75,8 +75,8 @@ macro_rules! scalar_metric {
             fn at(SeriesAt { route, offset, family }: SeriesAt<'_>) -> $reference<'_> {
                 $reference { slot: route.scalar() + offset, handle: family }
             }
-            fn handle(place: HandleSlot) -> Self {
-                $handle::from_slot(place)
+            fn handle(raw: RawHandle) -> Self {
+                $handle::from_raw(raw)
             }
         }
     };
@@ -92,7 +92,7 @@ impl Metric for Histogram {
     fn at(series: SeriesAt<'_>) -> HistogramRef<'_> {
         HistogramRef::new(series.route, series.offset)
     }
-    fn handle(place: HandleSlot) -> Self {
-        Histogram::from_slot(place)
+    fn handle(raw: RawHandle) -> Self {
+        Histogram::from_raw(raw)
     }
 }

@@ -1,10 +1,10 @@
 //! Families whose labels are integers, booleans, enums and strings.
 
 use super::Metric;
-use super::declared::{Declared, family_setters};
+use super::lazy::{LazyFamily, family_setters};
 use super::typed_labels::{Target, TypedLabels};
 use crate::Error;
-use crate::registry::members::{Members, Purpose};
+use crate::registry::dynamic::{DynamicFamily, Purpose};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ use std::sync::Arc;
 /// SENT.at((true, 2)).inc();
 /// ```
 pub struct TypedFamily<M: Metric, L: TypedLabels> {
-    declared: Declared<L::Names<'static>>,
+    inner: LazyFamily<L::Names<'static>>,
     metric: PhantomData<fn() -> M>,
 }
 
@@ -44,13 +44,13 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// Creates a family for use in a `static`. It registers itself in
     /// [`Registry::global`](crate::Registry::global) on first use. `keys` contains the label names.
     pub const fn new(name: &'static str, help: &'static str, keys: L::Names<'static>) -> Self {
-        let declared = Declared::new(M::KIND, name, help, keys, L::ENCODINGS);
-        TypedFamily { declared, metric: PhantomData }
+        let inner = LazyFamily::new(M::KIND, name, help, keys, L::ENCODINGS);
+        TypedFamily { inner, metric: PhantomData }
     }
 
-    pub(crate) fn from_members(members: Arc<Members>) -> Self {
-        let declared = Declared::from_members(members, Default::default());
-        TypedFamily { declared, metric: PhantomData }
+    pub(crate) fn from_registered(family: Arc<DynamicFamily>) -> Self {
+        let inner = LazyFamily::from_registered(family, Default::default());
+        TypedFamily { inner, metric: PhantomData }
     }
 
     family_setters!();
@@ -61,25 +61,25 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// Returns an error if the name is invalid, or is already registered with a different
     /// definition or with labels of other types.
     pub fn register(&self) -> Result<(), Error> {
-        self.declared.register()
+        self.inner.register()
     }
 
     /// Selects the series with the label values `values`, for an immediate update. Returns a
     /// [`Lookup`](crate::Lookup).
     #[inline(always)]
     pub fn at<'a>(&'a self, values: L::Values<'a>) -> L::Lookup<'a, M> {
-        L::lookup::<M>(Target(self.declared.members_for_record()), values)
+        L::lookup::<M>(Target(self.inner.family_for_update()), values)
     }
 
     /// Returns an owned handle to a series. The series does not expire while a handle exists.
     pub fn handle(&self, values: L::Values<'_>) -> M {
-        L::with_packed(values, |values| self.declared.handle(values, Purpose::Handle))
+        L::with_packed(values, |values| self.inner.handle(values, Purpose::Handle))
     }
 
     /// Returns a handle whose series is removed after its last handle is dropped; see
     /// [`Family::member`](crate::Family::member).
     pub fn member(&self, values: L::Values<'_>) -> M {
-        L::with_packed(values, |values| self.declared.handle(values, Purpose::OwningHandle))
+        L::with_packed(values, |values| self.inner.handle(values, Purpose::OwningHandle))
     }
 
     /// Removes all series whose label `label` is exported as `value`; see
@@ -88,7 +88,7 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// If label values come and go, prefer [`TypedFamily::expire_after`], which removes idle series
     /// automatically.
     pub fn forget(&self, label: &str, value: &str) {
-        self.declared.members().forget(label, value);
+        self.inner.family().forget(label, value);
     }
 
     /// Removes a series, and returns whether it existed; see
@@ -97,7 +97,7 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// If label values come and go, prefer [`TypedFamily::expire_after`], which removes idle series
     /// automatically.
     pub fn remove(&self, values: L::Values<'_>) -> bool {
-        L::with_packed(values, |values| self.declared.members().remove(values))
+        L::with_packed(values, |values| self.inner.family().remove(values))
     }
 
     /// Removes every series except the overflow series. The family stays registered.
@@ -105,25 +105,25 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// Prefer [`TypedFamily::expire_after`] to remove idle series, or [unregister the
     /// scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
-        self.declared.members().clear();
+        self.inner.family().clear();
     }
 
     /// Unregisters the family and all of its series; see
     /// [`Family::unregister`](crate::Family::unregister).
     pub fn unregister(&self) {
-        self.declared.members().unregister();
+        self.inner.family().unregister();
     }
 }
 
 impl<M: Metric, L: TypedLabels> Clone for TypedFamily<M, L> {
     /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
-        Self::from_members(self.declared.members().clone())
+        Self::from_registered(self.inner.family().clone())
     }
 }
 
 impl<M: Metric, L: TypedLabels> fmt::Debug for TypedFamily<M, L> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.declared.debug("TypedFamily", f)
+        self.inner.debug("TypedFamily", f)
     }
 }

@@ -7,8 +7,8 @@ use super::enums::LabelEnum;
 use super::label_set::LabelSet;
 use super::lookup::Lookup;
 use crate::options::Encoding;
-use crate::registry::members::Members;
-use crate::registry::members::key::Packed;
+use crate::registry::dynamic::DynamicFamily;
+use crate::registry::dynamic::key::Packed;
 
 mod sealed {
     pub trait Value {}
@@ -91,13 +91,13 @@ pub trait TypedLabels: sealed::Labels + 'static {
     #[doc(hidden)]
     fn lookup<'a, M: Metric>(target: Target<'a>, values: Self::Values<'a>) -> Self::Lookup<'a, M>;
     #[doc(hidden)]
-    fn with_packed<T>(values: Self::Values<'_>, then: impl FnOnce(&[Packed<'_>]) -> T) -> T;
+    fn with_packed<T>(values: Self::Values<'_>, f: impl FnOnce(&[Packed<'_>]) -> T) -> T;
 }
 
 /// The family in which a lookup searches, or `None` if the update is discarded. Other crates cannot
 /// construct this type.
 #[derive(Debug)]
-pub struct Target<'a>(pub(super) Option<&'a Members>);
+pub struct Target<'a>(pub(super) Option<&'a DynamicFamily>);
 
 /// Implements [`TypedLabels`] for `$labels`, which has `$len` labels. A lookup takes the type
 /// `$values`, and `$pattern` destructures it into one variable `$value` for each label `$type`.
@@ -114,8 +114,8 @@ macro_rules! typed_labels {
             fn lookup<'a, M: Metric>(target: Target<'a>, $pattern: Self::Values<'a>) -> Self::Lookup<'a, M> {
                 Lookup::new(target.0, LabelSet::from_packed([$($type::pack($value)),+]))
             }
-            fn with_packed<T>($pattern: Self::Values<'_>, then: impl FnOnce(&[Packed<'_>]) -> T) -> T {
-                then(&[$($type::pack($value)),+])
+            fn with_packed<T>($pattern: Self::Values<'_>, f: impl FnOnce(&[Packed<'_>]) -> T) -> T {
+                f(&[$($type::pack($value)),+])
             }
         }
     };

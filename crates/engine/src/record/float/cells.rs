@@ -1,14 +1,13 @@
 //! The cells of a float histogram, and how a value is added to them.
 //!
-//! A *cell* is one word of a series' storage. A *slot* is the index of that storage. A series has
-//! consecutive cells: an `f64` for the sum, and a counter for each bucket.
+//! A series has consecutive one-word cells: an `f64` for the sum, and a counter for each bucket.
 //!
-//! The *detail* of a series is an HDR histogram of the same values, which gives accurate quantiles.
-//! One update writes both the cells and the detail, so a complete snapshot has each value in both
-//! or in neither.
+//! The series also has an HDR histogram of the same values, which gives accurate quantiles. One
+//! update writes both the cells and the HDR histogram, so a complete snapshot has each value in
+//! both or in neither.
 
 use super::bounds::Bounds;
-use crate::registry::allocation::NO_DETAIL;
+use crate::registry::allocation::NO_HDR_SLOT;
 use tachometer_kernel::record::{Update, try_observe, try_observe_in_detail};
 
 /// Where a float histogram records.
@@ -16,8 +15,8 @@ use tachometer_kernel::record::{Update, try_observe, try_observe_in_detail};
 pub(crate) struct BucketCells {
     /// The slot of the sum. The buckets follow it.
     pub(crate) slot: u32,
-    /// The slot of the HDR histogram, or [`NO_DETAIL`].
-    pub(crate) detail: u32,
+    /// The slot of the HDR histogram, or [`NO_HDR_SLOT`].
+    pub(crate) hdr_slot: u32,
     /// The factor that converts a value to the integer that the HDR histogram stores, such as 10⁹.
     pub(crate) scale: f64,
 }
@@ -30,8 +29,10 @@ impl BucketCells {
         // The cast is lossless, because a histogram with too many buckets for a `u16` is never
         // given slots. The first cell is the sum, so the buckets start at offset 1.
         let offset = (bounds.bucket(value) + 1) as u16;
-        match self.to_detail_value(value) {
-            Some(rounded) => try_observe_in_detail(self.slot, offset, value, self.detail, rounded),
+        match self.to_hdr_value(value) {
+            Some(rounded) => {
+                try_observe_in_detail(self.slot, offset, value, self.hdr_slot, rounded)
+            }
             None => try_observe(self.slot, offset, value),
         }
     }
@@ -46,19 +47,20 @@ impl BucketCells {
     ) -> impl Iterator<Item = Update> + Clone {
         let sum = Update::AddFloat { slot: self.slot, value: value * n as f64 };
         let bucket = Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n };
-        let detail =
-            self.to_detail_value(value).map(|value| Update::Record { slot: self.detail, value, n });
-        [sum, bucket].into_iter().chain(detail)
+        let hdr =
+            self.to_hdr_value(value).map(|value| Update::Record { slot: self.hdr_slot, value, n });
+        [sum, bucket].into_iter().chain(hdr)
     }
 
-    /// Converts `value` to the unit of the detail. Returns `None` if there is no detail, or if the
-    /// detail cannot hold the value.
+    /// Converts `value` to the unit of the HDR histogram. Returns `None` if there is no HDR
+    /// histogram, or if it cannot hold the value.
     ///
-    /// The detail stores whole numbers, and a value is rejected if rounding would change it by more
-    /// than 0.2 %. HDR buckets are 0.8 % wide, so the total error of a quantile is at most 1 %.
+    /// The HDR histogram stores whole numbers, and a value is rejected if rounding would change it
+    /// by more than 0.2 %. HDR buckets are 0.8 % wide, so the total error of a quantile is at most
+    /// 1 %.
     #[inline(always)]
-    pub(crate) fn to_detail_value(self, value: f64) -> Option<u64> {
-        if self.detail == NO_DETAIL {
+    pub(crate) fn to_hdr_value(self, value: f64) -> Option<u64> {
+        if self.hdr_slot == NO_HDR_SLOT {
             return None;
         }
         let exact = value * self.scale;
@@ -87,13 +89,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_detail_takes_only_values_that_it_can_represent() {
-        let cells = BucketCells { slot: 0, detail: 2, scale: 1e9 };
-        let kept = [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| cells.to_detail_value(value).unwrap());
-        assert_eq!(kept, [0, 0, 37, 490_000_000, 9_000_000_000_000_000_000]);
+    fn the_hdr_histogram_takes_only_values_that_it_can_represent() {
+        let cells = BucketCells { slot: 0, hdr_slot: 2, scale: 1e9 };
+        let converted =
+            [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| cells.to_hdr_value(value).unwrap());
+        assert_eq!(converted, [0, 0, 37, 490_000_000, 9_000_000_000_000_000_000]);
         // These values are negative, too small to round accurately, too large, or not finite.
         for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
-            assert_eq!(cells.to_detail_value(value), None, "{value}");
+            assert_eq!(cells.to_hdr_value(value), None, "{value}");
         }
     }
 }

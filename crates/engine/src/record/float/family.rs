@@ -5,7 +5,7 @@ use super::handles::{FloatCounter, FloatHistogram};
 use crate::Kind;
 use crate::record::label_values::with_packed;
 use crate::registry::HeldSlot;
-use crate::registry::members::Members;
+use crate::registry::dynamic::DynamicFamily;
 use std::fmt;
 use std::marker::PhantomData;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -34,8 +34,8 @@ impl Sealed for FloatCounter {
     const SERIES_KIND: Kind = Kind::FloatCounter;
 
     #[inline]
-    fn from_series(Series(held, _): Series) -> Self {
-        FloatCounter::new(held)
+    fn from_series(Series(guard, _): Series) -> Self {
+        FloatCounter::new(guard)
     }
 }
 
@@ -43,8 +43,8 @@ impl Sealed for FloatHistogram {
     const SERIES_KIND: Kind = Kind::FloatHistogram;
 
     #[inline]
-    fn from_series(Series(held, bounds): Series) -> Self {
-        FloatHistogram::new(held, bounds)
+    fn from_series(Series(guard, bounds): Series) -> Self {
+        FloatHistogram::new(guard, bounds)
     }
 }
 
@@ -65,7 +65,7 @@ impl Sealed for FloatHistogram {
 /// ```
 #[derive(Clone)]
 pub struct FloatFamily<M: FloatMetric> {
-    members: Arc<Members>,
+    family: Arc<DynamicFamily>,
     bounds: &'static Bounds,
     metric: PhantomData<fn() -> M>,
 }
@@ -76,16 +76,16 @@ impl<M: FloatMetric> RefUnwindSafe for FloatFamily<M> {}
 
 impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("FloatFamily").field(&self.members.name()).finish()
+        f.debug_tuple("FloatFamily").field(&self.family.name()).finish()
     }
 }
 
 impl<M: FloatMetric> FloatFamily<M> {
-    /// Wraps the table of a registered family, whose metric kind must be that of `M`.
-    pub(super) fn new(members: Arc<Members>) -> Self {
+    /// Wraps a registered family, whose metric kind must be that of `M`.
+    pub(super) fn new(family: Arc<DynamicFamily>) -> Self {
         FloatFamily {
-            bounds: Bounds::for_definition(members.definition()),
-            members,
+            bounds: Bounds::for_definition(family.definition()),
+            family,
             metric: PhantomData,
         }
     }
@@ -96,7 +96,10 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
-        M::from_series(Series(with_packed(values, |values| self.members.hold(values)), self.bounds))
+        M::from_series(Series(
+            with_packed(values, |values| self.family.acquire(values)),
+            self.bounds,
+        ))
     }
 
     /// Removes a series, and returns whether it existed; see
@@ -108,7 +111,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
-        with_packed(values, |values| self.members.remove(values))
+        with_packed(values, |values| self.family.remove(values))
     }
 
     /// Removes all series whose label `label` has the value `value`; see
@@ -117,7 +120,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.
     pub fn forget(&self, label: &str, value: &str) {
-        self.members.forget(label, value);
+        self.family.forget(label, value);
     }
 
     /// [Removes](FloatFamily::remove) every series except the overflow series. The family stays
@@ -126,12 +129,12 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// Prefer [`expire_after`](crate::MetricBuilder::expire_after) to remove idle series, or
     /// [unregister the scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
-        self.members.clear();
+        self.family.clear();
     }
 
     /// Unregisters the family and all of its series, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
-        self.members.unregister();
+        self.family.unregister();
     }
 }

@@ -29,13 +29,13 @@ pub struct FloatCounter {
     /// The index of the series' storage.
     slot: u32,
     /// Keeps `slot` allocated.
-    held: HeldSlot,
+    guard: HeldSlot,
 }
 
 impl FloatCounter {
     #[inline]
-    pub(super) fn new(held: HeldSlot) -> Self {
-        FloatCounter { slot: held.slot() as u32, held }
+    pub(super) fn new(guard: HeldSlot) -> Self {
+        FloatCounter { slot: guard.slot() as u32, guard }
     }
 
     /// Adds `value`. A value that is negative, infinite or NaN is ignored. The first such value
@@ -58,7 +58,7 @@ impl FloatCounter {
     /// Unregisters the series, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
-        self.held.unregister();
+        self.guard.unregister();
     }
 }
 
@@ -94,15 +94,15 @@ pub struct FloatHistogram {
     cells: BucketCells,
     bounds: &'static Bounds,
     /// Keeps the storage in `cells` allocated.
-    held: HeldSlot,
+    guard: HeldSlot,
 }
 
 impl FloatHistogram {
     #[inline]
-    pub(super) fn new(held: HeldSlot, bounds: &'static Bounds) -> Self {
-        let scale = held.definition().unit.divisor() as f64;
-        let cells = BucketCells { slot: held.slot() as u32, detail: held.detail(), scale };
-        FloatHistogram { cells, bounds, held }
+    pub(super) fn new(guard: HeldSlot, bounds: &'static Bounds) -> Self {
+        let scale = guard.definition().unit.divisor() as f64;
+        let cells = BucketCells { slot: guard.slot() as u32, hdr_slot: guard.hdr_slot(), scale };
+        FloatHistogram { cells, bounds, guard }
     }
 
     /// Records `value`. A NaN is counted in the `+Inf` bucket, and makes the sum NaN.
@@ -164,7 +164,7 @@ impl FloatHistogram {
     /// Unregisters the series, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
-        self.held.unregister();
+        self.guard.unregister();
     }
 }
 
@@ -190,8 +190,10 @@ impl HeldSlot {
     /// Converts this slot to a handle, or returns `None` if it is not a float histogram.
     pub fn into_float_histogram(self) -> Option<FloatHistogram> {
         let definition = self.definition();
-        let bounds = (definition.kind == Kind::FloatHistogram)
-            .then(|| Bounds::for_definition(definition))?;
+        if definition.kind != Kind::FloatHistogram {
+            return None;
+        }
+        let bounds = Bounds::for_definition(definition);
         Some(FloatHistogram::new(self, bounds))
     }
 }

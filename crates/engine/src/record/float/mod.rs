@@ -2,7 +2,7 @@
 //! given bounds.
 //!
 //! They are registered, recorded and read like integer metrics. The value of a counter and the sum
-//! of a histogram are each stored in a *float cell*: one word that holds the bits of an `f64`.
+//! of a histogram are each stored in one word that holds the bits of an `f64`.
 
 pub(crate) mod bounds;
 pub(crate) mod cells;

@@ -27,9 +27,9 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::float_counter`], or an error if the bounds are not
     /// finite and ascending.
     pub fn float_histogram(self, bounds: &[f64]) -> Result<FloatHistogram, Error> {
-        let held = register_slot(self.with_bounds(bounds)?, Kind::FloatHistogram)?;
-        let bounds = Bounds::for_definition(held.definition());
-        Ok(FloatHistogram::new(held, bounds))
+        let guard = register_slot(self.with_bounds(bounds)?, Kind::FloatHistogram)?;
+        let bounds = Bounds::for_definition(guard.definition());
+        Ok(FloatHistogram::new(guard, bounds))
     }
 
     /// Registers a family of float counters with the label names `keys`.
@@ -54,7 +54,7 @@ impl MetricBuilder<'_> {
 
     fn float_family<M: FloatMetric>(mut self, keys: &[&str]) -> Result<FloatFamily<M>, Error> {
         self.keys = keys.iter().map(|&key| key.to_owned()).collect();
-        self.register_members(M::SERIES_KIND, keys.len()).map(FloatFamily::new)
+        self.register_dynamic(M::SERIES_KIND, keys.len()).map(FloatFamily::new)
     }
 
     /// Registers a float histogram that is a field of a bundle, with the bounds from its `buckets`

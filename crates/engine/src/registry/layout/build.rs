@@ -4,18 +4,17 @@
 //! Usually a layout is [derived](super::update) from the previous layout. A build from scratch
 //! instead reads the registry in chunks, and unlocks it in between.
 //!
-//! Each series stores the value that the registry's `epoch` counter had when the series was
-//! registered. A build from scratch increments the counter, and leaves out the series with the new
-//! value, because they were registered after the build began. One registration inserts all its
-//! series without releasing the lock, so a layout has all of an enum family or state set, or none
-//! of it.
+//! A build from scratch leaves out the series that are registered while it runs. To recognize them,
+//! it increments the registry's build number, which each new series copies. One registration
+//! inserts all its series without releasing the lock, so a layout has all of an enum family or
+//! state set, or none of it.
 //!
 //! A build cannot overlap an update of external series or the expiry of idle series, because each
 //! of these operations holds [`locks::cutter`](tachometer_kernel::locks::cutter).
 
 use super::update::apply_edits;
 use crate::Definition;
-use crate::registry::Inner;
+use crate::registry::RegistryInner;
 use crate::registry::scan::{Cursor, Progress, entries_after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
 use std::collections::HashMap;
@@ -28,17 +27,17 @@ use tachometer_model::layout::{Constants, Labels, Layout, SeriesLayout, SeriesLi
 /// `reusable` is the layout to derive the result from, and is returned as it is if nothing has
 /// changed. Pass `None` to force a build from scratch.
 ///
-/// Each `constant` label is added to every series that has no label of that name.
+/// Each of the `constant_labels` is added to every series that has no label of that name.
 ///
 /// `previous` is the latest layout of this engine, or of the engine that used the registry before
-/// it. Series that are in `previous` keep their creation time. New series get the creation time
-/// `since`, which is the time of the last snapshot.
-pub(crate) fn layout_of(
-    registry: &Inner,
+/// it. Series that are in `previous` keep their creation time. New series get `created_at`, which
+/// is the time of the last snapshot.
+pub(crate) fn current_layout(
+    registry: &RegistryInner,
     reusable: Option<&Arc<Layout>>,
-    constant: &Labels,
+    constant_labels: &Labels,
     previous: &Layout,
-    since: Duration,
+    created_at: Duration,
 ) -> Arc<Layout> {
     if let Some(last) = reusable {
         let mut tables = registry.lock();
@@ -46,17 +45,19 @@ pub(crate) fn layout_of(
         if tables.edits.is_empty_since(last.id) {
             return last.clone();
         }
-        let log = tables.edits.restart(next.id, last.len()).filter(|(id, _)| *id == last.id);
+        let log = tables.edits.restart(next.id, last.len());
         drop(tables);
-        if let Some(next) =
-            log.and_then(|(_, edits)| apply_edits(last, next, &edits, constant, since))
+        if let Some((base_id, edits)) = log
+            && base_id == last.id
+            && let Some(next) = apply_edits(last, next, &edits, constant_labels, created_at)
         {
             return Arc::new(next);
         }
     }
-    let mut reader = Reader::new(registry, since);
+
+    let mut reader = Reader::new(registry, created_at);
     while reader.step() {}
-    Arc::new(reader.finish(constant, previous))
+    Arc::new(reader.finish(constant_labels, previous))
 }
 
 /// The labels of a series' scope, and the series with only its own labels.
@@ -64,13 +65,13 @@ type ScopedSeries = (Option<Labels>, SeriesLayout);
 
 /// Copies the series that a registry had when the reader was created.
 struct Reader<'a> {
-    registry: &'a Inner,
+    registry: &'a RegistryInner,
     /// Empty except for its ID.
     layout: Layout,
-    /// The registry's epoch during this build. Series that have this epoch are too new to include.
-    epoch: u8,
+    /// The number of this build. Series that have the same number are too new to include.
+    build_number: u8,
     /// The creation time of new series.
-    since: Duration,
+    created_at: Duration,
     /// The families copied so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<ScopedSeries>)>,
     /// The position in the family that is being copied, and whether that family is a histogram that
@@ -79,37 +80,35 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn new(registry: &'a Inner, since: Duration) -> Self {
+    fn new(registry: &'a RegistryInner, created_at: Duration) -> Self {
         let mut tables = registry.lock();
-        tables.epoch = tables.epoch.wrapping_add(1);
+        tables.build_number = tables.build_number.wrapping_add(1);
         let layout = Layout::unique();
-        let epoch = tables.epoch;
-        let families = tables.families.len();
-        let series = tables.families.values().map(|family| family.series.len()).sum();
-        tables.edits.restart(layout.id, series);
+        let build_number = tables.build_number;
+        let family_count = tables.families.len();
+        let series_count = tables.families.values().map(|family| family.series.len()).sum();
+        tables.edits.restart(layout.id, series_count);
         drop(tables);
-        let families = Vec::with_capacity(families);
-        Reader { registry, layout, epoch, since, families, current: None }
+        let families = Vec::with_capacity(family_count);
+        Reader { registry, layout, build_number, created_at, families, current: None }
     }
 
     /// Locks the registry once, to start a family or to copy a chunk of it. Returns `false` at the
     /// end.
     fn step(&mut self) -> bool {
-        let (Some((cursor, has_durations)), Some((_, family))) =
-            (&mut self.current, self.families.last_mut())
-        else {
-            return self.start_family();
-        };
+        let Some((cursor, has_durations)) = &mut self.current else { return self.start_family() };
+        let (_, family) = self.families.last_mut().expect("`start_family` has added a family");
         let progress = cursor.advance(self.registry, |series| {
-            if series.epoch == self.epoch {
+            if series.build_number == self.build_number {
                 return;
             }
-            // Keep the series' epoch just behind the registry's. Otherwise the two would be equal
-            // again after 256 builds, and the series would look new.
-            series.epoch = self.epoch.wrapping_sub(1);
+            // Keep the series' build number just behind the registry's. Otherwise the two would be
+            // equal again after 256 builds, and the series would look new.
+            series.build_number = self.build_number.wrapping_sub(1);
             let source = series.layout_source(*has_durations);
-            let (labels, id) = (series.labels(), series.registration.id());
-            let entry = SeriesLayout::new(labels.own.clone(), source, id, self.since);
+            let labels = series.labels();
+            let id = series.registration.id();
+            let entry = SeriesLayout::new(labels.own.clone(), source, id, self.created_at);
             family.push((labels.scope.cloned(), entry));
         });
         if progress == Progress::Removed {
@@ -128,19 +127,19 @@ impl<'a> Reader<'a> {
         let Some((name, family)) = entries_after(&tables.families, last).next() else {
             return false;
         };
-        let with_durations = tables.paired.get(name).and_then(Option::as_ref);
-        self.current = Some((Cursor::new(family.definition.clone()), with_durations.is_some()));
-        let definition = with_durations.unwrap_or(&family.definition).clone();
+        let paired_definition = tables.paired_histograms.get(name).and_then(Option::as_ref);
+        self.current = Some((Cursor::new(family.definition.clone()), paired_definition.is_some()));
+        let definition = paired_definition.unwrap_or(&family.definition).clone();
         let len = family.series.len();
         drop(tables);
         self.families.push((definition, Vec::with_capacity(len)));
         true
     }
 
-    /// Builds the layout from the copied series. See [`layout_of`] for the arguments.
-    fn finish(self, constant: &Labels, previous: &Layout) -> Layout {
+    /// Builds the layout from the copied series. See [`current_layout`] for the arguments.
+    fn finish(self, constant_labels: &Labels, previous: &Layout) -> Layout {
         let mut layout = self.layout;
-        let mut constants = Constants::new(constant);
+        let mut constants = Constants::new(constant_labels);
         for (definition, series) in self.families.into_iter().filter(|family| !family.1.is_empty())
         {
             let mut series = with_all_labels(series, &mut constants);
@@ -157,24 +156,29 @@ impl<'a> Reader<'a> {
 }
 
 /// Adds the labels of its scope and the constant labels to each series, and sorts the series.
-fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) -> Vec<SeriesLayout> {
+fn with_all_labels(
+    mut scoped_series: Vec<ScopedSeries>,
+    constants: &mut Constants<'_>,
+) -> Vec<SeriesLayout> {
     // Sort by registration ID first, for speed. The labels are then read roughly in the order in
     // which they were allocated, and that order is often close to the final order.
-    all.sort_unstable_by_key(|(_, entry)| entry.registration_id);
+    scoped_series.sort_unstable_by_key(|(_, entry)| entry.registration_id);
     let sorted_with = |labels_of: &mut dyn FnMut(Option<&Labels>, &Labels) -> Labels| {
         let relabel = |(scope, entry): &ScopedSeries| SeriesLayout {
             labels: labels_of(scope.as_ref(), &entry.labels),
             source: entry.source.clone(),
             ..*entry
         };
-        sorted(all.iter().map(relabel).collect())
+        sorted_by_labels(scoped_series.iter().map(relabel).collect())
     };
     let series = sorted_with(&mut |scope, own| constants.extend_in(scope, own));
-    let parts = all.iter().flat_map(|(scope, entry)| scope.iter().chain([&entry.labels]));
+    let label_sets =
+        scoped_series.iter().flat_map(|(scope, entry)| scope.iter().chain([&entry.labels]));
     let has_duplicates = || series.windows(2).any(|pair| pair[0].labels == pair[1].labels);
-    if !(constants.can_collide(parts) && has_duplicates()) {
+    if !(constants.can_collide(label_sets) && has_duplicates()) {
         return series;
     }
+
     // Adding the constant labels has made two series equal, so one of the two must go without them.
     // `Constants::add` chooses that series by the order of its input. To make the choice
     // deterministic, first sort the series by their labels without the constant labels.
@@ -183,11 +187,11 @@ fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) ->
     for (entry, labels) in series.iter_mut().zip(labels) {
         entry.labels = labels;
     }
-    sorted(series)
+    sorted_by_labels(series)
 }
 
 /// Sorts series by their labels.
-fn sorted(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
+fn sorted_by_labels(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
     let (mut bytes, mut keys) = (Vec::new(), Vec::with_capacity(series.len()));
     for (index, entry) in series.iter().enumerate() {
         let start = bytes.len();
@@ -230,12 +234,13 @@ fn carry_over_creation_times(series: &mut [SeriesLayout], previous: &SeriesList)
             unmatched.insert(old.identity(), old.created_ns);
         }
     }
+
     // An old series is unmatched if it was removed, or if a change of the constant labels has moved
     // it in the sort order. Find the moved series by their identity.
     unmatched.extend(previous.map(|old| (old.identity(), old.created_ns)));
     for entry in series {
-        if let Some(&created) = unmatched.get(&entry.identity()) {
-            entry.created_ns = entry.created_ns.min(created);
+        if let Some(&created_ns) = unmatched.get(&entry.identity()) {
+            entry.created_ns = entry.created_ns.min(created_ns);
         }
     }
 }

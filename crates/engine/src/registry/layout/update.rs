@@ -3,7 +3,7 @@
 //!
 //! Only the series that were added or removed are searched for and sorted, and the registry is not
 //! read. The entries of unchanged series are shared between both layouts. These series keep their
-//! indices in a snapshot's *columns*, the arrays that hold the values.
+//! indices in the arrays that hold a snapshot's values.
 
 use crate::registry::edits::Edit;
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ struct Updater<'a> {
     changes: Changes,
     constants: Constants<'a>,
     /// The creation time of new series.
-    created: Duration,
+    created_at: Duration,
 }
 
 /// Fills the empty layout `next` by applying `edits` to `last`. Returns `None` if a full rebuild is
@@ -44,17 +44,18 @@ pub(super) fn apply_edits(
     last: &Layout,
     next: Layout,
     edits: &[Edit],
-    constant: &Labels,
-    created: Duration,
+    constant_labels: &Labels,
+    created_at: Duration,
 ) -> Option<Layout> {
     // Edits find their series by labels that include the constant labels. That fails if a series
     // was left without the constant labels to avoid a duplicate.
     if last.has_collisions {
         return None;
     }
+
     let mut by_name = BTreeMap::<&str, FamilyEdits<'_>>::new();
-    for old in last.families.iter().enumerate() {
-        by_name.entry(&old.1.definition.name).or_default().old = Some(old);
+    for (index, family) in last.families.iter().enumerate() {
+        by_name.entry(&family.definition.name).or_default().old = Some((index, family));
     }
     for edit in edits {
         let family = by_name.entry(&edit.definition.name).or_default();
@@ -67,19 +68,21 @@ pub(super) fn apply_edits(
             family.removed.push(edit);
         }
     }
-    let scalars = last.scalars;
-    let histograms = last.histograms;
+
     let unused = last.unused.clone();
     let mut updater = Updater {
-        layout: Layout { scalars, histograms, unused, ..next },
+        layout: Layout { scalars: last.scalars, histograms: last.histograms, unused, ..next },
         changes: Changes { since: last.id, ..Changes::default() },
-        constants: Constants::new(constant),
-        created,
+        constants: Constants::new(constant_labels),
+        created_at,
     };
     for family in by_name.values_mut() {
         updater.remove(family);
     }
-    by_name.values().try_for_each(|family| updater.add(family))?;
+    for family in by_name.values() {
+        updater.add(family)?;
+    }
+
     let Updater { layout, changes, .. } = updater;
     let unused: usize = layout.unused.iter().map(Vec::len).sum();
     let is_dense = unused <= UNUSED_ALLOWANCE + layout.len() / 4;
@@ -94,51 +97,53 @@ impl Updater<'_> {
         let Some((family, FamilyLayout { definition, series, .. })) = edits.old else { return };
         for edit in &edits.removed {
             let labels = self.constants.extend_in(edit.scope.as_ref(), &edit.labels);
-            let found = series.binary_search_by(|entry| entry.labels.cmp(&labels)).ok();
-            edits
-                .removed_indices
-                .extend(found.filter(|&at| series[at].registration_id == edit.registration_id));
+            if let Ok(index) = series.binary_search_by(|entry| entry.labels.cmp(&labels))
+                && series[index].registration_id == edit.registration_id
+            {
+                edits.removed_indices.push(index);
+            }
         }
         edits.removed_indices.sort_unstable();
         edits.removed_indices.dedup();
-        for &at in &edits.removed_indices {
-            self.changes.removed.push(Position { family, at });
-            self.layout.free_index(definition.kind, series[at].value_index);
+        for &index in &edits.removed_indices {
+            self.changes.removed.push(Position { family, at: index });
+            self.layout.free_index(definition.kind, series[index].value_index);
         }
     }
 
     /// Appends a family with its new series. Returns `None` if a full rebuild is required.
-    fn add(
-        &mut self,
-        FamilyEdits { old, added: edits, removed_indices, .. }: &FamilyEdits<'_>,
-    ) -> Option<()> {
+    fn add(&mut self, edits: &FamilyEdits<'_>) -> Option<()> {
+        let FamilyEdits { old, added: additions, removed_indices, .. } = edits;
+        let is_removed = |index| removed_indices.binary_search(&index).is_ok();
         let empty = SeriesList::default();
         let series = old.map_or(&empty, |(_, old)| &old.series);
         // Keep the old definition only if some of the old series remain.
+        let has_old_series = removed_indices.len() < series.len();
         let mut definition =
-            old.filter(|_| removed_indices.len() < series.len()).map(|(_, old)| &old.definition);
-        let mut added = Vec::with_capacity(edits.len());
-        for edit in edits.values() {
+            if has_old_series { old.map(|(_, old)| &old.definition) } else { None };
+
+        let mut added = Vec::with_capacity(additions.len());
+        for edit in additions.values() {
             let labels = self.constants.extend_in(edit.scope.as_ref(), &edit.labels);
             // A new series may have the labels of an old one only if the old one was removed.
-            let at = match series.binary_search_by(|entry| entry.labels.cmp(&labels)) {
-                Ok(at) if series[at].registration_id == edit.registration_id => continue,
-                Ok(at) => removed_indices.binary_search(&at).ok().map(|_| at)?,
-                Err(at) => at,
+            let index = match series.binary_search_by(|entry| entry.labels.cmp(&labels)) {
+                Ok(index) if series[index].registration_id == edit.registration_id => continue,
+                Ok(index) if !is_removed(index) => return None,
+                Ok(index) | Err(index) => index,
             };
             // All series of the family must have the same definition.
             if !Arc::ptr_eq(definition.get_or_insert(&edit.definition), &edit.definition) {
                 return None;
             }
             let source = edit.source.clone()?;
-            let mut new = SeriesLayout::new(labels, source, edit.registration_id, self.created);
+            let mut new = SeriesLayout::new(labels, source, edit.registration_id, self.created_at);
             // If the new series continues the series that it replaces, keep the creation time.
-            if removed_indices.binary_search(&at).is_ok() && series[at].identity() == new.identity()
-            {
-                new.created_ns = series[at].created_ns;
+            if is_removed(index) && series[index].identity() == new.identity() {
+                new.created_ns = series[index].created_ns;
             }
-            added.push((at, new));
+            added.push((index, new));
         }
+
         added.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| a.1.labels.cmp(&b.1.labels)));
         // Only a full rebuild can resolve duplicates that the constant labels have caused.
         if added.windows(2).any(|pair| pair[0].1.labels == pair[1].1.labels) {
@@ -148,11 +153,12 @@ impl Updater<'_> {
         let Some(definition) = definition else { return Some(()) };
 
         let family = self.layout.families.len();
-        for (added_before, (at, entry)) in added.iter_mut().enumerate() {
+        for (added_before, (index, entry)) in added.iter_mut().enumerate() {
             entry.value_index = self.layout.take_index(definition.kind);
             // Convert the position in the old list to a position in the new list.
-            let at = *at + added_before - removed_indices.partition_point(|removed| removed < at);
-            self.changes.added.push(Position { family, at });
+            let index =
+                *index + added_before - removed_indices.partition_point(|removed| removed < index);
+            self.changes.added.push(Position { family, at: index });
         }
         self.layout.push_family(definition.clone(), series.edited(removed_indices, added));
         Some(())

@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::external::{ExternalValue, Origin, SeriesKey, Table};
-use crate::registry::scan::CHUNK;
+use crate::registry::scan::CHUNK_LEN;
 use crate::{Kind, Registry, Unit};
 use tachometer_model::definition::DefinitionExt as _;
 
-const SERIES: usize = 3 * CHUNK;
+const SERIES: usize = 3 * CHUNK_LEN;
 
 fn counter(name: &str) -> Definition {
     Definition::new(name, "Counted.", Kind::Counter, Unit::None)
@@ -18,21 +18,15 @@ fn id(id: usize) -> Vec<(String, String)> {
 }
 
 fn layout(registry: &Registry, last: Option<&Arc<Layout>>, constant: &Labels) -> Arc<Layout> {
-    crate::registry::layout::layout_of(
-        &registry.inner,
-        last,
-        constant,
-        &Layout::default(),
-        Duration::ZERO,
-    )
+    current_layout(&registry.inner, last, constant, &Layout::default(), Duration::ZERO)
 }
 
 #[test]
 fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout() {
-    // The epoch counts layout builds modulo 256, so the second case makes it wrap.
-    for epoch in [0, u8::MAX] {
+    // The second case makes the build number wrap around.
+    for build_number in [0, u8::MAX] {
         let registry = Registry::new();
-        registry.inner.lock().epoch = epoch;
+        registry.inner.lock().build_number = build_number;
         for n in 0..SERIES {
             registry.bind(&counter("a_total"), &[id(1_000 + n)]).unwrap();
         }
@@ -40,7 +34,7 @@ fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout()
         let (mut steps, mut copied) = (0, 0);
         while reader.step() {
             let total = reader.families[0].1.len();
-            assert!(total - copied <= CHUNK);
+            assert!(total - copied <= CHUNK_LEN);
             steps += 1;
             copied = total;
             // Add one series that sorts before the original ones, and one that sorts after them.
@@ -67,7 +61,7 @@ fn a_family_that_is_replaced_during_a_build_is_left_out() {
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
     // The first step starts the family, and the second copies one chunk of it.
     assert!(reader.step() && reader.step());
-    assert!((1..=CHUNK).contains(&reader.families[0].1.len()));
+    assert!((1..=CHUNK_LEN).contains(&reader.families[0].1.len()));
     // The application's gauge evicts the external counter of the same name.
     registry.gauge("a_total", "Another metric.").unwrap();
     while reader.step() {}

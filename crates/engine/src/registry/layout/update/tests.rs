@@ -51,10 +51,10 @@ fn rows(layout: &Layout) -> Vec<Row> {
 /// their indices.
 fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
     assert_eq!(changes.since, old.id);
-    let kept_in = |layout, changed: &[Position]| -> Vec<_> {
+    let unchanged_rows = |layout, changed: &[Position]| -> Vec<_> {
         positions(layout).filter(|at| !changed.contains(at)).map(|at| row(layout, at)).collect()
     };
-    assert_eq!(kept_in(old, &changes.removed), kept_in(new, &changes.added));
+    assert_eq!(unchanged_rows(old, &changes.removed), unchanged_rows(new, &changes.added));
 }
 
 /// Checks that each index in a snapshot's value columns belongs to exactly one series, or is listed
@@ -86,18 +86,22 @@ proptest! {
     ) {
         let (registry, empty) = (Registry::new(), Layout::default());
         let inner = &registry.inner;
-        inner.claim_engine::<()>(tachometer_kernel::locks::forks()).unwrap();
+        inner.claim_engine().unwrap();
         let constant = has_constant.then(|| ("host".to_owned(), "a".to_owned()));
         let constant: Labels = constant.into_iter().collect();
-        let layout = |last| crate::registry::layout::layout_of(inner, last, &constant, &empty, Duration::ZERO);
+        let layout = |last| crate::registry::layout::current_layout(inner, last, &constant, &empty, Duration::ZERO);
         let mut last = layout(None);
         for round in rounds {
-            round.into_iter().for_each(|(operation, group, host)| apply_operation(&registry, operation, group, host));
-            let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &empty, Duration::ZERO);
+            for (operation, group, host) in round {
+                apply_operation(&registry, operation, group, host);
+            }
+            let derived = crate::registry::layout::current_layout(inner, Some(&last), &constant, &empty, Duration::ZERO);
             if derived.id != last.id {
                 // Here, only a collision with the constant label can force a build from scratch.
                 prop_assert!(has_constant || derived.changes.is_some());
-                derived.changes.iter().for_each(|changes| check_changes(&last, &derived, changes));
+                if let Some(changes) = &derived.changes {
+                    check_changes(&last, &derived, changes);
+                }
             }
             check_indices(&derived);
             let from_scratch = layout(None);
@@ -116,18 +120,18 @@ proptest! {
     ) {
         let clock = ManualClock::at(Duration::ZERO);
         let start = || Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
-        let (derived, from_scratch, mut held) = (start(), start(), Vec::new());
-        for (round, is_held) in rounds {
+        let (derived, from_scratch, mut retained) = (start(), start(), Vec::new());
+        for (round, is_retained) in rounds {
             for (operation, group, host) in round {
                 apply_operation(derived.registry(), operation, group, host);
                 apply_operation(from_scratch.registry(), operation, group, host);
             }
             // Discard the edit log, which forces a build from scratch.
             from_scratch.registry().inner.lock().edits.discard();
-            let now = derived.refresh();
-            prop_assert_eq!(values(&now), values(&from_scratch.refresh()));
+            let snapshot = derived.refresh();
+            prop_assert_eq!(values(&snapshot), values(&from_scratch.refresh()));
             // Keep some snapshots alive, as a slow reader would.
-            held.extend(is_held.then_some(now));
+            retained.extend(is_retained.then_some(snapshot));
         }
     }
 }
@@ -144,11 +148,14 @@ fn columns_shrink_once_many_indices_are_unused() {
     engine.refresh();
     // Each pair has the number of series to keep and the expected length of the scalar column, in
     // units of `UNUSED_ALLOWANCE`. One unit of unused indices is allowed, but two force a rebuild.
-    for (kept, columns) in [(2, 3), (1, 1)] {
-        all.drain(kept * UNUSED_ALLOWANCE..).for_each(|counter| counter.unregister());
+    for (series_units, columns) in [(2, 3), (1, 1)] {
+        all.drain(series_units * UNUSED_ALLOWANCE..).for_each(|counter| counter.unregister());
         engine.refresh();
-        let now = engine.refresh();
-        assert_eq!(now.columns().scalars.len(), columns * UNUSED_ALLOWANCE);
-        assert_eq!((now.len(), now.counter("a_total").unwrap()), (all.len(), all.len() as u64));
+        let snapshot = engine.refresh();
+        assert_eq!(snapshot.columns().scalars.len(), columns * UNUSED_ALLOWANCE);
+        assert_eq!(
+            (snapshot.len(), snapshot.counter("a_total").unwrap()),
+            (all.len(), all.len() as u64)
+        );
     }
 }

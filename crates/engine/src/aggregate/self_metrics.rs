@@ -3,11 +3,10 @@
 //! They are recorded through ordinary handles in the engine's registry, so values measured while a
 //! snapshot is built appear in the next snapshot.
 //!
-//! A *shard* is the storage in which one thread records. A *cut* reads all shards for a snapshot. A
-//! *straggler* is a thread that was still inside an update or a group when a cut timed out.
+//! A snapshot begins with a cut, which reads the storage (the shard) of each recording thread.
 
+use crate::budget::cpu::{Processor, WORK_KINDS, Work};
 use crate::budget::memory::{Memory, MemoryPart};
-use crate::budget::processor::{Processor, WORK_KINDS, Work};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
@@ -19,16 +18,19 @@ use crate::{
 };
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer_kernel::Usage;
+use tachometer_kernel::Statistic::{
+    DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
+};
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::sync::barrier;
+use tachometer_kernel::{Statistic, Usage};
 
 /// A metric whose presence shows that self-monitoring is enabled.
-const GENERATIONS: &str = "tachometer_generations_total";
+const SNAPSHOTS_METRIC: &str = "tachometer_generations_total";
 
 crate::bundle! {
     /// Metrics that the engine records about itself.
-    pub(crate) struct OwnMetrics("tachometer_") {
+    pub(crate) struct SelfMetrics("tachometer_") {
         "Engine":
         /// Information about how the engine is running; always 1.
         info: Info = "info",
@@ -46,21 +48,21 @@ crate::bundle! {
         /// Histogram observations lost because the system was out of memory.
         lost_records: StatisticCounter<LOST_RECORDS> = "lost_records_total";
         /// Snapshots published.
-        generations: Counter = "generations_total";
+        snapshots: Counter = "generations_total";
         /// Snapshots published after the wait for a thread to finish an update timed out.
         incomplete_cuts: Counter = "incomplete_cuts_total";
         /// Shards read while a thread was in the middle of an update.
-        moving_shards: Counter = "moving_shards_total";
+        straggling_shards: Counter = "moving_shards_total";
         /// How long a thread has delayed snapshots with an unfinished update or an open group, by
         /// thread name; 0 once it continues.
         stragglers: Family<Gauge, 1> = "straggler_seconds",
             unit(Unit::Seconds), keys(["thread"]), limit(STRAGGLER_SERIES), expire_after(STRAGGLER_SERIES_IDLE);
         /// Intervals skipped because the aggregator was too late to take a snapshot.
-        pub(super) dropped_ticks: Counter = "dropped_ticks_total";
+        pub(super) missed_intervals: Counter = "dropped_ticks_total";
         /// Jumps of the system clock. The engine's clock follows a jump only if it lasts.
-        clock_jumps: Counter = "clock_jumps_total";
+        pub(super) clock_jumps: Counter = "clock_jumps_total";
         /// How far the system clock is ahead of the engine's clock.
-        clock_offset: Gauge = "clock_off_seconds", unit(Unit::Seconds);
+        pub(super) clock_offset: Gauge = "clock_off_seconds", unit(Unit::Seconds);
         /// CPU time used by the threads of all engines in the process.
         cpu_time: EnumFamily<Counter, Work> = "processor_seconds_total", unit(Unit::Nanoseconds);
         /// Memory used by the histories, queues and requests of all engines in the process.
@@ -91,7 +93,7 @@ crate::bundle! {
 
 /// Returns the declarations of the engine's own metrics.
 pub fn declarations() -> Vec<Bundle> {
-    vec![OwnMetrics::declaration()]
+    vec![SelfMetrics::declaration()]
 }
 
 /// The bundle field of an info metric. Its value is constant, so there is no handle to store.
@@ -110,12 +112,7 @@ impl BundleField for Info {
 
 /// The process-wide statistics. A type cannot be generic over an enum value, so
 /// [`StatisticCounter`] takes an index.
-const STATISTICS: [tachometer_kernel::Statistic; 4] = {
-    use tachometer_kernel::Statistic::{
-        DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
-    };
-    [OverflowRecords, OverflowSeries, DroppedExemplars, LostRecords]
-};
+const STATISTICS: [Statistic; 4] = [OverflowRecords, OverflowSeries, DroppedExemplars, LostRecords];
 const OVERFLOW_RECORDS: usize = 0;
 const OVERFLOW_SERIES: usize = 1;
 const DROPPED_EXEMPLARS: usize = 2;
@@ -144,15 +141,15 @@ pub fn register_own_metrics<B>(
     registry: &Registry,
     register: impl FnOnce(&Registry) -> Result<B, Error>,
 ) -> Result<Option<B>, Error> {
-    is_registered(registry, GENERATIONS).then(|| register(registry)).transpose()
+    is_registered(registry, SNAPSHOTS_METRIC).then(|| register(registry)).transpose()
 }
 
-impl OwnMetrics {
+impl SelfMetrics {
     /// Records the cost and size of a snapshot.
     pub(crate) fn record_snapshot(&self, snapshot: &Snapshot, cut: &Cut, elapsed: Duration) {
-        self.generations.inc();
+        self.snapshots.inc();
         self.incomplete_cuts.add(u64::from(!cut.is_complete()));
-        self.moving_shards.add(cut.stragglers as u64);
+        self.straggling_shards.add(cut.stragglers as u64);
         self.cut_wait.record_duration(cut.waited);
         self.snapshot_duration.record_duration(elapsed);
         let usage = Usage::now();
@@ -164,9 +161,9 @@ impl OwnMetrics {
         self.rejected_registrations.set(snapshot.rejected_records().len() as f64);
     }
 
-    /// Sets each straggler's gauge to its total delay, including the time that the last cut
-    /// `waited`, and resets the gauges of threads that have resumed. `gauges` holds the gauges of
-    /// the latest stragglers, by thread name.
+    /// Sets the gauge of each thread that made the cut time out to the thread's total delay, which
+    /// includes `waited`. Resets the gauges of threads that have resumed. `gauges` keeps the
+    /// non-zero gauges between calls, by thread name.
     pub(crate) fn record_stragglers(
         &self,
         snapshot: &Snapshot,
@@ -185,13 +182,6 @@ impl OwnMetrics {
             gauge.set((snapshot.elapsed().saturating_sub(*since) + waited).as_secs_f64());
             gauges.insert(name.clone(), gauge);
         }
-    }
-
-    /// Records the wall clock's total number of `jumps` and its `offset` in seconds. `recorded` is
-    /// the number of jumps that were already recorded.
-    pub(crate) fn record_clock(&self, (jumps, offset): (u64, f64), recorded: u64) {
-        self.clock_jumps.add(jumps - recorded);
-        self.clock_offset.set(offset);
     }
 
     /// Records the CPU time and memory of all engines in the process. `recorded` is the CPU time

@@ -1,11 +1,11 @@
 //! Remembers the [standalone](crate::standalone) series that were unregistered, so that they can
 //! [continue](super::resume) when they are registered again.
 //!
-//! The final value of the earlier registration is the *baseline* of the later registration. Readers
+//! The final value of the earlier registration is the baseline of the later registration. Readers
 //! compute increases from it.
 
 use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
-use super::held::Registration;
+use super::registration::Registration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::{Labels, Predecessor};
@@ -13,7 +13,7 @@ use tachometer_model::page::Baseline;
 
 /// The resumption state of one registry.
 #[derive(Debug, Default)]
-pub(super) struct Resumption {
+pub(super) struct ResumeState {
     /// How often a standalone counter in this process had been reset or widened to a float, as of
     /// the last snapshot.
     pub(super) discontinuities: u64,
@@ -55,16 +55,14 @@ pub(super) fn was_reset(current: f64, previous: f64) -> bool {
     current < previous || previous.is_nan() && !current.is_nan()
 }
 
-impl Resumption {
+impl ResumeState {
     /// Makes `registration` continue its series' previous registration, if the series was
     /// unregistered earlier and its value has not decreased since.
     pub(super) fn resume(&mut self, registration: &Arc<Registration>) {
-        let Some(borrowed) = registration.borrowed().filter(|_| !self.unregistered.is_empty())
-        else {
-            return;
-        };
-        if let Some((_, predecessor)) =
-            self.unregistered.remove(&unregistered_key(registration, borrowed))
+        if !self.unregistered.is_empty()
+            && let Some(borrowed) = registration.borrowed()
+            && let Some((_, predecessor)) =
+                self.unregistered.remove(&unregistered_key(registration, borrowed))
             && !is_below_baseline(borrowed, borrowed.series().bits(), &predecessor)
         {
             borrowed.state().predecessor = Some(predecessor);
@@ -72,7 +70,7 @@ impl Resumption {
         }
     }
 
-    /// Keeps the `last` state of an unregistered series, for [`Resumption::resume`].
+    /// Keeps the `last` state of an unregistered series, for [`ResumeState::resume`].
     pub(super) fn remember(
         &mut self,
         registration: &Registration,

@@ -1,11 +1,11 @@
 //! Adds members (series) to a family with dynamic labels.
 
 use super::key::{Packed, is_key};
-use super::{Member, MemberState, Members, Position, hash_of};
+use super::{DynamicFamily, Member, MemberState, Position, hash_of};
 use crate::registry::HeldSlot;
 use crate::registry::allocation::Allocation;
-use crate::registry::held::Flag;
 use crate::registry::idle::Idle;
+use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
 use crate::registry::series_labels::SeriesLabels;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tachometer_kernel::locks;
 use tachometer_model::Definition;
 use tachometer_model::layout::Labels;
 
-/// What the caller of [`Members::join`] does with the member.
+/// What the caller of [`DynamicFamily::get_or_insert`] does with the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// It makes one update.
@@ -26,36 +26,37 @@ pub(crate) enum Purpose {
     OwningHandle,
 }
 
-/// Creates a series in the slots of `allocation`, with its family's `constant` labels and its `own`
-/// labels. `constant` must include the labels of `home_scope`, the scope of the family.
+/// Creates a series in the slots of `allocation`. `constant_labels` are those of its family, and
+/// must include the labels of `scope`.
 pub(super) fn new_series(
     definition: Arc<Definition>,
     allocation: Allocation,
-    home_scope: &Arc<Scope>,
-    constant: &Labels,
-    own: Labels,
+    scope: &Arc<Scope>,
+    constant_labels: &Labels,
+    own_labels: Labels,
 ) -> HeldSlot {
     // If the scope supplies all the constant labels, the series stores only its own labels.
-    if constant.len() == home_scope.labels.len() {
-        return HeldSlot::owning(definition, allocation, home_scope, &[own]);
+    if constant_labels.len() == scope.labels.len() {
+        return HeldSlot::owning(definition, allocation, scope, &[own_labels]);
     }
-    let held = HeldSlot::owning(definition, allocation, home_scope, &[constant.union(&own)]);
-    held.registration().set(Flag::IncludesScope);
-    held
+    let guard =
+        HeldSlot::owning(definition, allocation, scope, &[constant_labels.union(&own_labels)]);
+    guard.registration().set(Flag::IncludesScope);
+    guard
 }
 
-impl Members {
+impl DynamicFamily {
     /// Returns the slot of `values`, creating the series if necessary. Returns the slot of the
     /// overflow series if the family is full, and `None` if it has ended.
-    pub(crate) fn join_or_overflow(
+    pub(crate) fn get_or_overflow(
         &self,
         values: &[Packed<'_>],
         purpose: Purpose,
     ) -> Option<HeldSlot> {
-        if self.may_join(values)
-            && let Some(held) = self.join(values, purpose)
+        if self.are_valid(values)
+            && let Some(guard) = self.get_or_insert(values, purpose)
         {
-            return Some(held);
+            return Some(guard);
         }
         if self.has_ended() {
             return None;
@@ -67,22 +68,27 @@ impl Members {
 
     /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
     /// removal if one is pending. Returns `None` if the member cannot be created.
-    pub(super) fn join(&self, values: &[Packed<'_>], purpose: Purpose) -> Option<HeldSlot> {
+    pub(super) fn get_or_insert(
+        &self,
+        values: &[Packed<'_>],
+        purpose: Purpose,
+    ) -> Option<HeldSlot> {
         let creates_handle = purpose != Purpose::Update;
-        let is_owned = purpose == Purpose::OwningHandle;
-        let registry = self.home_scope.registry()?;
+        let is_owned_by_handles = purpose == Purpose::OwningHandle;
+        let registry = self.scope.registry()?;
         let mut slots = locks::setup();
         let mut tables = registry.lock();
         if self.has_ended() {
             return None;
         }
-        let mut entries = self.lock();
-        if is_owned {
-            self.request_full_sweep(&mut entries);
+        let mut members = self.lock();
+        if is_owned_by_handles {
+            self.request_full_sweep(&mut members);
         }
+
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
-            let entry = &mut entries.all[member.position.get()];
+            let entry = &mut members.states[member.position.get()];
             entry.cancel_removal();
             if creates_handle {
                 // Restart the idle time here, because updates through the handle will not mark the
@@ -92,74 +98,77 @@ impl Members {
                 member.touch();
             }
             entry.had_handle |= creates_handle;
-            entry.is_owned |= is_owned;
-            return Some(entry.held.clone());
+            entry.is_owned_by_handles |= is_owned_by_handles;
+            return Some(entry.guard.clone());
         }
-        let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
+
+        let texts =
+            values.iter().enumerate().map(|(index, value)| self.encoding(index).format(*value));
         let own_labels = tables.interner.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
         let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
         tables.evict(&self.definition.name, labels);
-        let registered = tables.families[&self.definition.name].live_series(labels);
-        let is_adopted = registered.is_some();
-        let held = match registered {
-            _ if entries.all.len() >= self.config.limit => None,
+        let existing = tables.families[&self.definition.name].live_series(labels);
+        let is_adopted = existing.is_some();
+        let is_at_limit = members.states.len() >= self.config.limit;
+        let guard = if is_at_limit {
+            None
+        } else if let Some(series) = existing {
             // A series with these labels was registered outside the family, so make it a member. If
             // it has no slot, as for a callback gauge, return without marking the family as full.
-            Some(series) => Some(series.hold()?),
-            None => Allocation::new(&mut slots, &self.definition, 1).ok().map(|allocation| {
-                new_series(
-                    self.definition.clone(),
-                    allocation,
-                    &self.home_scope,
-                    &self.constant_labels,
-                    own_labels,
-                )
-            }),
+            Some(series.acquire()?)
+        } else {
+            Allocation::new(&mut slots, &self.definition, 1).ok().map(|allocation| {
+                let definition = self.definition.clone();
+                new_series(definition, allocation, &self.scope, &self.constant_labels, own_labels)
+            })
         };
         // Without a slot, either the family is at its limit or the process has run out of slots.
-        let Some(held) = held else {
+        let Some(guard) = guard else {
             self.export_overflow_in(&mut tables);
             self.is_full.store(true, Ordering::Release);
-            self.lacks_slots.store(entries.all.len() < self.config.limit, Ordering::Release);
-            self.home_scope.request_sweep();
+            self.lacks_slots.store(!is_at_limit, Ordering::Release);
+            self.scope.request_sweep();
             return None;
         };
+
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
-        let (registration, _) = held.series();
+        let (registration, _) = guard.series();
         registration.set(Flag::Member);
         if is_adopted {
             registration.set(Flag::Adopted);
         } else {
             tables.insert(registration);
         }
+
         let member = Arc::new(Member {
             hash,
             key: tables.member_keys.get_or_insert(hash, values),
-            lease: Lease::new(held.slot() as u32),
-            registration: Arc::downgrade(held.registration()),
+            lease: Lease::new(guard.slot() as u32),
+            registration: Arc::downgrade(guard.registration()),
             position: Position::default(),
             is_touched: AtomicBool::new(!creates_handle),
         });
-        member.position.set(entries.all.len());
+        member.position.set(members.states.len());
         self.table.insert(member.clone());
-        let len = entries.all.len();
-        if len == entries.all.capacity() {
+
+        let len = members.states.len();
+        if len == members.states.capacity() {
             // Grow by half instead of doubling: each scope has its own list, so spare capacity adds
             // up.
-            entries.all.reserve_exact((len / 2).max(2));
+            members.states.reserve_exact((len / 2).max(2));
         }
 
-        entries.all.push(MemberState {
+        members.states.push(MemberState {
             member,
-            held: held.clone(),
+            guard: guard.clone(),
             idle: Idle::default(),
             had_handle: creates_handle,
-            is_owned,
+            is_owned_by_handles,
             is_forgotten: false,
             is_adopted,
-            joined_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
+            was_added_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
         });
-        Some(held)
+        Some(guard)
     }
 }

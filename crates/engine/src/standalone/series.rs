@@ -1,15 +1,15 @@
 //! A standalone series: its slots, and how it is read. A [`Handle`](super::Handle) updates it.
 //!
-//! Each thread has storage of its own, its *shard*. A *slot* is a position in every shard, and a
-//! *cut* adds the updates in all shards to the totals of the process.
+//! Each thread records in a private shard, and a series has the same slots in every shard. A cut
+//! adds the updates in all shards to the totals of the process.
 //!
 //! A program can have hundreds of thousands of series, most of which are rarely updated. If each
 //! took memory in the shard of every thread that touches it, memory would grow as series times
-//! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out *dense*, that is, in
-//! the shards. Later series are *sparse*: they are updated in the storage that all threads share,
-//! until they are updated often enough to move to the shards.
+//! threads. Only the process's first [`INITIALLY_SHARDED_SLOTS`] slots are therefore sharded from
+//! the start. Later series use the storage that all threads share, until they are updated often
+//! enough to move to the shards.
 
-use super::metric::{Common, Type};
+use super::metric::{MetricState, Type};
 use super::totals::next_creation_number;
 use crate::Precision;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_SCALARS};
@@ -17,9 +17,9 @@ use crate::logging::{Level, log_message};
 use crate::record::float::bounds::Bounds;
 use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
-use crate::registry::allocation::{NO_DETAIL, retire_detail};
+use crate::registry::allocation::{NO_HDR_SLOT, retire_hdr_slot};
 use crate::registry::borrowed_slots::StandaloneSeries;
-use crate::registry::members::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
+use crate::registry::dynamic::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
 use crate::registry::resume::count_discontinuity;
 use std::any::Any;
 use std::fmt;
@@ -36,40 +36,39 @@ use tachometer_model::layout::ValueSource;
 
 /// A series whose slot is below this number uses shards from the start. These slots take at most
 /// 256 KiB per thread.
-const DENSE_SLOTS: usize = 1 << 14;
-/// A sparse series moves to the shards permanently after this many updates between two cuts.
+const INITIALLY_SHARDED_SLOTS: usize = 1 << 14;
+/// An unsharded series moves to the shards permanently after this many updates between two cuts.
 const HOT_UPDATES: u32 = 512;
-/// The flag that marks a series as sparse in its *route*, the slot number that it passes to the
-/// fast paths. The flag makes the route exceed every valid slot, so the bounds check of each fast
-/// path rejects it.
-pub(super) const SPARSE: u32 = 2 * MAX_SCALARS as u32;
+/// The flag in [`Series::route`] for a series that uses the shared storage. It makes the route
+/// exceed every valid slot, so the bounds check of each fast path rejects the series.
+pub(super) const UNSHARDED: u32 = 2 * MAX_SCALARS as u32;
 /// The slot number of a series without slots. The fast paths reject it too.
 pub(super) const NO_SLOT: u32 = MAX_SCALARS as u32;
-/// The precision of a histogram's *detail*: the HDR buckets that it has in addition to its bounds.
-pub(super) const DETAIL_PRECISION: Precision = Precision::Two;
+/// The precision of the HDR buckets that a histogram has in addition to its bounds.
+pub(super) const HDR_PRECISION: Precision = Precision::Two;
 
 /// One series of a [`Metric`](super::Metric). Callers must use only the methods that apply to its
 /// [`Type`].
 pub struct Series {
-    /// The argument to the fast paths: the slot, plus [`SPARSE`] if the fast paths must not be
+    /// The argument to the fast paths: the slot, plus [`UNSHARDED`] if the fast paths must not be
     /// used. Relaxed, because either path records correctly.
     route: AtomicU32,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
-    /// For a sparse series: the low 16 bits of an epoch (a period between two cuts) in the upper
-    /// half, and the number of updates in that epoch in the lower half. The count is approximate
-    /// under contention.
+    /// For an unsharded series: the low 16 bits of an epoch (a period between two cuts) in the
+    /// upper half, and the number of updates in that epoch in the lower half. The count is
+    /// approximate under contention.
     recent_updates: AtomicU32,
-    /// The slot of a histogram's detail, allocated when the series is first included in a registry.
-    /// It is stored with release ordering once the slot is ready for updates.
-    pub(super) detail: AtomicU32,
+    /// The slot of a histogram's HDR buckets, allocated when the series is first included in a
+    /// registry. It is stored with release ordering once the slot is ready for updates.
+    pub(super) hdr_slot: AtomicU32,
     /// See [`next_creation_number`].
     pub(super) creation_number: u64,
     /// The hash of `key`.
     hash: u64,
     /// The label values.
     pub(super) key: Box<[Field]>,
-    pub(super) common: Arc<Common>,
+    pub(super) metric: Arc<MetricState>,
     /// The values of a series for which no slots were available.
     locked_values: Option<Box<Mutex<Vec<u64>>>>,
     /// Whether the series was removed from its `SeriesMap`. Relaxed: at worst, a stale `false`
@@ -119,38 +118,40 @@ impl std::panic::RefUnwindSafe for Series {}
 impl Series {
     /// Creates a series. This cannot fail: if the process is out of slots, the series keeps its
     /// values behind a mutex.
-    pub(super) fn new(common: &Arc<Common>, values: &[Packed<'_>]) -> Series {
-        let value_type = &common.value_type;
-        let slot_count = common.value_type.slot_count();
+    pub(super) fn new(metric: &Arc<MetricState>, values: &[Packed<'_>]) -> Series {
+        let value_type = &metric.value_type;
+        let slot_count = metric.value_type.slot_count();
         let mut slots = locks::setup();
+        let is_float = value_type.has_float_cell();
         let fits = slot_count <= usize::from(u16::MAX);
-        let range =
-            fits.then(|| slots.allot_sums(slot_count, value_type.has_float_cell())).flatten();
-        // A gauge is one word that all threads share, so it never needs to be sparse.
-        let dense = range.filter(|range| range.slot < DENSE_SLOTS || value_type.is_gauge());
+        let range = if fits { slots.allot_sums(slot_count, is_float) } else { None };
+        // A gauge is one word that all threads share, so its fast path costs no memory in shards.
+        let has_fast_path = range
+            .is_some_and(|range| range.slot < INITIALLY_SHARDED_SLOTS || value_type.is_gauge());
         if let Some(range) = range {
             if value_type.is_gauge() {
                 keep_across_forks(range.slot);
-            } else if dense.is_some() {
+            } else if has_fast_path {
                 slots.prepare_for(range);
             } else {
                 slots.prepare_shared(range);
             }
         }
         drop(slots);
+
         if range.is_none() {
             warn_storage_full();
         }
         let slot = range.map_or(NO_SLOT, |range| range.slot as u32);
         Series {
-            route: AtomicU32::new(if dense.is_some() { slot } else { slot | SPARSE }),
+            route: AtomicU32::new(if has_fast_path { slot } else { slot | UNSHARDED }),
             slot,
             recent_updates: AtomicU32::new(0),
-            detail: AtomicU32::new(NO_DETAIL),
+            hdr_slot: AtomicU32::new(NO_HDR_SLOT),
             creation_number: next_creation_number(),
             hash: hash_of(values),
             key: key_of(values),
-            common: common.clone(),
+            metric: metric.clone(),
             locked_values: range.is_none().then(|| Box::new(Mutex::new(vec![0; slot_count]))),
             is_removed: AtomicBool::new(false),
         }
@@ -168,18 +169,18 @@ impl Series {
 
     /// Returns the attachment that its metric was [created](super::Metric::new_series) with.
     pub fn attachment(&self) -> &dyn Any {
-        &*self.common.attachment
+        &*self.metric.attachment
     }
 
     /// Returns the bounds of a histogram. Other types have none.
     #[inline]
     pub fn bounds(&self) -> &Bounds {
-        &self.common.bounds
+        &self.metric.bounds
     }
 
     /// Returns the type of its metric.
     pub fn value_type(&self) -> &Type {
-        &self.common.value_type
+        &self.metric.value_type
     }
 
     #[inline(always)]
@@ -190,7 +191,7 @@ impl Series {
     /// Returns the series' slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
         let len =
-            if self.locked_values.is_some() { 0 } else { self.common.value_type.slot_count() };
+            if self.locked_values.is_some() { 0 } else { self.metric.value_type.slot_count() };
         self.slot as usize..self.slot as usize + len
     }
 
@@ -201,11 +202,15 @@ impl Series {
 
     #[inline(always)]
     pub(super) fn bucket_cells(&self, slot: u32) -> BucketCells {
-        BucketCells { slot, detail: self.detail.load(Ordering::Acquire), scale: self.common.scale }
+        BucketCells {
+            slot,
+            hdr_slot: self.hdr_slot.load(Ordering::Acquire),
+            scale: self.metric.scale,
+        }
     }
 
-    /// Counts `n` updates of a sparse series in `epoch`, and moves it to the shards once it reaches
-    /// [`HOT_UPDATES`] in one epoch.
+    /// Counts `n` updates of an unsharded series in `epoch`, and moves it to the shards once it
+    /// reaches [`HOT_UPDATES`] in one epoch.
     pub(super) fn count_updates(&self, epoch: u64, n: u32) {
         let recent_updates = self.recent_updates.load(Ordering::Relaxed);
         let epoch = u32::from(epoch as u16);
@@ -213,13 +218,13 @@ impl Series {
             if recent_updates >> 16 == epoch { u32::from(recent_updates as u16) + n } else { n };
         self.recent_updates.store(epoch << 16 | updates, Ordering::Relaxed);
         if updates >= HOT_UPDATES {
-            self.make_dense();
+            self.move_to_shards();
         }
     }
 
     /// Moves the series to the shards. Call this before the series is first updated in a shard,
-    /// because readers skip the shards for as long as the series is sparse.
-    pub(super) fn make_dense(&self) {
+    /// because readers skip the shards for as long as the series is unsharded.
+    pub(super) fn move_to_shards(&self) {
         self.route.store(self.slot, Ordering::Relaxed);
     }
 
@@ -229,7 +234,7 @@ impl Series {
     pub fn bits(&self) -> u64 {
         match self.lock_values() {
             Some(words) => words[0],
-            None if self.common.value_type.is_gauge() => gauge::bits(self.slot),
+            None if self.metric.value_type.is_gauge() => gauge::bits(self.slot),
             None => self.latest(self.slot as usize..self.slot as usize + 1),
         }
     }
@@ -245,7 +250,7 @@ impl Series {
 
     /// Returns the sum of `slots`, including every update that happens before the call.
     pub(super) fn latest(&self, slots: Range<usize>) -> u64 {
-        latest(slots, if self.route() & SPARSE == 0 { Banks::All } else { Banks::Shared })
+        latest(slots, if self.route() & UNSHARDED == 0 { Banks::All } else { Banks::Shared })
     }
 
     /// Returns the contents of a histogram. This makes a cut if the histogram was updated since the
@@ -282,7 +287,7 @@ impl Series {
         }
         let mut cutter = locks::cutter();
         // Clearing a float while updates are pending could leave a rounding error, so cut first.
-        if self.common.value_type.has_float_cell() {
+        if self.metric.value_type.has_float_cell() {
             self.cut_if_pending(&mut cutter);
         }
         cutter.clear(self.slot as usize);
@@ -290,13 +295,12 @@ impl Series {
     }
 
     /// Whether each HDR bucket has at least as many values as the same bucket of `old`.
-    fn has_detail_at_least(&self, old: &Series, cutter: &Cutter) -> bool {
-        let detail = |series: &Series| {
-            let slot =
-                Some(series.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
-            slot.and_then(|slot| cutter.counts(slot as usize)).map(|counts| counts.to_counts())
+    fn has_hdr_counts_at_least(&self, old: &Series, cutter: &Cutter) -> bool {
+        let counts = |series: &Series| match series.hdr_slot.load(Ordering::Acquire) {
+            NO_HDR_SLOT => None,
+            slot => cutter.counts(slot as usize).map(|counts| counts.to_counts()),
         };
-        detail(old).is_none_or(|old| detail(self).is_some_and(|new| new.since(&old).is_some()))
+        counts(old).is_none_or(|old| counts(self).is_some_and(|new| new.since(&old).is_some()))
     }
 }
 
@@ -304,9 +308,9 @@ impl StandaloneSeries for Series {
     fn source(&self) -> ValueSource {
         let slot = self.slot as usize;
         match self.value_type() {
-            // Relaxed: `detail` was set under the registry's lock, before registration.
+            // Relaxed: `hdr_slot` was set under the registry's lock, before registration.
             Type::Histogram(_) => {
-                ValueSource::Buckets { slot, detail: self.detail.load(Ordering::Relaxed) }
+                ValueSource::Buckets { slot, detail: self.hdr_slot.load(Ordering::Relaxed) }
             }
             Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
             Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
@@ -324,7 +328,7 @@ impl StandaloneSeries for Series {
 
     fn continues(&self, old: &dyn StandaloneSeries, cutter: &Cutter) -> bool {
         let Some(old) = (old as &dyn Any).downcast_ref::<Series>() else { return false };
-        if !Arc::ptr_eq(&self.common, &old.common) {
+        if !Arc::ptr_eq(&self.metric, &old.metric) {
             return false;
         }
         let pairs = self.slots().zip(old.slots());
@@ -335,7 +339,8 @@ impl StandaloneSeries for Series {
             }
             // Skip the sum, which can decrease.
             Type::Histogram(_) => {
-                pairs.skip(1).all(|(new, old)| new >= old) && self.has_detail_at_least(old, cutter)
+                pairs.skip(1).all(|(new, old)| new >= old)
+                    && self.has_hdr_counts_at_least(old, cutter)
             }
             _ => pairs.all(|(new, old)| new >= old),
         }
@@ -347,7 +352,7 @@ impl Drop for Series {
         if self.locked_values.is_none() {
             let slots = self.slots();
             retire(slots::Range { class: Class::Scalar, slot: slots.start, len: slots.len() });
-            retire_detail(*self.detail.get_mut(), DETAIL_PRECISION);
+            retire_hdr_slot(*self.hdr_slot.get_mut(), HDR_PRECISION);
         }
     }
 }

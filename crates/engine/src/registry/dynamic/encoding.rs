@@ -9,10 +9,10 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 impl Encoding {
-    /// Returns the encoding of the label at index `nth`. `encodings` is empty if all labels are
+    /// Returns the encoding of the label at `index`. `encodings` is empty if all labels are
     /// strings.
-    pub(super) fn nth(encodings: &[Encoding], nth: usize) -> Encoding {
-        encodings.get(nth).copied().unwrap_or(Encoding::Text)
+    pub(super) fn nth(encodings: &[Encoding], index: usize) -> Encoding {
+        encodings.get(index).copied().unwrap_or(Encoding::Text)
     }
 
     /// Checks that the variants of an enum label have distinct texts. `label` is the label's name.
@@ -31,7 +31,7 @@ impl Encoding {
     }
 
     /// Whether `value` is valid: an enum index must be in range, and the text must not be too long.
-    pub(super) fn admits(self, value: Packed<'_>) -> bool {
+    pub(super) fn is_valid(self, value: Packed<'_>) -> bool {
         let text = match self {
             Encoding::OneOf(texts) => texts.get(value.as_number() as usize).copied(),
             _ => Some(value.as_text()),
@@ -39,7 +39,7 @@ impl Encoding {
         text.is_some_and(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
     }
 
-    /// Formats a [valid](Encoding::admits) value as text.
+    /// Formats a [valid](Encoding::is_valid) value as text.
     pub(super) fn format(self, value: Packed<'_>) -> Cow<'_, str> {
         match self {
             Encoding::Text => value.as_text().into(),

@@ -67,8 +67,8 @@ thread_local! {
 /// `next`. Returns the previous work.
 fn switch_to(next: Option<Work>) -> Option<Work> {
     let now = thread_time();
-    let (work, since) = CURRENT_WORK.replace(next.map(|next| (next, now)))?;
-    let spent = now.saturating_sub(since);
+    let (work, start) = CURRENT_WORK.replace(next.map(|next| (next, now)))?;
+    let spent = now.saturating_sub(start);
     SPENT_NS[work as usize].fetch_add(spent.as_nanos() as u64, Ordering::Relaxed);
     if work == Work::Queries && HAS_BUDGET.load(Ordering::Relaxed) {
         planner().tokens -= spent.as_secs_f64();
@@ -106,9 +106,11 @@ pub fn query_wait() -> Option<Duration> {
     switch_to(Some(Work::Queries));
     let mut planner = planner();
     planner.refill(Instant::now());
-    let wait = (planner.tokens < 0.0).then(|| -planner.tokens / planner.plan.query_share);
-    planner.has_query_waited |= wait.is_some();
-    wait.and_then(|wait| Duration::try_from_secs_f64(wait).ok())
+    if planner.tokens < 0.0 {
+        planner.has_query_waited = true;
+        return Duration::try_from_secs_f64(-planner.tokens / planner.plan.query_share).ok();
+    }
+    None
 }
 
 /// Throttles periodic work to keep it within the CPU budget.
@@ -206,11 +208,10 @@ pub(crate) fn describe_throttling() -> Option<String> {
     if !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }
-    let (budget, Plan { rules_step, rows_step, .. }) = {
-        let planner = planner();
-        (planner.budget.filter(|_| planner.is_throttling)?, planner.plan)
+    let Planner { budget: Some(budget), plan, is_throttling: true, .. } = *planner() else {
+        return None;
     };
-    let every = |step: Duration| {
+    let frequency = |step: Duration| {
         if step.is_zero() {
             "with each snapshot".to_owned()
         } else {
@@ -218,10 +219,10 @@ pub(crate) fn describe_throttling() -> Option<String> {
         }
     };
     Some(format!(
-        "monitoring has used up its CPU budget of {budget}: queries are delayed, rules are evaluated {} and histories store a \
-         row {}; /stats shows what uses the most",
-        every(rules_step),
-        every(rows_step)
+        "monitoring has used up its CPU budget of {budget}: queries are delayed, rules are \
+         evaluated {} and histories store a row {}; /stats shows what uses the most",
+        frequency(plan.rules_step),
+        frequency(plan.rows_step)
     ))
 }
 
@@ -229,11 +230,7 @@ impl Planner {
     const fn new() -> Planner {
         Planner {
             budget: None,
-            plan: Plan {
-                rules_step: Duration::ZERO,
-                rows_step: Duration::ZERO,
-                query_share: f64::INFINITY,
-            },
+            plan: Plan::UNTHROTTLED,
             tokens: 0.0,
             last_refill: None,
             has_query_waited: false,
@@ -248,25 +245,23 @@ impl Planner {
 
     /// Refills the token bucket for the time since the last refill.
     fn refill(&mut self, now: Instant) {
-        let since = self
-            .last_refill
-            .replace(now)
-            .map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
+        let elapsed = now.saturating_duration_since(self.last_refill.replace(now).unwrap_or(now));
         let rate = self.plan.query_share;
-        self.tokens = (self.tokens + rate * since.as_secs_f64()).min(rate * BURST_SECONDS);
+        self.tokens = (self.tokens + rate * elapsed.as_secs_f64()).min(rate * BURST_SECONDS);
     }
 
     /// Folds the counters into the moving averages, and recomputes the plan.
     fn update(&mut self, now: Instant) {
-        let since = self.last_plan.map(|last| now.saturating_duration_since(last));
-        if since.is_some_and(|since| since < PLAN_PERIOD) {
+        let elapsed = self.last_plan.map(|last| now.saturating_duration_since(last));
+        if elapsed.is_some_and(|elapsed| elapsed < PLAN_PERIOD) {
             return;
         }
         self.last_plan = Some(now);
         let totals = [&SPENT_NS, &RUNS_STARTED, &RUNS_REQUESTED]
             .map(|counters| from_fn(|work| counters[work].load(Ordering::Relaxed)));
         let last_totals = std::mem::replace(&mut self.last_counters, totals);
-        let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
+        let Some(seconds) = elapsed.map(|elapsed| elapsed.as_secs_f64()) else { return };
+
         let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
         for work in 0..WORK_KINDS {
             let [spent_ns, started, requested] =
@@ -279,6 +274,7 @@ impl Planner {
                 self.cost[work] += (spent_ns * 1e-9 / started - self.cost[work]) / 2.0;
             }
         }
+
         self.replan();
         let Plan { rules_step, rows_step, .. } = self.plan;
         self.is_throttling = std::mem::take(&mut self.has_query_waited)
@@ -291,8 +287,7 @@ impl Planner {
             |work: Work| Task { cost: self.cost[work as usize], rate: self.rate[work as usize] };
         // The load of the work that is never throttled.
         let fixed = [Work::Cuts, Work::Pages, Work::Pushes].map(|work| self.load[work as usize]);
-        let unlimited = Plan { query_share: f64::INFINITY, ..Plan::default() };
-        self.plan = self.budget.map_or(unlimited, |budget| {
+        self.plan = self.budget.map_or(Plan::UNTHROTTLED, |budget| {
             Plan::new(budget, fixed.iter().sum(), task(Work::Rules), task(Work::History))
         });
     }

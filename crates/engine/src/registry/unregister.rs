@@ -1,23 +1,24 @@
 //! Unregistering series.
 //!
-//! Unregistering a *live* series marks and queues its [`Registration`]. The series has then
-//! *ended*: snapshots still include it, but a new registration does not find it. It is *removed*
-//! once a snapshot has its final value.
+//! A series goes through three states:
 //!
-//! A snapshot gets its values from a *cut*, which collects the updates of all threads. The final
-//! value requires a cut that began after the series ended and that is *settled*: the cut includes
-//! every update that had looked up its *slot*, the series' storage, before the cut began.
+//! 1. It is live until it is unregistered.
+//! 2. It has then ended. Snapshots still include it, but a new registration does not find it.
+//! 3. It is removed once a snapshot has its final value. That snapshot must have begun after the
+//!    series ended, and must include every update that had already looked up the series' slot.
 //!
 //! Handles keep the registration, and with it the slots, so an old handle cannot update a series
 //! that is registered later. The slots are reused once the series is removed and the last handle is
 //! dropped.
 
-use super::allocation::{NO_DETAIL, width_of};
+use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
-use super::held::Flag;
-use super::scan::CHUNK;
-use super::{CollectorHook, HeldSlot, Inner, Registration, Registry, Tables, checked_labels};
+use super::registration::Flag;
+use super::scan::CHUNK_LEN;
+use super::{
+    CollectorHook, HeldSlot, Registration, Registry, RegistryInner, Tables, checked_labels,
+};
 use crate::Kind;
 use crate::logging::{Level, log_message};
 use std::sync::{Arc, Weak};
@@ -29,7 +30,7 @@ use tachometer_model::layout::ValueSource;
 /// callback's destructor may use the registry.
 #[derive(Debug, Default)]
 #[must_use]
-pub(super) struct Removed {
+pub(super) struct RemovedItems {
     hooks: Vec<CollectorHook>,
     pub(super) scopes: Vec<ScopeContents>,
 }
@@ -75,8 +76,8 @@ impl Registry {
         }
         self.inner.unregister_with(|tables, removed| {
             for contents in tables.scopes.remove_within(&self.scope) {
-                for members in &contents.families {
-                    members.end(tables, removed);
+                for dynamic_family in &contents.families {
+                    dynamic_family.end(tables, removed);
                 }
                 for registration in contents.registrations.iter().filter_map(Weak::upgrade) {
                     tables.end(&registration, removed);
@@ -110,9 +111,9 @@ impl Registry {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn unregister_series(&self, name: &str, labels: &[(&str, &str)]) -> bool {
-        let own = labels.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
-        let all = self.scope.iter().cloned().chain(own).collect();
-        let Ok(labels) = checked_labels(all, Kind::Gauge) else { return false };
+        let labels = labels.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        let labels = self.scope.iter().cloned().chain(labels).collect();
+        let Ok(labels) = checked_labels(labels, Kind::Gauge) else { return false };
         self.inner.unregister_with(|tables, removed| {
             let Some(family) = tables.families.get(name) else { return false };
             let Some(series) = family.live_series((&labels).into()) else { return false };
@@ -132,11 +133,14 @@ impl HeldSlot {
     }
 }
 
-impl Inner {
+impl RegistryInner {
     /// Locks the registry and calls `end`, which ends some series. If no engine is running, removes
     /// the ended series immediately, because no snapshot would ever remove them.
-    pub(super) fn unregister_with<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
-        let mut removed = Removed::default();
+    pub(super) fn unregister_with<T>(
+        &self,
+        end: impl FnOnce(&mut Tables, &mut RemovedItems) -> T,
+    ) -> T {
+        let mut removed = RemovedItems::default();
         let setup = locks::setup();
         let mut tables = self.lock();
         let result = end(&mut tables, &mut removed);
@@ -159,31 +163,30 @@ impl Inner {
     /// Adds the final values of waiting series to the exported series that have the same labels.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
-    /// Snapshots export only the oldest series with those labels, and the newer series *wait*
-    /// behind it. Merging lets one snapshot show the sum of all that have ended.
+    /// Snapshots export only the oldest series with those labels, and the newer series wait behind
+    /// it. Merging lets one snapshot show the sum of all that have ended.
     ///
     /// Only the oldest `ended_count` ended registrations are considered.
     pub(crate) fn merge_ended(&self, ended_count: usize, cutter: &mut Cutter) {
-        for start in (0..ended_count).step_by(CHUNK) {
+        for start in (0..ended_count).step_by(CHUNK_LEN) {
             let mut merges = Vec::new();
             let mut quantiles = Vec::new();
             let mut tables = self.lock();
-            for registration in tables.ended.range(start..ended_count.min(start + CHUNK)) {
-                let family = tables.families.get(&registration.definition.name);
-                let Some(family) = family.filter(|family| !family.waiting.is_empty()) else {
+            for registration in tables.ended.range(start..ended_count.min(start + CHUNK_LEN)) {
+                let Some(family) = tables.families.get(&registration.definition.name) else {
                     continue;
                 };
-                // A later registration continues this one, so there is no final value to merge.
-                if registration.is(Flag::Superseded) {
+                // A superseded series has no final value, because a later series continues it.
+                if family.waiting.is_empty() || registration.has(Flag::Superseded) {
                     continue;
                 }
+
                 let width = width_of(&registration.definition);
                 for (index, labels) in registration.labels().enumerate() {
-                    let exported = family
-                        .series
-                        .get(labels)
-                        .filter(|series| !Arc::ptr_eq(&series.registration, registration));
-                    let Some(exported) = exported else { continue };
+                    let Some(exported) = family.series.get(labels) else { continue };
+                    if exported.belongs_to(registration) {
+                        continue;
+                    }
                     if registration.needs_own_snapshot(&exported.registration) {
                         if let Some(slots) = registration.borrowed() {
                             slots.state().is_deferred = true;
@@ -199,6 +202,7 @@ impl Inner {
                     }
                 }
             }
+
             for (from, to) in &quantiles {
                 tables.merge_quantile(from, to);
             }
@@ -215,8 +219,8 @@ impl Inner {
     #[must_use]
     pub(crate) fn remove_ended(&self, ended_count: usize) -> Vec<Arc<Registration>> {
         let mut removed = Vec::new();
-        for start in (0..ended_count).step_by(CHUNK) {
-            removed.append(&mut self.lock().remove_ended(CHUNK.min(ended_count - start)));
+        for start in (0..ended_count).step_by(CHUNK_LEN) {
+            removed.append(&mut self.lock().remove_ended(CHUNK_LEN.min(ended_count - start)));
         }
         removed
     }
@@ -229,12 +233,12 @@ fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width:
         (&Scalar(from), &Scalar(to)) | (&Integer { slot: from, .. }, &Integer { slot: to, .. }) => {
             cutter.merge_scalar(from, to);
         }
-        (&Buckets { slot: from, detail: from_detail }, &Buckets { slot: to, detail }) => {
+        (&Buckets { slot: from, detail: from_hdr }, &Buckets { slot: to, detail: to_hdr }) => {
             for offset in 0..width {
                 cutter.merge_scalar(from + offset, to + offset);
             }
-            if detail != NO_DETAIL {
-                cutter.merge(from_detail as usize, detail as usize);
+            if to_hdr != NO_HDR_SLOT {
+                cutter.merge(from_hdr as usize, to_hdr as usize);
             }
         }
         (&Histogram(from), &Histogram(to)) => {
@@ -250,20 +254,24 @@ fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width:
 impl Tables {
     /// Ends the series of `registration`. Also removes them from any family with dynamic labels.
     /// Returns `false` if the series have already ended, or [cannot end](Registration::can_end).
-    pub(super) fn end(&mut self, registration: &Arc<Registration>, removed: &mut Removed) -> bool {
+    pub(super) fn end(
+        &mut self,
+        registration: &Arc<Registration>,
+        removed: &mut RemovedItems,
+    ) -> bool {
         let name = &registration.definition.name;
-        if registration.is(Flag::Adopted) && registration.can_end() {
+        if registration.has(Flag::Adopted) && registration.can_end() {
             // The series was registered outside the family that now contains it. That family can
             // belong to any scope, so search all families of the metric.
             let family = self.families.get(name);
             for entry in family.into_iter().flat_map(|family| family.dynamic_families.iter()) {
-                entry.members.remove_members_of(registration);
+                entry.family.remove_members_of(registration);
             }
-        } else if registration.is(Flag::Member) && registration.can_end() {
+        } else if registration.has(Flag::Member) && registration.can_end() {
             let families =
                 registration.scope.iter().flat_map(|scope| self.scopes.families_of(scope));
-            for members in families.filter(|members| members.name() == name) {
-                members.remove_members_of(registration);
+            for dynamic_family in families.filter(|dynamic_family| dynamic_family.name() == name) {
+                dynamic_family.remove_members_of(registration);
             }
         }
         self.end_non_member(registration, removed)
@@ -273,15 +281,15 @@ impl Tables {
     pub(super) fn end_non_member(
         &mut self,
         registration: &Arc<Registration>,
-        removed: &mut Removed,
+        removed: &mut RemovedItems,
     ) -> bool {
         if !registration.can_end() {
             return false;
         }
         self.push_ended(registration);
         if let Some(scope) = &registration.scope {
-            let leave = |contents: &mut ScopeContents| contents.remove(registration);
-            removed.scopes.extend(self.scopes.remove_from(&scope.labels, leave));
+            let remove = |contents: &mut ScopeContents| contents.remove(registration);
+            removed.scopes.extend(self.scopes.remove_from(&scope.labels, remove));
         }
         true
     }
@@ -292,14 +300,11 @@ impl Tables {
     /// series. If the observations are unknown, as for another library's summary, `to` takes the
     /// quantile of `from`.
     fn merge_quantile(&mut self, from: &Registration, to: &Registration) {
-        let (ValueSource::External(later), ValueSource::External(exported)) =
-            (from.source(0), to.source(0))
-        else {
-            return;
-        };
+        let ValueSource::External(later) = from.source(0) else { return };
+        let ValueSource::External(exported) = to.source(0) else { return };
         let later_values = self.final_quantiles.remove(&from.id());
         let value = match (self.final_quantiles.get_mut(&to.id()), later_values) {
-            (Some(all), Some(later_values)) => all.merge(&later_values),
+            (Some(values), Some(later_values)) => values.merge(&later_values),
             _ => later.number(),
         };
         if let Some(value) = value {
@@ -319,7 +324,7 @@ impl Tables {
     pub(super) fn remove_ended(&mut self, limit: usize) -> Vec<Arc<Registration>> {
         let registrations: Vec<_> = self.ended.drain(..limit.min(self.ended.len())).collect();
         if self.ended.is_empty() {
-            self.ended.shrink_to(CHUNK);
+            self.ended.shrink_to(CHUNK_LEN);
         }
         for registration in &registrations {
             // A deferred series still needs a snapshot of its own, so queue it again.
@@ -350,13 +355,13 @@ impl Registration {
         self.is_resumable()
             || exported.borrowed().is_some_and(|exported| {
                 exported.is_shared()
-                    || self.borrowed().is_some_and(|own| is_float(own) != is_float(exported))
+                    || self.borrowed().is_some_and(|slots| is_float(slots) != is_float(exported))
             })
     }
 
     /// Whether the series are live and may be unregistered. Only series that were registered
     /// through a scope may be, and only if no `static` handle has pinned them.
     fn can_end(&self) -> bool {
-        self.scope.is_some() && !self.is(Flag::Ended) && !self.is(Flag::Pinned)
+        self.scope.is_some() && !self.has(Flag::Ended) && !self.has(Flag::Pinned)
     }
 }

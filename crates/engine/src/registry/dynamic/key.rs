@@ -1,6 +1,6 @@
 //! Keys: label values in a form that is quick to hash and to compare.
 //!
-//! A key has one 16-byte *field* for each value. The first byte of a field is a tag:
+//! A key has one 16-byte field for each value. The first byte of a field is a tag:
 //!
 //! | First byte | Rest of the field |
 //! |---|---|
@@ -182,9 +182,9 @@ pub(crate) fn values_of(key: &[Field]) -> impl Iterator<Item = &str> {
     bytes_of(key).map(|text| str::from_utf8(text).expect("the key was made of strings"))
 }
 
-/// Whether the value at position `nth` of `key` is `value`.
-pub(super) fn has_value(key: &[Field], nth: usize, value: Packed<'_>) -> bool {
-    parts_of(key).nth(nth).is_some_and(|(part, _)| is_key(part, &[value]))
+/// Whether the value at `index` of `key` is `value`.
+pub(super) fn has_value(key: &[Field], index: usize, value: Packed<'_>) -> bool {
+    parts_of(key).nth(index).is_some_and(|(part, _)| is_key(part, &[value]))
 }
 
 /// [`RecentKeys`] is cleared when it reaches this many keys, which is the capacity of a hash table
@@ -242,7 +242,7 @@ mod tests {
             let texts = [&letters[..len], "é", &letters[len..]];
             let (values, key) = (packed(&texts), key_of(&packed(&texts)));
             assert!(is_key(&key, &values) && values_of(&key).eq(texts), "{len}");
-            assert!((0..3).all(|nth| has_value(&key, nth, values[nth])), "{len}");
+            assert!((0..3).all(|index| has_value(&key, index, values[index])), "{len}");
             assert!(!has_value(&key, 0, values[1]) && !has_value(&key, 3, values[0]));
             for index in 0..len {
                 let mut other = texts[0].to_owned();
@@ -263,11 +263,11 @@ mod tests {
 
     #[test]
     fn similar_values_spread_over_a_table() {
-        // 1,000 random hashes would take about 887 of 4,096 places. Requiring only 750 leaves a
+        // 1,000 random hashes would take about 887 of 4,096 buckets. Requiring only 750 leaves a
         // margin for chance.
-        let check = |what: &str, hash: &dyn Fn(u64) -> u64| {
-            let places: BTreeSet<_> = (0..1_000).map(|n| hash(n) % 4_096).collect();
-            assert!(places.len() > 750, "{what}: {}", places.len());
+        let check = |case: &str, hash: &dyn Fn(u64) -> u64| {
+            let buckets: BTreeSet<_> = (0..1_000).map(|n| hash(n) % 4_096).collect();
+            assert!(buckets.len() > 750, "{case}: {}", buckets.len());
         };
         for prefix in ["", "n", "node", "region-", "orders/part-", "a long prefix of a label "] {
             check(prefix, &|n| hash_of(&packed(&[&format!("{prefix}{n}")])));
@@ -275,9 +275,9 @@ mod tests {
             check(prefix, &|n| hash_of(&packed(&["append", &format!("{prefix}{n}")])));
         }
         for shift in [0, 8, 12, 32, 48] {
-            let what = format!("shifted by {shift}");
-            check(&what, &|n| hash_of(&[Packed::number(n << shift)]));
-            check(&what, &|n| hash_of(&[(n / 4) << shift, n % 4].map(Packed::number)));
+            let case = format!("shifted by {shift}");
+            check(&case, &|n| hash_of(&[Packed::number(n << shift)]));
+            check(&case, &|n| hash_of(&[(n / 4) << shift, n % 4].map(Packed::number)));
         }
     }
 

@@ -1,24 +1,24 @@
 //! Removes members (series) of a family at the application's request, and unregisters a family.
 //!
-//! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like
-//! any other series. The next snapshot waits for any update that has already found the member, so
-//! the series' final value includes that update.
+//! A member leaves the lookup table at once, and its series then
+//! [ends](crate::registry::unregister) like any other series. The next snapshot waits for any
+//! update that has already found the member, so the series' final value includes that update.
 
 use super::key::{Packed, is_key};
 use super::removals::ALL_MEMBERS;
-use super::{MemberState, Members, hash_of};
+use super::{DynamicFamily, MemberState, hash_of};
 use crate::Kind;
 use crate::registry::contents::ScopeContents;
-use crate::registry::end::Removed;
-use crate::registry::held::Flag;
+use crate::registry::registration::Flag;
+use crate::registry::unregister::RemovedItems;
 use crate::registry::{Registration, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-impl Members {
+impl DynamicFamily {
     /// Removes the member of `values`. Returns `false` if there is none.
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
-        let Some(registry) = self.home_scope.registry() else { return false };
+        let Some(registry) = self.scope.registry() else { return false };
         registry.unregister_with(|tables, removed| {
             let Some(entry) = self.take_member(values) else { return false };
             entry.end(tables, removed);
@@ -28,9 +28,9 @@ impl Members {
 
     /// Removes all members.
     pub(crate) fn clear(&self) {
-        let Some(registry) = self.home_scope.registry() else { return };
+        let Some(registry) = self.scope.registry() else { return };
         registry.unregister_with(|tables, removed| {
-            for entry in self.take_all_members().iter() {
+            for entry in &self.take_all_members() {
                 entry.end(tables, removed);
             }
         });
@@ -39,7 +39,7 @@ impl Members {
     /// Keeps the family from being unregistered. Returns `false` if it was unregistered in the
     /// meantime.
     pub(super) fn pin(&self) -> bool {
-        let Some(registry) = self.home_scope.registry() else { return true };
+        let Some(registry) = self.scope.registry() else { return true };
         let _setup = tachometer_kernel::locks::setup();
         let _tables = registry.lock();
         self.is_pinned.store(true, Ordering::Relaxed);
@@ -48,26 +48,26 @@ impl Members {
 
     /// Unregisters the family. A family that a `static` refers to is only cleared.
     pub(crate) fn unregister(&self) {
-        let Some(registry) = self.home_scope.registry() else { return };
+        let Some(registry) = self.scope.registry() else { return };
         registry.unregister_with(|tables, removed| {
             self.end(tables, removed);
             let remove_ended = |contents: &mut ScopeContents| {
                 contents.families.retain(|family| !family.has_ended())
             };
-            removed.scopes.extend(tables.scopes.remove_from(&self.home_scope.labels, remove_ended));
+            removed.scopes.extend(tables.scopes.remove_from(&self.scope.labels, remove_ended));
         });
     }
 
-    /// Ends the family and the series that it created. A [pinned](Members::pin) family only loses
-    /// its members.
-    pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut Removed) {
+    /// Ends the family and the series that it created. A [pinned](DynamicFamily::pin) family only
+    /// loses its members.
+    pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
         if self.is_rejected || self.has_ended() {
             return;
         }
         let is_pinned = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!is_pinned, Ordering::Release);
-        let entries = self.take_all_members();
-        for entry in entries.iter().filter(|entry| !entry.is_adopted) {
+        let members = self.take_all_members();
+        for entry in members.iter().filter(|entry| !entry.is_adopted) {
             entry.end(tables, removed);
         }
         if is_pinned {
@@ -84,10 +84,11 @@ impl Members {
 
     /// Drops the members whose series belong to `registration`, which is about to end.
     pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
-        for labels in registration.labels().filter(|all| all.includes(self.constant_labels())) {
+        for labels in registration.labels().filter(|set| set.includes(self.constant_labels())) {
             let value = |name: &String| labels.get(name).unwrap_or_default();
             let texts: Vec<&str> = self.config.label_names.iter().map(value).collect();
-            let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));
+            let values =
+                texts.iter().enumerate().map(|(index, text)| self.encoding(index).parse(text));
             // A series that has further labels cannot be a member of this family.
             if self.constant_labels.len() + self.own_labels(&texts).len() == labels.len()
                 && let Some(values) = values.collect::<Option<Vec<_>>>()
@@ -109,32 +110,32 @@ impl Members {
 
     /// Removes the member of `values` from the family and returns it, without ending its series.
     fn take_member(&self, values: &[Packed<'_>]) -> Option<MemberState> {
-        let mut entries = self.lock();
+        let mut members = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(member.hash);
-        Some(entries.remove(member.position.get(), &self.table))
+        Some(members.remove(member.position.get(), &self.table))
     }
 
-    /// Like [`Members::take_member`], for all members.
+    /// Like [`DynamicFamily::take_member`], for all members.
     fn take_all_members(&self) -> Vec<MemberState> {
-        let mut entries = self.lock();
+        let mut members = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL_MEMBERS);
-        for entry in &entries.all {
+        for entry in &members.states {
             self.table.remove(&entry.member);
         }
-        std::mem::take(&mut entries.all)
+        std::mem::take(&mut members.states)
     }
 }
 
 impl MemberState {
     /// Ends the series of an entry that has left its family.
-    fn end(&self, tables: &mut Tables, removed: &mut Removed) {
-        let (registration, _) = self.held.series();
+    fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
+        let (registration, _) = self.guard.series();
         // A series that was registered outside the family may be a member of other families too.
         // `Tables::end` also removes it from those families.
-        if registration.is(Flag::Adopted) {
+        if registration.has(Flag::Adopted) {
             tables.end(registration, removed);
         } else {
             tables.end_non_member(registration, removed);

@@ -21,11 +21,11 @@ pub(super) fn has_changed(cells: &[u64], last: &HistogramSnapshot) -> bool {
 }
 
 /// Builds a histogram snapshot from its `cells`. If the histogram also counts its values in finer
-/// HDR buckets, `detail` holds those counts. `spare_rows` supplies allocations for reuse.
+/// HDR buckets, `hdr_counts` holds those counts. `spare_rows` supplies allocations for reuse.
 pub(super) fn histogram(
     definition: &Definition,
     cells: &[u64],
-    detail: Option<&SharedCounts>,
+    hdr_counts: Option<&SharedCounts>,
     spare_rows: &mut SpareRows,
 ) -> HistogramSnapshot {
     let (sum, count) = sum_and_count(cells);
@@ -34,8 +34,8 @@ pub(super) fn histogram(
         running_count = running_count.wrapping_add(cells.get(1 + bucket).copied().unwrap_or(0));
         running_count
     }));
-    match detail {
-        Some(detail) => HistogramSnapshot::from_counts(definition, detail.clone())
+    match hdr_counts {
+        Some(hdr_counts) => HistogramSnapshot::from_counts(definition, hdr_counts.clone())
             .with_explicit(definition, cumulative, count, sum),
         None => HistogramSnapshot::from_explicit(definition, cumulative, count, sum),
     }

@@ -1,13 +1,11 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 //!
-//! A *slot* is the position of a series in each thread's storage. A [`Registration`] owns the slots
+//! A slot is the position of a series in each thread's storage. A [`Registration`] owns the slots
 //! of the series that were registered together, and each handle keeps its registration alive
-//! through a [`HeldSlot`]. Handles that have no slot of their own all share one slot, the *sink*.
-//!
-//! The *detail* of a float histogram is a further slot that holds its HDR buckets.
+//! through a [`HeldSlot`]. Handles that could not get a slot all write to one shared sink slot.
 
 use super::allocation::{
-    Allocation, NO_DETAIL, class_of, is_float, retire_detail, slot_to_u32, width_of,
+    Allocation, NO_HDR_SLOT, class_of, is_float, retire_hdr_slot, slot_to_u32, width_of,
 };
 use super::borrowed_slots::BorrowedSlots;
 use super::scope::Scope;
@@ -24,10 +22,10 @@ use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
 
 /// The state that the series of one registration share. When the last series and the last handle
-/// are dropped, the slots are *retired*, that is, handed back to the kernel for reuse.
+/// are dropped, the slots are handed back to the kernel for reuse.
 #[derive(Debug)]
 pub(crate) struct Registration {
-    /// See [`Registration::id`]. Seven bytes leave room for the flags in the same word.
+    /// See [`Registration::id`]. Seven bytes let it share a word with `flags`.
     id: [u8; 7],
     /// The definition that the slots were allocated for. It determines how they are written.
     pub(super) definition: Arc<Definition>,
@@ -39,14 +37,14 @@ pub(crate) struct Registration {
     content: Content,
 }
 
-/// The first slot of a [`Registration`] (the `u32`), and the series that use its slots. The labels
-/// stored here omit the labels of the scope, unless [`Flag::IncludesScope`] is set.
+/// The first slot of a [`Registration`], and the series that use its slots. The labels stored here
+/// omit the labels of the scope, unless [`Flag::IncludesScope`] is set.
 #[derive(Debug)]
 enum Content {
-    /// One series with these labels. The registration owns its slots.
-    Series(u32, Labels),
+    /// One series. The registration owns its slots.
+    Series { slot: u32, labels: Labels },
     /// Any other case. It is boxed to keep the common case small.
-    Rare(u32, Box<RareContent>),
+    Rare { slot: u32, content: Box<RareContent> },
 }
 
 /// A property of a [`Registration`]. A flag is never cleared.
@@ -61,7 +59,8 @@ pub(super) enum Flag {
     Member = 4,
     /// The series is a member of a family that did not create it.
     Adopted = 8,
-    /// A standalone series has [ended](super::borrowed::Ending) because its metric was cleared.
+    /// A standalone series has [ended](super::standalone::EndReason) because its metric was
+    /// cleared.
     Cleared = 16,
     /// A standalone series has ended because its metric was unregistered.
     Excluded = 32,
@@ -76,17 +75,17 @@ pub(super) enum Flag {
 #[derive(Debug)]
 enum RareContent {
     /// The labels and the source of a series that has no slot.
-    Source(Labels, ValueSource),
-    /// The labels and the detail slot of a float histogram. The registration owns its slots.
+    WithoutSlot(Labels, ValueSource),
+    /// The labels and the HDR slot of a float histogram. The registration owns its slots.
     FloatHistogram(Labels, u32),
     /// The labels of a [standalone](crate::standalone) series, and the slots that it lends to the
     /// registration.
     Borrowed(Labels, BorrowedSlots),
     /// The labels of several series, in the order of their slots or of their states in a state set.
     /// The registration owns their slots.
-    Several(Box<[Labels]>),
+    MultipleSeries(Box<[Labels]>),
     /// The registration owns this many slots, which belong to no series.
-    Slots(usize),
+    WithoutSeries(usize),
     /// The shared sink slot, which needs no owner.
     Sink,
     /// The owners of the slots, for a handle whose slots start inside another registration's range,
@@ -101,7 +100,7 @@ impl RefUnwindSafe for Registration {}
 
 impl Content {
     fn rare(slot: usize, content: RareContent) -> Content {
-        Content::Rare(slot_to_u32(slot), Box::new(content))
+        Content::Rare { slot: slot_to_u32(slot), content: Box::new(content) }
     }
 }
 
@@ -130,7 +129,11 @@ impl Registration {
         scope: Option<Arc<Scope>>,
         labels: Labels,
     ) -> Arc<Registration> {
-        Registration::new(definition, scope, Content::rare(0, RareContent::Source(labels, source)))
+        Registration::new(
+            definition,
+            scope,
+            Content::rare(0, RareContent::WithoutSlot(labels, source)),
+        )
     }
 
     /// The registration of a standalone series in one registry.
@@ -139,11 +142,8 @@ impl Registration {
         borrowed: BorrowedSlots,
         labels: Labels,
     ) -> Arc<Registration> {
-        Registration::new(
-            definition,
-            None,
-            Content::rare(0, RareContent::Borrowed(labels, borrowed)),
-        )
+        let content = Content::rare(0, RareContent::Borrowed(labels, borrowed));
+        Registration::new(definition, None, content)
     }
 
     /// The slots of a standalone series.
@@ -165,18 +165,18 @@ impl Registration {
 
     #[inline]
     fn slot(&self) -> usize {
-        let (Content::Series(slot, _) | Content::Rare(slot, _)) = self.content;
+        let (Content::Series { slot, .. } | Content::Rare { slot, .. }) = self.content;
         slot as usize
     }
 
     fn rare_content(&self) -> Option<&RareContent> {
         match &self.content {
-            Content::Series(..) => None,
-            Content::Rare(_, content) => Some(content),
+            Content::Series { .. } => None,
+            Content::Rare { content, .. } => Some(content),
         }
     }
 
-    pub(super) fn is(&self, flag: Flag) -> bool {
+    pub(super) fn has(&self, flag: Flag) -> bool {
         self.flags.load(Ordering::Relaxed) & flag as u8 != 0
     }
 
@@ -191,19 +191,19 @@ impl Registration {
 
     /// The labels of the series at `index`.
     pub(super) fn labels_at(&self, index: usize) -> SeriesLabels<'_> {
-        let scope = self.scope.as_ref().filter(|_| !self.is(Flag::IncludesScope));
+        let scope = if self.has(Flag::IncludesScope) { None } else { self.scope.as_ref() };
         SeriesLabels { scope: scope.map(|scope| &scope.labels), own: &self.own_labels()[index] }
     }
 
     /// The labels of each series, as they are stored in [`Content`].
     fn own_labels(&self) -> &[Labels] {
         match &self.content {
-            Content::Series(_, labels) => std::slice::from_ref(labels),
-            Content::Rare(_, content) => match &**content {
-                RareContent::Source(labels, _)
+            Content::Series { labels, .. } => std::slice::from_ref(labels),
+            Content::Rare { content, .. } => match &**content {
+                RareContent::WithoutSlot(labels, _)
                 | RareContent::FloatHistogram(labels, _)
                 | RareContent::Borrowed(labels, _) => std::slice::from_ref(labels),
-                RareContent::Several(all) => all,
+                RareContent::MultipleSeries(label_sets) => label_sets,
                 _ => &[],
             },
         }
@@ -211,27 +211,24 @@ impl Registration {
 
     /// Where snapshots find the value of the series at `index`.
     pub(super) fn source(&self, index: usize) -> ValueSource {
-        let (kind, slot) = (self.definition.kind, self.slot());
+        let slot = self.slot();
         match self.rare_content() {
-            Some(RareContent::Source(_, source)) => source.clone(),
+            Some(RareContent::WithoutSlot(_, source)) => source.clone(),
             Some(RareContent::Borrowed(_, borrowed)) => borrowed.source(),
-            Some(&RareContent::FloatHistogram(_, detail)) => ValueSource::Buckets { slot, detail },
-            _ => ValueSource::nth(kind, slot, index * width_of(&self.definition)),
+            Some(&RareContent::FloatHistogram(_, hdr_slot)) => {
+                ValueSource::Buckets { slot, detail: hdr_slot }
+            }
+            _ => ValueSource::nth(self.definition.kind, slot, index * width_of(&self.definition)),
         }
     }
 
     /// The slots that this registration owns, if any.
     fn range(&self) -> Option<Range> {
         let len = match self.rare_content() {
-            Some(
-                RareContent::Source(..)
-                | RareContent::Borrowed(..)
-                | RareContent::Sink
-                | RareContent::Owners(_),
-            ) => {
-                return None;
-            }
-            Some(RareContent::Slots(len)) => *len,
+            Some(RareContent::WithoutSlot(..) | RareContent::Sink) => return None,
+            // These slots have another owner.
+            Some(RareContent::Borrowed(..) | RareContent::Owners(_)) => return None,
+            Some(RareContent::WithoutSeries(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
             _ => self.own_labels().len() * width_of(&self.definition),
         };
@@ -246,11 +243,13 @@ impl Drop for Registration {
         if let Some(range) = self.range() {
             retire(range);
         }
-        if let Some(&RareContent::FloatHistogram(_, detail)) = self.rare_content() {
-            retire_detail(detail, self.definition.precision);
+        if let Some(&RareContent::FloatHistogram(_, hdr_slot)) = self.rare_content() {
+            retire_hdr_slot(hdr_slot, self.definition.precision);
         }
         // If a standalone series is dropped without having ended, the registry has evicted it.
-        if let Some(borrowed) = self.borrowed().filter(|_| !self.is(Flag::Ended)) {
+        if let Some(borrowed) = self.borrowed()
+            && !self.has(Flag::Ended)
+        {
             borrowed.mark_evicted();
         }
     }
@@ -269,7 +268,7 @@ impl Drop for HeldSlot {
         // remove). Float metrics skip the notification, because every lookup in a float family
         // creates and drops a handle. Sweeps poll the series of float metrics instead.
         let is_polled = is_float(self.registration.definition.kind);
-        let scope = self.registration.scope.as_ref().filter(|_| !is_polled).cloned();
+        let scope = if is_polled { None } else { self.registration.scope.clone() };
         // SAFETY: the field is not used again.
         unsafe { ManuallyDrop::drop(&mut self.registration) };
         // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
@@ -280,7 +279,7 @@ impl Drop for HeldSlot {
 }
 
 impl HeldSlot {
-    pub(super) fn of(registration: Arc<Registration>) -> HeldSlot {
+    pub(super) fn new(registration: Arc<Registration>) -> HeldSlot {
         HeldSlot { registration: ManuallyDrop::new(registration) }
     }
 
@@ -291,16 +290,16 @@ impl HeldSlot {
     /// Takes ownership of the slots that were just allocated for the series of `labels`.
     pub(super) fn owning(
         definition: Arc<Definition>,
-        Allocation { range, detail }: Allocation,
+        Allocation { range, hdr_slot }: Allocation,
         scope: &Arc<Scope>,
         labels: &[Labels],
     ) -> HeldSlot {
         let content = match labels {
             [single] if definition.kind == Kind::FloatHistogram => {
-                Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), detail))
+                Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), hdr_slot))
             }
-            [single] => Content::Series(slot_to_u32(range.slot), single.clone()),
-            _ => Content::rare(range.slot, RareContent::Several(labels.into())),
+            [single] => Content::Series { slot: slot_to_u32(range.slot), labels: single.clone() },
+            _ => Content::rare(range.slot, RareContent::MultipleSeries(labels.into())),
         };
         let registration =
             ManuallyDrop::new(Registration::new(definition, Some(scope.clone()), content));
@@ -312,24 +311,24 @@ impl HeldSlot {
     /// handle.
     pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
         assert_eq!(range.class, class_of(&definition));
-        let content = Content::rare(range.slot, RareContent::Slots(range.len));
-        HeldSlot::of(Registration::new(definition, None, content))
+        let content = Content::rare(range.slot, RareContent::WithoutSeries(range.len));
+        HeldSlot::new(Registration::new(definition, None, content))
     }
 
     /// Returns a `HeldSlot` for the shared sink slot.
     pub(super) fn sink(definition: Arc<Definition>) -> HeldSlot {
-        HeldSlot::of(Registration::new(definition, None, Content::rare(SINK, RareContent::Sink)))
+        HeldSlot::new(Registration::new(definition, None, Content::rare(SINK, RareContent::Sink)))
     }
 
     /// Holds the slots of existing series, starting at `slot`. `owners` is not empty.
     pub(super) fn sharing(slot: usize, owners: &[&Arc<Registration>]) -> HeldSlot {
         match owners {
-            [owner] if owner.slot() == slot => HeldSlot::of(Arc::clone(owner)),
+            [owner] if owner.slot() == slot => HeldSlot::new(Arc::clone(owner)),
             _ => {
                 let definition = owners[0].definition.clone();
-                let owners = owners.iter().map(|owner| HeldSlot::of(Arc::clone(owner)));
+                let owners = owners.iter().map(|owner| HeldSlot::new(Arc::clone(owner)));
                 let owners = Content::rare(slot, RareContent::Owners(owners.collect()));
-                HeldSlot::of(Registration::new(definition, None, owners))
+                HeldSlot::new(Registration::new(definition, None, owners))
             }
         }
     }
@@ -337,7 +336,7 @@ impl HeldSlot {
     /// The registration and the labels of the series in the first slot. The slot must not belong to
     /// a rejected metric.
     pub(super) fn series(&self) -> (&Arc<Registration>, SeriesLabels<'_>) {
-        let owner = self.owners().next().expect("a held slot has an owner");
+        let owner = self.owners().next().expect("a slot guard has an owner");
         let index = (self.slot() - owner.slot()) / width_of(&owner.definition);
         (owner, owner.labels_at(index))
     }
@@ -353,7 +352,7 @@ impl HeldSlot {
 
     /// Whether the series was unregistered.
     pub(crate) fn is_unregistered(&self) -> bool {
-        self.owners().any(|registration| registration.is(Flag::Ended))
+        self.owners().any(|registration| registration.has(Flag::Ended))
     }
 
     /// Returns the first slot.
@@ -362,12 +361,12 @@ impl HeldSlot {
         self.registration.slot()
     }
 
-    /// The slot of a float histogram's detail, or [`NO_DETAIL`].
+    /// The slot of a float histogram's HDR buckets, or [`NO_HDR_SLOT`].
     #[inline]
-    pub(crate) fn detail(&self) -> u32 {
+    pub(crate) fn hdr_slot(&self) -> u32 {
         match self.registration.rare_content() {
-            Some(&RareContent::FloatHistogram(_, detail)) => detail,
-            _ => NO_DETAIL,
+            Some(&RareContent::FloatHistogram(_, hdr_slot)) => hdr_slot,
+            _ => NO_HDR_SLOT,
         }
     }
 
@@ -418,7 +417,7 @@ impl HeldSlot {
     #[allow(unsafe_code)]
     pub unsafe fn from_raw(raw: *const ()) -> HeldSlot {
         // SAFETY: `into_raw` leaked one strong reference, which the caller passes on.
-        HeldSlot::of(unsafe { Arc::from_raw(raw.cast()) })
+        HeldSlot::new(unsafe { Arc::from_raw(raw.cast()) })
     }
 }
 
@@ -438,13 +437,13 @@ mod tests {
     #[allow(unsafe_code)]
     fn a_raw_pointer_keeps_holding_the_slot() {
         assert_eq!(size_of::<Option<HeldSlot>>(), size_of::<usize>());
-        let (registry, definition) =
-            (Registry::new(), Definition::new("level", "Level.", Kind::Gauge, Unit::None));
+        let registry = Registry::new();
+        let definition = Definition::new("level", "Level.", Kind::Gauge, Unit::None);
         let bind = || registry.bind(&definition, &[vec![]]).unwrap();
-        let (held, raw) = (bind(), bind().into_raw());
-        assert!(held.has_other_holders());
+        let (guard, raw) = (bind(), bind().into_raw());
+        assert!(guard.has_other_holders());
         // SAFETY: from `into_raw`, and used once.
-        assert_eq!(unsafe { HeldSlot::from_raw(raw) }.slot(), held.slot());
-        assert!(!held.has_other_holders());
+        assert_eq!(unsafe { HeldSlot::from_raw(raw) }.slot(), guard.slot());
+        assert!(!guard.has_other_holders());
     }
 }

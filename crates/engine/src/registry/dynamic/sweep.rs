@@ -1,46 +1,47 @@
-//! Removes the idle members (series) of a family. A *sweep* runs during a snapshot, and takes each
+//! Removes the idle members (series) of a family. A sweep runs during a snapshot, and takes each
 //! member through one of the steps that [`expiry`](crate::registry::expiry) describes.
 //!
-//! A member is removed when no handle holds it and it has been idle for the family's expiry time.
-//! A member that is [owned by its handles](super::Purpose::OwningHandle) or was
-//! [forgotten](Members::forget) is removed without waiting for that time.
+//! A member is removed when no handle holds it and it has been idle for the family's expiry time. A
+//! member that is [owned by its handles](super::Purpose::OwningHandle) or was
+//! [forgotten](DynamicFamily::forget) is removed without waiting for that time.
 //!
 //! A gauge's value stays valid however long ago it was set. A gauge can therefore expire only if it
 //! had handles and they have all been dropped. A gauge that never had a handle stays until it is
 //! forgotten.
 
-use super::{MUST_SWEEP, Member, MemberList, MemberState, Members, NO_REMOVALS};
+use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS};
 use crate::Kind;
 use crate::registry::Tables;
 use crate::registry::allocation::is_float;
 use crate::registry::idle::{Step, SweepContext};
-use crate::registry::scan::CHUNK;
+use crate::registry::scan::CHUNK_LEN;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-impl Members {
+impl DynamicFamily {
     /// Sweeps the family, and requests another sweep if members may be due for removal later.
     /// Called only if a sweep was requested for the family's scope.
-    pub(in crate::registry) fn sweep(&self, generation: &SweepContext<'_>) {
-        self.sweep_members(generation);
+    pub(in crate::registry) fn sweep(&self, context: &SweepContext<'_>) {
+        self.sweep_members(context);
         if self.config.expire_after.is_some()
             || self.pending_removals.load(Ordering::Relaxed) == MUST_SWEEP
         {
-            self.home_scope.request_sweep();
+            self.scope.request_sweep();
         }
     }
 
     /// Advances the expiry of each member, holding the locks for one chunk of members at a time.
-    fn sweep_members(&self, generation: &SweepContext<'_>) {
+    fn sweep_members(&self, context: &SweepContext<'_>) {
         if self.lacks_slots.load(Ordering::Relaxed)
             && self.lacks_slots.swap(false, Ordering::Acquire)
         {
             // Other metrics may have freed slots, so the next new label tries again.
             self.is_full.store(false, Ordering::Relaxed);
         }
+
         // Relaxed: a store that this load misses is handled after the next snapshot.
         let pending_removals = self.pending_removals.load(Ordering::Relaxed);
-        let dropped_handles = self.home_scope.dropped_handles();
+        let dropped_handles = self.scope.dropped_handles();
         // Without expiry, skip the sweep if no member waits for removal, or if all waiting members
         // had handles at the last sweep and no handle has been dropped since.
         if self.config.expire_after.is_none()
@@ -48,10 +49,11 @@ impl Members {
         {
             return;
         }
-        let Some(registry) = self.home_scope.registry() else { return };
+        let Some(registry) = self.scope.registry() else { return };
         // If earlier sweeps skipped the members, their stored counts are out of date, and a changed
         // count does not imply recent use.
         let was_skipped = self.config.expire_after.is_none() && pending_removals != MUST_SWEEP;
+
         // Visit the members backwards, because a removal moves the last member into the gap. The
         // members below `end` have not been visited yet.
         let mut end = usize::MAX;
@@ -60,73 +62,73 @@ impl Members {
         // a sweep.
         let mut all_await_handle_drop = true;
         while end > 0 {
-            let mut entries = self.lock();
-            let initial_requests = *initial_requests.get_or_insert(entries.sweep_requests);
-            end = end.min(entries.all.len());
-            let start = end.saturating_sub(CHUNK);
-            let mut due = Vec::new();
+            let mut members = self.lock();
+            let initial_requests = *initial_requests.get_or_insert(members.sweep_requests);
+            end = end.min(members.states.len());
+            let start = end.saturating_sub(CHUNK_LEN);
+            let mut expired = Vec::new();
             for position in (start..end).rev() {
-                let entry = &mut entries.all[position];
+                let entry = &mut members.states[position];
                 // A gauge that was registered outside the family keeps its value until it is
                 // unregistered.
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let is_held = entry.held.has_other_holders();
+                let has_handle = entry.guard.has_other_holders();
                 // Whether dropping a handle notifies this family's scope. A series that was
                 // registered outside the family notifies its own scope instead, and the handles of
                 // float metrics notify no scope.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
-                if entry.is_owned || entry.is_forgotten {
-                    all_await_handle_drop &= is_held && will_notify;
+                if entry.is_owned_by_handles || entry.is_forgotten {
+                    all_await_handle_drop &= has_handle && will_notify;
                 }
-                match self.step(entry, generation, is_held, was_skipped) {
+                match self.step(entry, context, has_handle, was_skipped) {
                     Step::Keep => {}
                     Step::Revoke => entry.member.lease.revoke(),
                     Step::Renew => entry.cancel_removal(),
-                    Step::Unregister => due.push(entry.member.clone()),
+                    Step::Unregister => expired.push(entry.member.clone()),
                 }
             }
             end = start;
+
             // After the last chunk, record when the next sweep is needed. Leave the value alone if
             // a full sweep was requested in the meantime.
             if end == 0
                 && pending_removals != NO_REMOVALS
-                && entries.sweep_requests == initial_requests
+                && members.sweep_requests == initial_requests
             {
-                self.pending_removals.store(
-                    if all_await_handle_drop { dropped_handles } else { MUST_SWEEP },
-                    Ordering::Relaxed,
-                );
+                let next_state = if all_await_handle_drop { dropped_handles } else { MUST_SWEEP };
+                self.pending_removals.store(next_state, Ordering::Relaxed);
             }
-            drop(entries);
-            if !due.is_empty() {
-                registry.with_tables(|tables| self.remove_idle(tables, &mut self.lock(), &due));
+            drop(members);
+            if !expired.is_empty() {
+                registry.with_tables(|tables| self.remove_idle(tables, &mut self.lock(), &expired));
             }
         }
     }
 
-    /// Advances the expiry of one member. `is_held` is whether it has a handle. `was_skipped` is
-    /// whether earlier sweeps skipped it, so that its stored count is out of date.
+    /// Advances the expiry of one member. `was_skipped` is whether earlier sweeps skipped the
+    /// member, so that its stored count is out of date.
     fn step(
         &self,
         entry: &mut MemberState,
-        generation: &SweepContext<'_>,
-        is_held: bool,
+        context: &SweepContext<'_>,
+        has_handle: bool,
         was_skipped: bool,
     ) -> Step {
         let kind = self.definition.kind;
-        let value = generation.count_of(&entry.held);
-        let take_touch = || entry.member.is_touched.swap(false, Ordering::Relaxed);
+        let value = context.count_of(&entry.guard);
+        let take_touched_flag = || entry.member.is_touched.swap(false, Ordering::Relaxed);
         let is_updated = match kind {
-            Kind::Gauge => take_touch(),
-            _ if is_float(kind) => take_touch() | entry.idle.update_count(value),
+            Kind::Gauge => take_touched_flag(),
+            _ if is_float(kind) => take_touched_flag() | entry.idle.update_count(value),
             _ => entry.idle.update_count(value),
         };
         if kind == Kind::Gauge && is_updated {
             // The gauge was set after it was forgotten, so its value is still valid.
             entry.is_forgotten = false;
         }
+
         let is_in_use = match kind {
             // Keep a non-zero up-down counter. If it expired and restarted from zero, the
             // outstanding decrements would make it negative.
@@ -134,36 +136,37 @@ impl Members {
             Kind::Gauge => !entry.had_handle,
             _ => false,
         };
-        let expire_after = self.config.expire_after.filter(|_| !is_in_use);
-        let is_immediate = entry.is_owned || entry.is_forgotten;
+        let expire_after = if is_in_use { None } else { self.config.expire_after };
+        let is_immediate = entry.is_owned_by_handles || entry.is_forgotten;
         let is_due = |idle| is_immediate || expire_after.is_some_and(|limit| idle >= limit);
-        entry.idle.step(generation, is_updated && !was_skipped || is_held, is_due)
+        entry.idle.step(context, is_updated && !was_skipped || has_handle, is_due)
     }
 
-    /// Removes the members that are `due`, unless they were looked up or removed since they were
-    /// found idle.
-    fn remove_idle(&self, tables: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
-        for member in due {
+    /// Removes the `expired` members, unless they were looked up or removed since they were found
+    /// idle.
+    fn remove_idle(&self, tables: &mut Tables, members: &mut MemberList, expired: &[Arc<Member>]) {
+        for member in expired {
             let position = member.position.get();
-            let entry = entries.all.get_mut(position);
+            let entry = members.states.get_mut(position);
             let Some(entry) = entry.filter(|entry| Arc::ptr_eq(&entry.member, member)) else {
                 continue;
             };
-            let (_, labels) = entry.held.series();
+            let (_, labels) = entry.guard.series();
             // Whether a newer series with the same labels is waiting to take the place of this one.
             let has_successor =
                 !tables.families[&self.definition.name].waiting_with(labels).is_empty();
-            if has_successor || entry.held.has_other_holders() || !member.lease.end() {
+            if has_successor || entry.guard.has_other_holders() || !member.lease.end() {
                 entry.cancel_removal();
                 continue;
             }
+
             self.is_full.store(false, Ordering::Relaxed);
-            if entry.is_owned || entry.is_forgotten {
+            if entry.is_owned_by_handles || entry.is_forgotten {
                 self.count_removal(member.hash);
             }
             // The series' slots are freed once both the entry and the series have been dropped.
-            let entry = entries.remove(position, &self.table);
-            let (registration, labels) = entry.held.series();
+            let entry = members.remove(position, &self.table);
+            let (registration, labels) = entry.guard.series();
             tables.remove(registration, labels);
             tables.scopes.remove_expired(registration);
         }

@@ -1,11 +1,11 @@
 //! The registry's side of [standalone](crate::standalone) series, which are created outside any
-//! registry and can be included in several. Such a series owns its storage, its *slots*, and a
-//! registry only borrows the slots.
+//! registry and can be included in several. Such a series owns its storage slots, and a registry
+//! only borrows them.
 
 use super::borrowed_slots::BorrowedSlots;
-use super::held::Flag;
+use super::registration::Flag;
 use super::resume::count_discontinuity;
-use super::{Family, Registration, Registry};
+use super::{MetricFamily, Registration, Registry};
 use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_kernel::locks;
@@ -14,7 +14,7 @@ use tachometer_kernel::slots::Slots;
 /// The reason why a standalone series ends. It determines whether a later registration can
 /// [continue](super::resume) the series.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Ending {
+pub(crate) enum EndReason {
     /// The series was removed from its metric. A new series with the same labels starts from zero.
     Removed,
     /// All series of its metric were removed at once, and may be recreated with the same totals.
@@ -25,26 +25,27 @@ pub(crate) enum Ending {
 }
 
 impl Registry {
-    /// Registers a standalone series whose slots begin at `slot`. `lend` is called to borrow the
-    /// slots, unless the series is already registered. `definition` must be valid. Returns `false`
-    /// if the series is invalid or conflicts with another.
+    /// Registers a standalone series whose slots begin at `slot`. `lend_slots` is called to borrow
+    /// the slots, unless the series is already registered. `definition` must be valid. Returns
+    /// `false` if the series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
-    pub(crate) fn add_borrowed<'a>(
+    pub(crate) fn add_standalone<'a>(
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         slot: usize,
-        lend: impl FnOnce(&mut Slots) -> BorrowedSlots,
+        lend_slots: impl FnOnce(&mut Slots) -> BorrowedSlots,
     ) -> bool {
-        let Ok(own) = self.own_labels(labels, definition) else { return false };
+        let Ok(own_labels) = self.checked_own_labels(labels, definition) else { return false };
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
-        let labels = self.scope.union(&tables.interner.intern_pairs(&own));
+        let labels = self.scope.union(&tables.interner.intern_pairs(&own_labels));
         if !tables.families.contains_key(&definition.name) {
             let Ok(family) = tables.get_or_create_family(definition) else { return false };
             family.is_imported = true;
         }
+
         let family = &tables.families[&definition.name];
         // An integer counter can join a float counter, and is then exported as a float.
         let is_widened =
@@ -56,19 +57,21 @@ impl Registry {
         if !is_compatible {
             return false;
         }
+
         // If a series with these labels exists, it must be this same series, included once more.
-        if let Some(live) = family.live_series((&labels).into()) {
-            let Some(borrowed) = live.borrowed_at(slot) else { return false };
+        if let Some(existing) = family.live_series((&labels).into()) {
+            let Some(borrowed) = existing.borrowed_at(slot) else { return false };
             borrowed.state().extra_inclusions += 1;
             return true;
         }
-        let borrowed = lend(&mut slots);
+
+        let borrowed = lend_slots(&mut slots);
         if is_widened {
             borrowed.state().is_widened = true;
         }
         let registration = Registration::borrowing(family.definition.clone(), borrowed, labels);
         tables.had_imported_series = true;
-        tables.resumption.resume(&registration);
+        tables.resume_state.resume(&registration);
         tables.insert(&registration);
         true
     }
@@ -77,7 +80,7 @@ impl Registry {
     /// join it. This requires that all existing series of the counter are standalone. Returns
     /// `false` if they are not.
     pub(crate) fn widen_counter(&self, name: &str) -> bool {
-        let can_widen = |family: &Family| {
+        let can_widen = |family: &MetricFamily| {
             family.is_imported
                 && family.definition.kind == Kind::Counter
                 && family.all_series().all(|series| series.registration.borrowed().is_some())
@@ -87,6 +90,7 @@ impl Registry {
         if !self.inner.with_tables(|tables| tables.families.get(name).is_some_and(can_widen)) {
             return false;
         }
+
         let cutter = locks::cutter();
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
@@ -104,19 +108,19 @@ impl Registry {
         true
     }
 
-    /// Undoes one `add_borrowed` of the series that borrows `slot` and has `labels`, if there is
+    /// Undoes one `add_standalone` of the series that borrows `slot` and has `labels`, if there is
     /// such a series. A series can be included several times, and ends when its last inclusion is
     /// removed.
-    pub(crate) fn end_borrowed<'a>(
+    pub(crate) fn end_standalone<'a>(
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         slot: usize,
-        ending: Ending,
+        reason: EndReason,
     ) {
-        let Ok(own) = self.own_labels(labels, definition) else { return };
+        let Ok(own_labels) = self.checked_own_labels(labels, definition) else { return };
         self.inner.unregister_with(|tables, _| {
-            let labels = self.scope.union(&tables.interner.intern_pairs(&own));
+            let labels = self.scope.union(&tables.interner.intern_pairs(&own_labels));
             let Some(family) = tables.families.get(&definition.name) else { return };
             let Some(series) = family.live_series((&labels).into()) else { return };
             let Some(borrowed) = series.borrowed_at(slot) else { return };
@@ -126,11 +130,12 @@ impl Registry {
                 state.extra_inclusions -= 1;
                 return;
             }
+
             let registration = series.registration.clone();
-            match ending {
-                Ending::Removed => {}
-                Ending::Cleared => registration.set(Flag::Cleared),
-                Ending::Excluded => registration.set(Flag::Excluded),
+            match reason {
+                EndReason::Removed => {}
+                EndReason::Cleared => registration.set(Flag::Cleared),
+                EndReason::Excluded => registration.set(Flag::Excluded),
             }
             tables.push_ended(&registration);
         });

@@ -1,9 +1,9 @@
 //! Buffers values for the `LocalHistogram` of the `prometheus` packages until it is flushed.
 //!
-//! The buffer holds the histogram's *detail*: the fine HDR buckets that a histogram has in addition
-//! to the buckets of its bounds.
+//! The buffer holds the fine HDR buckets that a histogram has in addition to the buckets of its
+//! bounds.
 
-use super::cells::{DETAIL_PRECISION, Series};
+use super::series::{HDR_PRECISION, Series};
 use std::collections::HashMap;
 use tachometer_kernel::record::Update;
 use tachometer_model::definition::shape_of;
@@ -30,13 +30,13 @@ impl LocalDetail {
     /// Buffers a value that was observed for `series`.
     #[inline]
     pub fn observe(&mut self, series: &Series, value: f64) {
-        if let Some(value) = series.bucket_cells(series.slot).to_detail_value(value) {
+        if let Some(value) = series.bucket_cells(series.slot).to_hdr_value(value) {
             self.add(value);
         }
     }
 
     fn add(&mut self, value: u64) {
-        let bucket = self.buckets.entry(shape_of(DETAIL_PRECISION).locate(value));
+        let bucket = self.buckets.entry(shape_of(HDR_PRECISION).locate(value));
         let bucket = bucket.or_insert(Bucket { min: value, max: value, count: 0 });
         bucket.min = bucket.min.min(value);
         bucket.max = bucket.max.max(value);
@@ -52,10 +52,8 @@ impl LocalDetail {
     /// bucket, one value is recorded as the bucket's minimum and the rest as its maximum, so that
     /// the histogram's extremes stay exact.
     pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> + Clone {
-        let values = self
-            .buckets
-            .values()
-            .flat_map(|bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)]);
+        let to_values = |bucket: &Bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)];
+        let values = self.buckets.values().flat_map(to_values);
         values.filter(|(_, n)| *n > 0).map(move |(value, n)| Update::Record { slot, value, n })
     }
 }

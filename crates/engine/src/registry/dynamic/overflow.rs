@@ -1,27 +1,28 @@
-//! The overflow series of a family, which counts the updates of label values that cannot join it.
+//! The overflow series of a family, which counts the updates of label values that cannot become
+//! members.
 //!
 //! A label value can be counted there and get a series of its own later. For an up-down counter,
-//! the increment is then in one series and the decrement in the other. [`Members::balance`] moves
-//! such increments to the label value's own series, its *member*. It runs after each *cut*, the
-//! step that reads all updates for a snapshot.
+//! the increment is then in one series and the decrement in the other. [`DynamicFamily::balance`]
+//! moves such increments to the label value's own series during each snapshot.
 
-use super::Members;
-use super::filter::BloomFilter;
+use super::DynamicFamily;
+use super::bloom_filter::BloomFilter;
 use crate::Kind;
-use crate::registry::{HeldSlot, Inner, Tables};
+use crate::registry::{HeldSlot, RegistryInner, Tables};
 use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
 
-impl Members {
+impl DynamicFamily {
     /// Returns the overflow series without exporting it, for an update that must not wait for a
-    /// lock. A later call of [`Members::export_pending_overflow`] exports the series.
+    /// lock. A later call of [`DynamicFamily::export_pending_overflow`] exports the series.
     pub(crate) fn overflow_with_pending_export(&self) -> &HeldSlot {
         // Relaxed: the same thread later calls `export_pending_overflow`.
         self.is_export_pending.store(true, Ordering::Relaxed);
         &self.overflow
     }
 
-    /// Exports the overflow series if [`Members::overflow_with_pending_export`] has handed it out.
+    /// Exports the overflow series if [`DynamicFamily::overflow_with_pending_export`] has handed it
+    /// out.
     pub(crate) fn export_pending_overflow(&self) {
         // Relaxed: the flag is read by the thread that set it.
         if self.is_export_pending.load(Ordering::Relaxed)
@@ -36,11 +37,12 @@ impl Members {
         if self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire) {
             return;
         }
-        let Some(registry) = self.home_scope.registry() else { return };
+        let Some(registry) = self.scope.registry() else { return };
         registry.with_tables(|tables| self.export_overflow_in(tables));
     }
 
-    /// Like [`Members::export_overflow`], for a caller that already holds the registry's lock.
+    /// Like [`DynamicFamily::export_overflow`], for a caller that already holds the registry's
+    /// lock.
     pub(super) fn export_overflow_in(&self, tables: &mut Tables) {
         if self.is_overflow_exported.load(Ordering::Relaxed) || self.has_ended() {
             return;
@@ -52,7 +54,7 @@ impl Members {
             self.overflowed_hashes.get_or_init(|| Box::new(BloomFilter::new()));
             let entry =
                 family.dynamic_families.get(self.constant_labels()).expect("it has not ended");
-            tables.overflowed.push(std::sync::Arc::downgrade(&entry.members));
+            tables.overflowed_families.push(std::sync::Arc::downgrade(&entry.family));
         }
         // The overflow series replaces any series that was registered with these labels.
         if let Some(other) = family.live_series(labels).map(|series| series.registration.clone()) {
@@ -67,17 +69,16 @@ impl Members {
     fn balance(&self, cutter: &mut Cutter) {
         let overflow = self.overflow.slot();
         let value_of = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
-        let Some(filter) = self.overflowed_hashes.get().filter(|_| value_of(cutter, overflow) > 0)
-        else {
+        let Some(filter) = self.overflowed_hashes.get() else { return };
+        if value_of(cutter, overflow) <= 0 {
             return;
-        };
-        let entries = self.lock();
-        for entry in entries
-            .all
-            .iter()
-            .filter(|entry| entry.joined_after_overflow && filter.contains(entry.member.hash))
-        {
-            let slot = entry.held.slot();
+        }
+
+        for entry in &self.lock().states {
+            if !entry.was_added_after_overflow || !filter.contains(entry.member.hash) {
+                continue;
+            }
+            let slot = entry.guard.slot();
             let deficit = value_of(cutter, slot).saturating_neg().min(value_of(cutter, overflow));
             if deficit > 0 {
                 cutter.transfer(overflow, slot, deficit as u64);
@@ -86,14 +87,14 @@ impl Members {
     }
 }
 
-impl Inner {
-    /// [Balances](Members::balance) each family of up-down counters that has overflowed. Called
-    /// after each complete cut.
+impl RegistryInner {
+    /// [Balances](DynamicFamily::balance) each family of up-down counters that has overflowed.
+    /// Called after each complete cut.
     pub(crate) fn balance_overflows(&self, cutter: &mut Cutter) {
-        self.for_each(
-            |tables| &mut tables.overflowed,
-            |_, members| members.upgrade(),
-            |members| members.balance(cutter),
+        self.visit_in_chunks(
+            |tables| &mut tables.overflowed_families,
+            |_, family| family.upgrade(),
+            |family| family.balance(cutter),
         );
     }
 }

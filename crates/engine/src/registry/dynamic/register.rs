@@ -1,19 +1,20 @@
 //! Registers a family with dynamic labels, or finds the existing one.
 
-use super::join::new_series;
-use super::{Config, Members, NO_REMOVALS};
+use super::insert::new_series;
+use super::{Config, DynamicFamily, NO_REMOVALS};
 use crate::limits::DEFAULT_FAMILY_LIMIT;
 use crate::logging::{Level, log_message};
 use crate::options::{Encoding, Options};
 use crate::registry::allocation::Allocation;
 use crate::registry::bind::retry_after_reclaim;
 use crate::registry::configure::configured_buckets;
-use crate::registry::family::DynamicFamily;
-use crate::registry::held::Flag;
+use crate::registry::family::DynamicFamilyEntry;
+use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
 use crate::registry::{HeldSlot, Registry, Tables};
 use crate::{Definition, Error, Kind};
 use once_cell::race::OnceBox;
+use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks;
@@ -37,8 +38,9 @@ impl Options {
             let bounds = self.buckets.bounds(self.unit);
             return Definition { precision, ..explicit_definition(&name, &help, bounds) };
         }
-        let configured = (kind == Kind::Histogram).then(|| configured_buckets(registry, &name));
-        let buckets = configured.flatten().unwrap_or(self.buckets);
+        let configured =
+            if kind == Kind::Histogram { configured_buckets(registry, &name) } else { None };
+        let buckets = configured.unwrap_or(self.buckets);
         Definition { name, help, kind, unit: self.unit, precision, buckets }
     }
 }
@@ -47,95 +49,100 @@ impl Config {
     fn new(label_names: &[&str], options: Options) -> Config {
         let Options { encodings, limit, expire_after, .. } = options;
         let limit = limit.unwrap_or(DEFAULT_FAMILY_LIMIT);
-        Config { label_names: to_owned_names(label_names), encodings, limit, expire_after }
+        let label_names = label_names.iter().map(|name| name.to_string()).collect();
+        Config { label_names, encodings, limit, expire_after }
     }
 }
 
-impl Members {
-    /// Registers a family whose series carry the `constant` labels and those of `home_scope`, or
-    /// reuses an identical registration.
+impl DynamicFamily {
+    /// Registers a family whose series carry `labels` and the labels of `registry`, or reuses an
+    /// identical registration.
     pub(crate) fn register(
-        home_scope: &Registry,
-        constant: Vec<(String, String)>,
+        registry: &Registry,
+        labels: Vec<(String, String)>,
         definition: &Definition,
         label_names: &[&str],
         options: Options,
-    ) -> Result<Arc<Members>, Error> {
-        let labelled =
-            if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
+    ) -> Result<Arc<DynamicFamily>, Error> {
+        let view = if labels.is_empty() { registry.clone() } else { registry.scope(labels)? };
         retry_after_reclaim(|| {
-            Self::try_register(home_scope, &labelled, definition, label_names, options)
+            Self::try_register(registry, &view, definition, label_names, options)
         })
     }
 
-    /// Makes one attempt at [`Members::register`]. `registry` is `home_scope` with the constant
-    /// labels added.
+    /// Makes one attempt at [`DynamicFamily::register`]. `labelled_view` is `registry` with the
+    /// constant labels added.
     fn try_register(
-        home_scope: &Registry,
         registry: &Registry,
+        labelled_view: &Registry,
         definition: &Definition,
         label_names: &[&str],
         mut options: Options,
-    ) -> Result<Arc<Members>, Error> {
+    ) -> Result<Arc<DynamicFamily>, Error> {
         definition.check()?;
         // Validate the label names and their number once for all members, including the family's
         // own "overflow" label.
-        registry.own_labels(
-            label_names.iter().chain([&"overflow"]).map(|name| (*name, "")),
-            definition,
-        )?;
+        let labels = label_names.iter().chain([&"overflow"]).map(|name| (*name, ""));
+        labelled_view.checked_own_labels(labels, definition)?;
         for (name, encoding) in label_names.iter().zip(options.encodings) {
             encoding.check(name)?;
         }
+
         let mut slots = locks::setup();
-        let mut tables = registry.inner.lock();
+        let mut tables = labelled_view.inner.lock();
         tables.evict_conflicting(definition);
         tables.check_conflicts(definition)?;
-        let family = tables.families.get(&definition.name);
-        let found = family.and_then(|family| family.dynamic_families.get((&registry.scope).into()));
-        if let Some(found) = found.map(|entry| &entry.members) {
-            let has_same_encoding =
-                |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
-            if *found.config.label_names == *label_names
-                && (0..label_names.len()).all(has_same_encoding)
-            {
-                found.warn_if_options_differ(options);
-                return Ok(found.clone());
-            }
-            let existing = describe(definition, &found.config.label_names, found.config.encodings);
-            let refused = describe(definition, &to_owned_names(label_names), options.encodings);
-            return Err(Error::Conflict { existing, refused });
+        if let Some(family) = tables.families.get(&definition.name)
+            && let Some(existing) = family.dynamic_families.get((&labelled_view.scope).into())
+        {
+            existing.family.check_same_labels(label_names, options.encodings)?;
+            existing.family.warn_if_options_differ(options);
+            return Ok(existing.family.clone());
         }
+
         let allocation = Allocation::new(&mut slots, definition, 1)?;
-        options
-            .limit
-            .get_or_insert_with(|| tables.settings.finalize_family_limit(&definition.name));
+        if options.limit.is_none() {
+            options.limit = Some(tables.settings.finalize(&definition.name).family_limit);
+        }
         let overflow_labels = tables.interner.intern_pairs(&[("overflow", "true")]);
-        let registered = tables.family_unchecked(definition).definition.clone();
+        let shared_definition = tables.family_unchecked(definition).definition.clone();
         let Tables { families, scopes, interner, .. } = &mut *tables;
         let family = families.get_mut(&definition.name).expect("made above");
-        let contents = home_scope.contents(scopes);
-        let home_scope = contents.scope.clone();
-        let constant_labels = if registry.scope.len() == home_scope.labels.len() {
-            home_scope.labels.clone()
+        let contents = registry.contents(scopes);
+        let scope = contents.scope.clone();
+        let constant_labels = if labelled_view.scope.len() == scope.labels.len() {
+            scope.labels.clone()
         } else {
-            interner.intern(&registry.scope)
+            interner.intern(&labelled_view.scope)
         };
-        let config = Config::new(label_names, options);
+
         // Share the configuration with the same metric in another scope, if the two are equal.
-        let sibling = family.dynamic_families.iter().next().map(|entry| &entry.members.config);
-        let config =
-            sibling.filter(|other| ***other == config).cloned().unwrap_or_else(|| Arc::new(config));
+        let config = Config::new(label_names, options);
+        let config = match family.dynamic_families.iter().next() {
+            Some(sibling) if *sibling.family.config == config => sibling.family.config.clone(),
+            _ => Arc::new(config),
+        };
+
         let overflow =
-            new_series(registered, allocation, &home_scope, &constant_labels, overflow_labels);
+            new_series(shared_definition, allocation, &scope, &constant_labels, overflow_labels);
         // The overflow series counts the label values beyond the limit. Pin it, so that it can be
         // unregistered only together with its family.
         overflow.registration().set(Flag::Pinned);
-        home_scope.request_sweep();
-        let members = Arc::new(Members::new(home_scope, constant_labels, config, overflow));
-        family.dynamic_families.insert(DynamicFamily::new(members.clone()));
-        contents.families.push(members.clone());
-        Ok(members)
+        scope.request_sweep();
+        let dynamic_family = Arc::new(DynamicFamily::new(scope, constant_labels, config, overflow));
+        family.dynamic_families.insert(DynamicFamilyEntry::new(dynamic_family.clone()));
+        contents.families.push(dynamic_family.clone());
+        Ok(dynamic_family)
+    }
+
+    /// Checks that a later registration of the family has the same label names and types.
+    fn check_same_labels(&self, names: &[&str], encodings: &[Encoding]) -> Result<(), Error> {
+        let has_same_encoding = |index| self.encoding(index) == Encoding::nth(encodings, index);
+        if *self.config.label_names == *names && (0..names.len()).all(has_same_encoding) {
+            return Ok(());
+        }
+        let existing = describe(&self.definition, &self.config.label_names, self.config.encodings);
+        Err(Error::Conflict { existing, refused: describe(&self.definition, names, encodings) })
     }
 
     /// Logs a warning, once, if a later registration of the family requests a different limit or
@@ -161,10 +168,10 @@ impl Members {
         definition: &Definition,
         label_names: &[&str],
         options: Options,
-    ) -> Arc<Members> {
+    ) -> Arc<DynamicFamily> {
         let registry = Registry::global();
         let error = match Self::register(registry, Vec::new(), definition, label_names, options) {
-            Ok(members) if members.pin() => return members,
+            Ok(dynamic_family) if dynamic_family.pin() => return dynamic_family,
             // Pinning prevents unregistration, but another thread has already unregistered the
             // family. Register it again.
             Ok(_) => return Self::register_static(definition, label_names, options),
@@ -172,28 +179,29 @@ impl Members {
         };
         // The family was rejected. All its updates go to one slot, whose count is exported as
         // rejected.
-        let held = registry.reject(definition, 1, error);
+        let guard = registry.reject(definition, 1, error);
         let config = Arc::new(Config::new(label_names, options));
-        let mut members = Members::new(registry.new_scope(), registry.scope.clone(), config, held);
-        members.is_rejected = true;
-        Arc::new(members)
+        let mut dynamic_family =
+            DynamicFamily::new(registry.new_scope(), registry.scope.clone(), config, guard);
+        dynamic_family.is_rejected = true;
+        Arc::new(dynamic_family)
     }
 
     /// Creates a family for the metric that `overflow` was allocated for.
     fn new(
-        home_scope: Arc<Scope>,
+        scope: Arc<Scope>,
         constant_labels: Labels,
         config: Arc<Config>,
         overflow: HeldSlot,
-    ) -> Members {
+    ) -> DynamicFamily {
         let definition = overflow.definition();
-        Members {
+        DynamicFamily {
             table: Table::new(),
             definition: definition.clone(),
             config,
             constant_labels,
             scale: DurationScale::of(definition),
-            home_scope,
+            scope,
             removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
@@ -201,7 +209,7 @@ impl Members {
             pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
-            entries: Mutex::default(),
+            members: Mutex::default(),
             overflow,
             overflowed_hashes: OnceBox::new(),
             has_ended: AtomicBool::new(false),
@@ -212,13 +220,9 @@ impl Members {
 }
 
 /// Describes a family for an error message.
-fn describe(definition: &Definition, label_names: &[String], encodings: &[Encoding]) -> String {
+fn describe(definition: &Definition, label_names: &[impl Debug], encodings: &[Encoding]) -> String {
     match encodings {
         [] => format!("{definition} with labels {label_names:?}"),
         _ => format!("{definition} with labels {label_names:?} of the types {encodings:?}"),
     }
-}
-
-fn to_owned_names(label_names: &[&str]) -> Box<[String]> {
-    label_names.iter().map(|name| name.to_string()).collect()
 }

@@ -6,7 +6,6 @@
 use super::clock;
 use super::engine_clock::{Clock as _, ManualClock, Moment, unix_now};
 use std::cell::{Cell, RefCell};
-use std::fmt;
 use std::hash::{BuildHasher as _, DefaultHasher, Hasher as _, RandomState};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,9 +55,9 @@ struct InstalledClock {
 /// A measurement must start and end on the same clock, so install it on each thread that takes part
 /// in one. If a thread has several guards, the newest applies.
 ///
-/// The first guard permanently switches the timers of the whole process from the processor's
-/// counter to the system's monotonic clock, which is slower to read. A timer that is running on any
-/// thread at that moment measures a wrong duration.
+/// The first guard permanently switches the timers of the whole process from the CPU's counter to
+/// the system's monotonic clock, which is slower to read. A timer that is running on any thread at
+/// that moment measures a wrong duration.
 #[must_use = "the clock is removed when the guard is dropped"]
 pub struct TimerClock(Rc<InstalledClock>);
 
@@ -86,17 +85,14 @@ impl TimerClock {
 
 impl Drop for TimerClock {
     fn drop(&mut self) {
-        // The list is already gone if this guard is in a thread-local that is destroyed later.
+        // The list has already been destroyed if this guard is in a thread-local that is destroyed
+        // later.
         let _ = CLOCKS
             .try_with(|clocks| clocks.borrow_mut().retain(|clock| !Rc::ptr_eq(clock, &self.0)));
     }
 }
 
-impl fmt::Debug for TimerClock {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TimerClock").finish_non_exhaustive()
-    }
-}
+crate::debug! { TimerClock {} }
 
 impl ManualClock {
     /// Runs `body` with this clock as the calling thread's [`TimerClock`].

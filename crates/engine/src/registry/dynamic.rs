@@ -1,20 +1,16 @@
-//! The series (*members*) of a family with dynamic labels, and how they are looked up.
+//! A family whose label values are only known at run time, and the lookup of its member series.
 //!
 //! Updates find a [`Member`] in a lock-free table. The rest of a member's state is in a
-//! [`MemberState`], under a mutex. [`register`] creates a family, [`join`] adds members, [`sweep`]
-//! removes the idle ones, [`remove`] removes members on request, and [`overflow`] handles updates
-//! that exceed the family's limit.
+//! [`MemberState`], under a mutex. [`register`] creates a family, [`insert`] adds members,
+//! [`sweep`] removes idle members during each snapshot, and [`remove`] removes members on request.
 //!
-//! Label values beyond the limit are all counted in one *overflow series*. A flag marks the family
-//! as full, so that even a flood of new label values reaches that series without taking a lock.
-//!
-//! A *sweep* is a pass over the members that runs after each *cut*, the step that reads all updates
-//! for a snapshot.
+//! Label values beyond the family's limit are all counted in one [`overflow`] series. A flag marks
+//! the family as full, so that even a flood of new label values reaches that series without a lock.
 
+mod acquire;
+mod bloom_filter;
 mod encoding;
-mod filter;
-mod hold;
-mod join;
+mod insert;
 pub(crate) mod key;
 mod overflow;
 mod register;
@@ -22,17 +18,17 @@ mod removals;
 mod remove;
 mod sweep;
 
-pub(crate) use hold::SeriesReservation;
-pub(crate) use join::Purpose;
+pub(crate) use acquire::SeriesReservation;
+pub(crate) use insert::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 
-use super::held::{HeldSlot, Registration};
 use super::idle::Idle;
+use super::registration::{HeldSlot, Registration};
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
 use crate::options::Encoding;
-use filter::BloomFilter;
+use bloom_filter::BloomFilter;
 use key::{Field, Packed, has_value, is_key};
 use once_cell::race::OnceBox;
 use removals::Removals;
@@ -50,20 +46,19 @@ use tachometer_model::layout::Labels;
 
 /// A family with dynamic labels.
 #[derive(Debug)]
-pub(crate) struct Members {
+pub(crate) struct DynamicFamily {
     table: Table<Member>,
     definition: Arc<Definition>,
     config: Arc<Config>,
-    /// The constant labels: those of `home_scope`, and any others that the family was registered
-    /// with.
+    /// The constant labels: those of `scope`, and any others that the family was registered with.
     constant_labels: Labels,
     /// How durations are converted for a histogram.
     pub(crate) scale: DurationScale,
     /// The scope that the family was registered through.
-    home_scope: Arc<Scope>,
-    /// Tracks the members that were [forgotten](Members::forget) or are
-    /// [owned by their handles](Purpose::OwningHandle). Sweeps must remove such members even if the
-    /// family has no expiry.
+    scope: Arc<Scope>,
+    /// Tracks the members that were [forgotten](DynamicFamily::forget) or are [owned by their
+    /// handles](Purpose::OwningHandle). Sweeps must remove such members even if the family has no
+    /// expiry.
     ///
     /// - [`NO_REMOVALS`]: there is no such member.
     /// - [`MUST_SWEEP`]: such a member may be due for removal.
@@ -73,7 +68,7 @@ pub(crate) struct Members {
     /// The members that the application has removed. A timer checks this list when it stops, so
     /// that it does not recreate a series that was removed while it was running.
     removals: Removals,
-    /// Whether the family has no room for new members. If so, the overflow series is exported.
+    /// Whether the family has no capacity for new members. If so, the overflow series is exported.
     /// Stored with `Release` after the last member was inserted.
     is_full: AtomicBool,
     /// The family became full below its limit, because the process had no free slot. Stored with
@@ -84,9 +79,9 @@ pub(crate) struct Members {
     is_export_pending: AtomicBool,
     /// Whether the warning about a registration with different options was logged.
     has_warned: AtomicBool,
-    entries: Mutex<MemberList>,
-    /// Receives the updates of label values that cannot join, or all updates if the family was
-    /// rejected.
+    members: Mutex<MemberList>,
+    /// Receives the updates of label values that cannot become members, or all updates if the
+    /// family was rejected.
     overflow: HeldSlot,
     /// For up-down counters, the hashes of the label values that were counted in `overflow`.
     overflowed_hashes: OnceBox<BloomFilter>,
@@ -170,9 +165,9 @@ impl Member {
 
 #[derive(Debug, Default)]
 struct MemberList {
-    all: Vec<MemberState>,
-    /// Counts the calls of [`Members::request_full_sweep`], so that a sweep can detect a request
-    /// that arrives while it runs.
+    states: Vec<MemberState>,
+    /// Counts the calls of [`DynamicFamily::request_full_sweep`], so that a sweep can detect a
+    /// request that arrives while it runs.
     sweep_requests: u64,
 }
 
@@ -180,28 +175,28 @@ struct MemberList {
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
-    held: HeldSlot,
+    guard: HeldSlot,
     idle: Idle,
     /// Whether a handle to the series was ever created.
     had_handle: bool,
     /// Whether the series is removed when its last handle is dropped.
-    is_owned: bool,
-    /// Set by [`Members::forget`]. The series is then removed as soon as it has no handle and no
-    /// new update. A lookup clears this flag.
+    is_owned_by_handles: bool,
+    /// Set by [`DynamicFamily::forget`]. The series is then removed as soon as it has no handle and
+    /// no new update. A lookup clears this flag.
     is_forgotten: bool,
     /// The series was registered outside the family.
     is_adopted: bool,
-    /// The series joined after the family had overflowed, so the overflow series may have some of
-    /// its updates.
-    joined_after_overflow: bool,
+    /// The series was added after the family had overflowed, so the overflow series may have some
+    /// of its updates.
+    was_added_after_overflow: bool,
 }
 
-/// A value of [`Members::pending_removals`]: no member waits for removal.
+/// A value of [`DynamicFamily::pending_removals`]: no member waits for removal.
 const NO_REMOVALS: u64 = u64::MAX;
-/// A value of [`Members::pending_removals`]: the next sweep must look at every member.
+/// A value of [`DynamicFamily::pending_removals`]: the next sweep must look at every member.
 const MUST_SWEEP: u64 = 0;
 
-impl Members {
+impl DynamicFamily {
     pub(crate) fn name(&self) -> &str {
         &self.definition.name
     }
@@ -236,8 +231,8 @@ impl Members {
     }
 
     /// Returns the slot in which `access` can update the series of `values`, and cancels a pending
-    /// expiry of that series. Returns the slot of the overflow series if `values` cannot join, and
-    /// `None` if the series must be created first.
+    /// expiry of that series. Returns the slot of the overflow series if `values` cannot become a
+    /// member, and `None` if the series must be created first.
     pub(crate) fn slot_for_update(
         &self,
         access: &Access,
@@ -251,11 +246,12 @@ impl Members {
             return member.lease.claim().inspect(|_| member.touch());
         }
         let is_exported = self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire);
-        let overflows = (is_full || is_exported && !self.may_join(values)) && !self.has_ended();
-        overflows.then(|| {
-            self.count_overflow(hash);
-            self.overflow.slot() as u32
-        })
+        let is_refused = is_full || is_exported && !self.are_valid(values);
+        if !is_refused || self.has_ended() {
+            return None;
+        }
+        self.count_overflow(hash);
+        Some(self.overflow.slot() as u32)
     }
 
     /// Records that an update for the label values with `hash` went to the overflow series. That
@@ -268,68 +264,68 @@ impl Members {
     }
 
     /// Whether `values` are valid label values for a member. This does not check the limit.
-    fn may_join(&self, values: &[Packed<'_>]) -> bool {
+    fn are_valid(&self, values: &[Packed<'_>]) -> bool {
         !self.is_rejected
             && values.len() == self.config.label_names.len()
-            && values.iter().enumerate().all(|(nth, value)| self.encoding(nth).admits(*value))
+            && values.iter().enumerate().all(|(index, value)| self.encoding(index).is_valid(*value))
     }
 
-    fn encoding(&self, nth: usize) -> Encoding {
-        Encoding::nth(self.config.encodings, nth)
+    fn encoding(&self, index: usize) -> Encoding {
+        Encoding::nth(self.config.encodings, index)
     }
 
     /// The labels of a member apart from the constant ones, in the canonical form: see
     /// [`checked_labels`](super::checked_labels).
     fn own_labels<'a>(&'a self, texts: &'a [impl AsRef<str>]) -> Vec<(&'a str, &'a str)> {
-        let all =
-            self.config.label_names.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
-        let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
-        own.sort_unstable();
-        own
+        let names = self.config.label_names.iter().map(String::as_str);
+        let labels = names.zip(texts.iter().map(AsRef::as_ref));
+        let mut labels: Vec<_> = labels.filter(|(_, value)| !value.is_empty()).collect();
+        labels.sort_unstable();
+        labels
     }
 
     fn lock(&self) -> Held<'_, MemberList> {
-        lock(&self.entries)
+        lock(&self.members)
     }
 
     /// Marks the members whose `label` has `value` for removal. A sweep removes them once they have
     /// no handles and are no longer updated.
     pub(crate) fn forget(&self, label: &str, value: &str) {
-        let Some(nth) = self.config.label_names.iter().position(|name| name == label) else {
+        let Some(index) = self.config.label_names.iter().position(|name| name == label) else {
             return;
         };
-        let Some(value) = self.encoding(nth).parse(value) else { return };
+        let Some(value) = self.encoding(index).parse(value) else { return };
         let _setup = locks::setup();
-        let mut entries = self.lock();
-        for entry in &mut entries.all {
-            if has_value(&entry.member.key, nth, value) {
+        let mut members = self.lock();
+        for entry in &mut members.states {
+            if has_value(&entry.member.key, index, value) {
                 entry.is_forgotten = true;
                 // Clear the flag, so that it detects whether the gauge is set again.
                 entry.member.is_touched.store(false, Ordering::Relaxed);
             }
         }
-        self.request_full_sweep(&mut entries);
+        self.request_full_sweep(&mut members);
     }
 
     /// Makes the next sweep look at every member.
-    fn request_full_sweep(&self, entries: &mut MemberList) {
-        entries.sweep_requests += 1;
+    fn request_full_sweep(&self, members: &mut MemberList) {
+        members.sweep_requests += 1;
         // Relaxed: if a sweep misses this store, the next sweep sees it.
         self.pending_removals.store(MUST_SWEEP, Ordering::Relaxed);
-        self.home_scope.request_sweep();
+        self.scope.request_sweep();
     }
 }
 
 impl MemberList {
     /// Removes the entry at `position`, and removes its member from `table`.
     fn remove(&mut self, position: usize, table: &Table<Member>) -> MemberState {
-        let entry = self.all.swap_remove(position);
-        if let Some(moved) = self.all.get(position) {
+        let entry = self.states.swap_remove(position);
+        if let Some(moved) = self.states.get(position) {
             moved.member.position.set(position);
         }
         table.remove(&entry.member);
-        if self.all.len() < self.all.capacity() / 4 {
-            self.all.shrink_to_fit();
+        if self.states.len() < self.states.capacity() / 4 {
+            self.states.shrink_to_fit();
         }
         entry
     }
@@ -339,7 +335,7 @@ impl MemberState {
     /// Cancels any pending removal, because the series was looked up.
     fn cancel_removal(&mut self) {
         self.idle.cancel_expiry();
-        self.member.lease.renew(self.held.slot() as u32);
+        self.member.lease.renew(self.guard.slot() as u32);
         self.is_forgotten = false;
     }
 }

@@ -47,11 +47,11 @@ impl Removals {
         fence(Ordering::Release);
     }
 
-    /// Whether the member with `hash` may have been removed since the count was `since`.
-    pub(super) fn may_include(&self, hash: u64, since: u32) -> bool {
-        let removals_since = || self.count.load(Ordering::Acquire).wrapping_sub(since);
+    /// Whether the member with `hash` may have been removed since the count was `start_count`.
+    pub(super) fn may_include(&self, hash: u64, start_count: u32) -> bool {
+        let removals_since = || self.count.load(Ordering::Acquire).wrapping_sub(start_count);
         let matches = |offset: u32| {
-            let index = (since.wrapping_add(offset) % RING_LEN) as usize;
+            let index = (start_count.wrapping_add(offset) % RING_LEN) as usize;
             self.hashes.get().is_none_or(|ring| {
                 [hash, ALL_MEMBERS].contains(&ring[index].load(Ordering::Acquire))
             })
@@ -68,16 +68,16 @@ mod tests {
     #[test]
     fn a_removal_is_still_reported_after_the_ring_and_the_count_wrap() {
         let removals = Removals { count: AtomicU32::new(u32::MAX - 3), ..Removals::default() };
-        let since = removals.count();
+        let start_count = removals.count();
         removals.push(1, true);
         for count in 1..2 * RING_LEN {
-            assert!(removals.may_include(1, since));
-            assert_eq!(removals.may_include(2, since), count >= RING_LEN);
+            assert!(removals.may_include(1, start_count));
+            assert_eq!(removals.may_include(2, start_count), count >= RING_LEN);
             removals.push(3, true);
         }
-        let since = removals.count();
-        assert!(!removals.may_include(3, since));
+        let start_count = removals.count();
+        assert!(!removals.may_include(3, start_count));
         removals.push(ALL_MEMBERS, true);
-        assert!(removals.may_include(2, since));
+        assert!(removals.may_include(2, start_count));
     }
 }

@@ -2,11 +2,11 @@
 
 use super::Metric;
 use crate::options::{Encoding, Options};
-use crate::record::handle::HandleSlot;
+use crate::record::handle::RawHandle;
 use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::registry::Registry;
-use crate::registry::members::key::Packed;
-use crate::registry::members::{Members, Purpose};
+use crate::registry::dynamic::key::Packed;
+use crate::registry::dynamic::{DynamicFamily, Purpose};
 use crate::{Definition, Error, Kind};
 use once_cell::race::OnceBox;
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use tachometer_kernel::sync::held::Busy;
 
 /// The state and logic common to [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily).
 /// `K` is the array of label names.
-pub(super) struct Declared<K> {
-    /// The table of the family's series. It is set when the family is registered.
-    members: OnceBox<Arc<Members>>,
-    /// A setter that is called after registration moves `members` here, so that the next use takes
+pub(super) struct LazyFamily<K> {
+    /// Set when the family is registered.
+    family: OnceBox<Arc<DynamicFamily>>,
+    /// A setter that is called after registration moves `family` here, so that the next use takes
     /// the slow path and logs a warning.
-    parked: OnceBox<Arc<Members>>,
-    /// Whether `members` is set. This is a separate flag because a `const fn` cannot read a
+    awaiting_warning: OnceBox<Arc<DynamicFamily>>,
+    /// Whether `family` is set. This is a separate flag because a `const fn` cannot read a
     /// `OnceBox`.
     is_bound: AtomicBool,
     ignored: IgnoredSetters,
@@ -33,7 +33,7 @@ pub(super) struct Declared<K> {
     pub(super) options: Options,
 }
 
-impl<K: AsRef<[&'static str]>> Declared<K> {
+impl<K: AsRef<[&'static str]>> LazyFamily<K> {
     pub(super) const fn new(
         kind: Kind,
         name: &'static str,
@@ -41,9 +41,9 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         keys: K,
         encodings: &'static [Encoding],
     ) -> Self {
-        Declared {
-            members: OnceBox::new(),
-            parked: OnceBox::new(),
+        LazyFamily {
+            family: OnceBox::new(),
+            awaiting_warning: OnceBox::new(),
             is_bound: AtomicBool::new(false),
             ignored: IgnoredSetters::NONE,
             name,
@@ -55,12 +55,12 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     }
 
     /// Wraps a family that is already registered. `keys` are placeholders.
-    pub(super) fn from_members(members: Arc<Members>, keys: K) -> Self {
-        let mut family = Self::new(members.definition().kind, "", "", keys, &[]);
-        family.is_bound = AtomicBool::new(true);
-        // `members` is still empty, so this cannot fail.
-        let _ = family.members.set(Box::new(members));
-        family
+    pub(super) fn from_registered(family: Arc<DynamicFamily>, keys: K) -> Self {
+        let mut lazy = Self::new(family.definition().kind, "", "", keys, &[]);
+        lazy.is_bound = AtomicBool::new(true);
+        // The cell is still empty, so this cannot fail.
+        let _ = lazy.family.set(Box::new(family));
+        lazy
     }
 
     /// Returns whether `setter` can still take effect. If it cannot, records the call, so that the
@@ -68,11 +68,11 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     #[track_caller]
     pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
         if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
-            let members = mem::replace(&mut self.members, OnceBox::new());
-            // A `const fn` cannot drop the previous value of `parked`, so forget it. That value is
-            // empty unless an earlier setter was ignored and its warning was logged, so leaks are
-            // rare.
-            mem::forget(mem::replace(&mut self.parked, members));
+            let family = mem::replace(&mut self.family, OnceBox::new());
+            // A `const fn` cannot drop the previous value of `awaiting_warning`, so forget it. That
+            // value is empty unless an earlier setter was ignored and its warning was logged, so
+            // leaks are rare.
+            mem::forget(mem::replace(&mut self.awaiting_warning, family));
         } else if self.ignored.is_empty() {
             return true;
         }
@@ -85,10 +85,11 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         // A family that came from a registry or from `clone` is already registered, and its `name`
         // field is empty.
         if !self.name.is_empty() || self.registered().is_none() {
-            let (registry, definition) = (Registry::global(), self.definition());
-            Members::register(registry, Vec::new(), &definition, self.keys.as_ref(), self.options)?;
+            let keys = self.keys.as_ref();
+            let registry = Registry::global();
+            DynamicFamily::register(registry, Vec::new(), &self.definition(), keys, self.options)?;
         }
-        self.members();
+        self.family();
         Ok(())
     }
 
@@ -96,51 +97,53 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         self.options.definition(Registry::global(), self.kind, self.name, self.help)
     }
 
-    /// Returns the table of the family's series, and registers the family if necessary.
+    /// Returns the family, and registers it if necessary.
     #[inline(always)]
-    pub(super) fn members(&self) -> &Arc<Members> {
-        match self.members.get() {
-            Some(members) => members,
+    pub(super) fn family(&self) -> &Arc<DynamicFamily> {
+        match self.family.get() {
+            Some(family) => family,
             None => self.bind(),
         }
     }
 
-    /// Returns the table of the family's series if the family is already registered.
-    fn registered(&self) -> Option<&Arc<Members>> {
-        self.members.get().or_else(|| self.parked.get())
+    /// Returns the family if it is already registered.
+    fn registered(&self) -> Option<&Arc<DynamicFamily>> {
+        self.family.get().or_else(|| self.awaiting_warning.get())
     }
 
-    /// Returns the table of the family's series, for an update. Returns `None` if the family is not
-    /// registered and the thread is already inside the engine, which happens when a global
-    /// allocator records during a registration.
+    /// Returns the family, for an update. Returns `None` if the family is not registered and the
+    /// thread is already inside the engine, which happens when a global allocator records during a
+    /// registration.
     #[inline(always)]
-    pub(super) fn members_for_record(&self) -> Option<&Members> {
-        self.members.get().or_else(|| self.bind_for_record()).map(|members| &**members)
+    pub(super) fn family_for_update(&self) -> Option<&DynamicFamily> {
+        self.family.get().or_else(|| self.bind_for_update()).map(|family| &**family)
     }
 
-    /// The slow path of [`Self::members_for_record`].
+    /// The slow path of [`Self::family_for_update`].
     #[cold]
     #[inline(never)]
-    fn bind_for_record(&self) -> Option<&Arc<Members>> {
+    fn bind_for_update(&self) -> Option<&Arc<DynamicFamily>> {
         Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
     }
 
-    /// Sets `members` by registering the family. If an ignored setter has moved the table to
-    /// `parked`, logs the warning and restores `members` from `parked` instead.
+    /// Sets `family` by registering the family. If an ignored setter has moved it to
+    /// `awaiting_warning`, logs the warning and restores `family` from `awaiting_warning` instead.
     #[cold]
     #[inline(never)]
-    fn bind(&self) -> &Arc<Members> {
-        self.members.get_or_init(|| {
+    fn bind(&self) -> &Arc<DynamicFamily> {
+        self.family.get_or_init(|| {
             // Relaxed: only `accepts` reads the flag, and it has exclusive access.
             self.is_bound.store(true, Ordering::Relaxed);
-            Box::new(match self.parked.get() {
-                Some(members) => {
-                    self.ignored.warn(members.name());
-                    members.clone()
+            Box::new(match self.awaiting_warning.get() {
+                Some(family) => {
+                    self.ignored.warn(family.name());
+                    family.clone()
                 }
-                None => {
-                    Members::register_static(&self.definition(), self.keys.as_ref(), self.options)
-                }
+                None => DynamicFamily::register_static(
+                    &self.definition(),
+                    self.keys.as_ref(),
+                    self.options,
+                ),
             })
         })
     }
@@ -151,14 +154,14 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     pub(super) fn handle<M: Metric>(&self, values: &[Packed<'_>], purpose: Purpose) -> M {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
-                let held = self.members().join_or_overflow(values, purpose);
-                self.members().export_pending_overflow();
-                held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
+                let guard = self.family().get_or_overflow(values, purpose);
+                self.family().export_pending_overflow();
+                guard.map_or_else(|| RawHandle::discarding(M::KIND), RawHandle::bound)
             }
-            (None, Some(members)) if !members.has_ended() => {
-                HandleSlot::bound(members.overflow_with_pending_export().clone())
+            (None, Some(family)) if !family.has_ended() => {
+                RawHandle::bound(family.overflow_with_pending_export().clone())
             }
-            (None, _) => HandleSlot::discarding(M::KIND),
+            (None, _) => RawHandle::discarding(M::KIND),
         })
     }
 
@@ -167,7 +170,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     }
 }
 
-/// Defines the setters of a family that has a field `declared` of the type [`Declared`].
+/// Defines the setters of a family that has a field `inner` of the type [`LazyFamily`].
 macro_rules! family_setters {
     () => {
         /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
@@ -175,8 +178,8 @@ macro_rules! family_setters {
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]
         pub const fn unit(mut self, unit: $crate::Unit) -> Self {
-            if self.declared.accepts($crate::record::ignored::Setter::Unit) {
-                self.declared.options.unit = unit;
+            if self.inner.accepts($crate::record::ignored::Setter::Unit) {
+                self.inner.options.unit = unit;
             }
             self
         }
@@ -187,8 +190,8 @@ macro_rules! family_setters {
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]
         pub const fn precision(mut self, precision: $crate::Precision) -> Self {
-            if self.declared.accepts($crate::record::ignored::Setter::Precision) {
-                self.declared.options.precision = Some(precision);
+            if self.inner.accepts($crate::record::ignored::Setter::Precision) {
+                self.inner.options.precision = Some(precision);
             }
             self
         }
@@ -198,8 +201,8 @@ macro_rules! family_setters {
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]
         pub const fn buckets(mut self, buckets: $crate::Buckets) -> Self {
-            if self.declared.accepts($crate::record::ignored::Setter::Buckets) {
-                self.declared.options.buckets = buckets;
+            if self.inner.accepts($crate::record::ignored::Setter::Buckets) {
+                self.inner.options.buckets = buckets;
             }
             self
         }
@@ -210,8 +213,8 @@ macro_rules! family_setters {
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]
         pub const fn limit(mut self, series: usize) -> Self {
-            if self.declared.accepts($crate::record::ignored::Setter::Limit) {
-                self.declared.options.limit = Some(series);
+            if self.inner.accepts($crate::record::ignored::Setter::Limit) {
+                self.inner.options.limit = Some(series);
             }
             self
         }
@@ -228,8 +231,8 @@ macro_rules! family_setters {
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]
         pub const fn expire_after(mut self, idle: std::time::Duration) -> Self {
-            if self.declared.accepts($crate::record::ignored::Setter::ExpireAfter) {
-                self.declared.options.expire_after = Some(idle);
+            if self.inner.accepts($crate::record::ignored::Setter::ExpireAfter) {
+                self.inner.options.expire_after = Some(idle);
             }
             self
         }
