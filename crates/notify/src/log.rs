@@ -99,7 +99,10 @@ impl Log {
         if let [Notification::Notice(notice)] = entries
             && let Err(error) = self.write_notice(notice)
         {
-            return Outcome::failed(Reason::Write, format!("the log cannot be written: {error}"));
+            return Outcome::failed(
+                Reason::IncompleteWrite,
+                format!("the log cannot be written: {error}"),
+            );
         }
         Outcome::Delivered
     }

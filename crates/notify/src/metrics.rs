@@ -5,11 +5,11 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, in_scope, register_own_metrics};
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Registry, Unit};
-use tachometer_net::delivery::{self, Metrics, Wording};
+use tachometer_net::delivery::{self, Metrics, Reason, Wording};
 
 tachometer_engine::labels! {
-    /// The values of [`delivery::Reason`] that a handler can report.
-    pub(super) enum Failure("reason") {
+    /// The `reason` label of `failures_total`.
+    pub(super) enum FailureReason("reason") {
         Resolve = "resolve",
         Connect = "connect",
         Tls = "tls",
@@ -35,6 +35,23 @@ tachometer_engine::labels! {
     }
 }
 
+impl From<Reason> for FailureReason {
+    fn from(reason: Reason) -> Self {
+        match reason {
+            Reason::Resolve => Self::Resolve,
+            Reason::Connect => Self::Connect,
+            Reason::Tls => Self::Tls,
+            Reason::Timeout => Self::Timeout,
+            Reason::Closed => Self::Closed,
+            Reason::Malformed => Self::Malformed,
+            Reason::Status => Self::Status,
+            Reason::Refused => Self::Refused,
+            Reason::IncompleteWrite => Self::Write,
+            Reason::Panic => Self::Panic,
+        }
+    }
+}
+
 tachometer_engine::bundle! {
     /// The metrics of one endpoint.
     pub(super) struct Endpoint("tachometer_notify_") {
@@ -42,7 +59,7 @@ tachometer_engine::bundle! {
         /// Notifications delivered: alerts, messages, lines or calls.
         pub(super) sent: Counter = "sent_total";
         /// Failed delivery attempts, by reason.
-        pub(super) failures: EnumFamily<Counter, Failure> = "failures_total";
+        pub(super) failures: EnumFamily<Counter, FailureReason> = "failures_total";
         /// Notifications dropped, by reason.
         pub(super) dropped: EnumFamily<Counter, DropReason> = "dropped_total";
         /// Notifications queued for delivery.
@@ -52,7 +69,7 @@ tachometer_engine::bundle! {
     }
 }
 
-pub(super) type Reporter = delivery::Reporter<Failure, DropReason>;
+pub(super) type Reporter = delivery::Reporter<FailureReason, DropReason>;
 
 const WORDING: Wording = Wording {
     failing: " does not receive alerts",

@@ -42,7 +42,7 @@ pub(super) fn send(
     let Err(error) = send_all() else { return Ok(Response::ok()) };
     let failure = Failure::from_io(&error, "while sending datagrams");
     if *sent_bytes > 0 && failure.kind == FailureKind::Closed {
-        return Err(Outcome::failed(Reason::Partial, failure.message));
+        return Err(Outcome::failed(Reason::IncompleteWrite, failure.message));
     }
     Err(failure.into())
 }

@@ -12,7 +12,7 @@ mod responses;
 
 use super::checked::CheckedTarget;
 use super::gzip;
-use super::metrics::{self, DropReason, Reporter, TargetMetrics};
+use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
 use super::protocol::{Part, Payload, Protocol};
 use super::spool::Spool;
 use super::status::TargetStatus;
@@ -26,7 +26,7 @@ use tachometer_engine::columns::{
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_net::delivery::{Reason, Status};
+use tachometer_net::delivery::Status;
 use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
@@ -249,7 +249,7 @@ impl Lane {
         let make = AssertUnwindSafe(|| make(protocol, &mut payloads));
         if catch_unwind(make).is_err() {
             self.reporter.log_data_loss(PROTOCOL_PANICKED);
-            return self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
+            return self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
         for mut payload in payloads {
             if self.target.settings.gzip {
@@ -280,7 +280,7 @@ impl Lane {
         self.requeue_ended(lost);
         let protocol = &mut self.target.protocol;
         if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
-            self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
+            self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
     }
 
@@ -310,7 +310,8 @@ impl Lane {
             self.count_drop(DropReason::Damaged);
         }
         for _ in 0..std::mem::take(&mut self.spool.file_failures) {
-            self.reporter.count_failure(Reason::Spool, "its spool file could not be written");
+            self.reporter
+                .count_failure(FailureReason::Spool, "its spool file could not be written");
         }
         self.reporter.set_waiting(self.spool.len());
         if let Some(metrics) = &self.metrics {

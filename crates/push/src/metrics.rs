@@ -7,11 +7,11 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, in_scope};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
-use tachometer_net::delivery::{self, Metrics, Wording};
+use tachometer_net::delivery::{self, Metrics, Reason, Wording};
 
 tachometer_engine::labels! {
-    /// The values of [`delivery::Reason`] that a target can report.
-    pub(super) enum Failure("reason") {
+    /// The `reason` label of `failures_total`.
+    pub(super) enum FailureReason("reason") {
         Resolve = "resolve",
         Connect = "connect",
         Tls = "tls",
@@ -24,9 +24,7 @@ tachometer_engine::labels! {
         Spool = "spool",
         Panic = "panic",
     }
-}
 
-tachometer_engine::labels! {
     /// Why a payload was dropped.
     pub(super) enum DropReason("reason") {
         /// It was the oldest in a full spool.
@@ -46,6 +44,23 @@ tachometer_engine::labels! {
     }
 }
 
+impl From<Reason> for FailureReason {
+    fn from(reason: Reason) -> Self {
+        match reason {
+            Reason::Resolve => Self::Resolve,
+            Reason::Connect => Self::Connect,
+            Reason::Tls => Self::Tls,
+            Reason::Timeout => Self::Timeout,
+            Reason::Closed => Self::Closed,
+            Reason::Malformed => Self::Malformed,
+            Reason::Status => Self::Status,
+            Reason::Refused => Self::Refused,
+            Reason::IncompleteWrite => Self::Partial,
+            Reason::Panic => Self::Panic,
+        }
+    }
+}
+
 tachometer_engine::bundle! {
     /// Metrics about one push target.
     pub(super) struct TargetMetrics("tachometer_push_") {
@@ -53,7 +68,7 @@ tachometer_engine::bundle! {
         /// Payloads that the target accepted.
         pub(super) sent: Counter = "sent_total";
         /// Failed push attempts, by reason.
-        pub(super) failures: EnumFamily<Counter, Failure> = "failures_total";
+        pub(super) failures: EnumFamily<Counter, FailureReason> = "failures_total";
         /// Dropped payloads, by reason.
         pub(super) dropped: EnumFamily<Counter, DropReason> = "dropped_total";
         /// Points that the target rejected from otherwise accepted payloads.
@@ -69,7 +84,7 @@ tachometer_engine::bundle! {
     }
 }
 
-pub(super) type Reporter = delivery::Reporter<Failure, DropReason>;
+pub(super) type Reporter = delivery::Reporter<FailureReason, DropReason>;
 
 const WORDING: Wording = Wording {
     failing: "",

@@ -31,35 +31,29 @@ pub enum Outcome {
     },
 }
 
-tachometer_engine::labels! {
-    /// The kind of a failure. The push and notify crates each declare the subset of these values
-    /// that they can report in their metrics.
-    pub enum Reason("reason") {
-        /// The hostname did not resolve.
-        Resolve = "resolve",
-        /// No address accepted the connection.
-        Connect = "connect",
-        /// The TLS handshake or session failed, for example because of an untrusted certificate.
-        Tls = "tls",
-        /// The attempt timed out.
-        Timeout = "timeout",
-        /// The connection closed before a response arrived.
-        Closed = "closed",
-        /// The response is invalid or too large.
-        Malformed = "malformed",
-        /// The status allows a retry, as 429 and 503 do.
-        Status = "status",
-        /// The status is permanent, as 3xx and most 4xx are.
-        Refused = "refused",
-        /// Only some of the datagrams were sent.
-        Partial = "partial",
-        /// The file that stores a push target's queue could not be written.
-        Spool = "spool",
-        /// An alert notification could not be written to a log.
-        Write = "write",
-        /// The code that encodes or sends a batch panicked.
-        Panic = "panic",
-    }
+/// The reason why an attempt failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// The hostname did not resolve.
+    Resolve,
+    /// No address accepted the connection.
+    Connect,
+    /// The TLS handshake or session failed, for example because of an untrusted certificate.
+    Tls,
+    /// The attempt timed out.
+    Timeout,
+    /// The connection closed before a response arrived.
+    Closed,
+    /// The response is invalid or too large.
+    Malformed,
+    /// The status allows a retry, as 429 and 503 do.
+    Status,
+    /// The status is permanent, as 3xx and most 4xx are.
+    Refused,
+    /// A write to a log or a UDP socket failed before the whole batch was written.
+    IncompleteWrite,
+    /// The code that encodes or sends a batch panicked.
+    Panic,
 }
 
 impl Outcome {

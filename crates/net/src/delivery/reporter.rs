@@ -25,8 +25,7 @@ pub struct Status {
 
 /// The metrics of an endpoint.
 ///
-/// `F` lists the reasons for failures, which are a subset of [`Reason`]. `D` lists the reasons for
-/// dropping items.
+/// `F` is the `reason` label of failures, and `D` is the `reason` label of dropped items.
 #[derive(Debug)]
 pub struct Metrics<F: LabelEnum, D: LabelEnum> {
     /// Queued items.
@@ -71,7 +70,7 @@ pub struct Reporter<F: LabelEnum, D: LabelEnum> {
     loss_condition: Condition,
 }
 
-impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
+impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
     /// Creates a reporter. `endpoint` is the endpoint's name in log messages, and `part` is the
     /// part of tachometer that is marked as degraded when delivery fails.
     pub fn new(
@@ -114,25 +113,21 @@ impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
                 let Wording { failing, retrying, .. } = self.wording;
                 let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
                 self.failure_condition.raise(Level::Warn, warning);
-                self.count_failure(*reason, message);
+                self.count_failure(F::from(*reason), message);
             }
-            Outcome::Resend { message } => self.count_failure(Reason::Refused, message),
+            Outcome::Resend { message } => self.count_failure(F::from(Reason::Refused), message),
             Outcome::Dropped { reason, message } => {
                 self.log_data_loss(message);
-                self.count_failure(*reason, message);
+                self.count_failure(F::from(*reason), message);
             }
         }
     }
 
     /// Counts a failure and makes it the last error, without logging it.
-    pub fn count_failure(&mut self, reason: Reason, message: &str) {
+    pub fn count_failure(&mut self, reason: F, message: &str) {
         self.status.last_error = Some(message.to_owned());
-        // Find the variant of `F` that has the same label value as `reason`.
-        let label = Reason::VALUES[reason.index()];
-        if let Some(metrics) = &self.metrics
-            && let Some(index) = F::VALUES.iter().position(|value| *value == label)
-        {
-            metrics.failures.at(F::ALL[index]).inc();
+        if let Some(metrics) = &self.metrics {
+            metrics.failures.at(reason).inc();
         }
     }
 

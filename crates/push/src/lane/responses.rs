@@ -3,7 +3,7 @@
 
 use super::{Lane, PROTOCOL_PANICKED};
 use crate::gzip;
-use crate::metrics::DropReason;
+use crate::metrics::{DropReason, FailureReason};
 use crate::protocol::{Payload, Verdict};
 use crate::sender::Attempt;
 use crate::transport::Response;
@@ -95,7 +95,7 @@ impl Lane {
                     refusal_outcome(response)
                 };
                 let outcome = self.apply_outcome(by_status);
-                self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
+                self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
                 outcome
             }
         }
