@@ -92,8 +92,9 @@ fn wait_for_next_call(mailbox: &Mailbox<State>, delay: Duration) {
     let mut state = mailbox.lock();
     state.is_calling = false;
     state.due_at = Some(state.due_at.map_or(after_delay, |requested| requested.min(after_delay)));
-    while let Some(due_at) =
-        state.due_at.filter(|due_at| !mailbox.is_stopping() && Instant::now() < *due_at)
+    while !mailbox.is_stopping()
+        && let Some(due_at) = state.due_at
+        && Instant::now() < due_at
     {
         state = mailbox.wait(state, Some(due_at));
     }

@@ -36,9 +36,9 @@ struct State<T> {
     /// When the last load was attempted, if it failed.
     failed_at: Option<Instant>,
     /// The metadata of each file at the last access. `None` if it is not an existing regular file.
-    stamps: Vec<Option<Stamp>>,
-    /// When the current `stamps` were first seen. While this is `Some`, each access reads the
-    /// files' contents. It becomes `None` once the stamps have been stable for
+    versions: Vec<Option<FileVersion>>,
+    /// When the current `versions` were first seen. While this is `Some`, each access reads the
+    /// files' contents. It becomes `None` once `versions` has been stable for
     /// [`TIMESTAMP_RESOLUTION`] and the last load has succeeded.
     changed_at: Option<Instant>,
 }
@@ -54,7 +54,7 @@ impl<T: Clone> Reloading<T> {
     ) -> Result<Self, Error> {
         // The files are examined first, so that a change during the load is noticed later.
         let state = State {
-            stamps: stamps(&paths),
+            versions: versions(&paths),
             changed_at: Some(Instant::now()),
             content_hash: content_hash(&paths),
             value: load()?,
@@ -65,19 +65,19 @@ impl<T: Clone> Reloading<T> {
 
     /// Returns the value for the current contents of the files.
     pub fn get(&self) -> T {
-        self.get_with(stamps(&self.paths), Instant::now)
+        self.get_with(versions(&self.paths), Instant::now)
     }
 
     /// Like [`get`](Self::get), but takes the files' metadata and the clock as arguments, so that
     /// tests can control them.
-    fn get_with(&self, stamps: Vec<Option<Stamp>>, now: impl Fn() -> Instant) -> T {
+    fn get_with(&self, versions: Vec<Option<FileVersion>>, now: impl Fn() -> Instant) -> T {
         let mut state = self.state.lock();
-        if state.stamps != stamps {
-            state.stamps = stamps;
+        if state.versions != versions {
+            state.versions = versions;
             state.changed_at = Some(now());
         }
-        if let Some(since) = state.changed_at {
-            let is_stable = now().duration_since(since) > TIMESTAMP_RESOLUTION;
+        if let Some(changed_at) = state.changed_at {
+            let is_stable = now().duration_since(changed_at) > TIMESTAMP_RESOLUTION;
             self.reload_if_needed(&mut state, now());
             if is_stable && state.failed_at.is_none() {
                 state.changed_at = None;
@@ -89,21 +89,23 @@ impl<T: Clone> Reloading<T> {
     /// Loads the files if their contents have changed. A failed load is also repeated, because its
     /// cause, such as running out of descriptors, can disappear without a change to the files.
     fn reload_if_needed(&self, state: &mut State<T>, now: Instant) {
-        let current = content_hash(&self.paths);
+        let new_hash = content_hash(&self.paths);
         let is_retry_due = state.failed_at.is_some_and(|at| now >= at + RETRY_INTERVAL);
-        if current == state.content_hash && !is_retry_due {
+        if new_hash == state.content_hash && !is_retry_due {
             return;
         }
+
         let had_failed = state.failed_at.is_some();
-        let loaded = (self.load)();
-        state.content_hash = current;
-        state.failed_at = loaded.is_err().then_some(now);
-        match loaded {
+        let result = (self.load)();
+        state.content_hash = new_hash;
+        state.failed_at = result.is_err().then_some(now);
+        match result {
             Ok(value) => {
                 state.value = value;
                 let paths: Vec<_> = self.paths.iter().map(|path| path.to_string_lossy()).collect();
                 log_message(Level::Info, format_args!("reloaded {}", paths.join(", ")));
             }
+            // Log only the first of consecutive failures.
             Err(_) if had_failed => {}
             Err(error) => {
                 // The reason already names the file. Omit the setting's name, which may differ from
@@ -127,37 +129,40 @@ impl<T> std::fmt::Debug for Reloading<T> {
 
 /// The parts of a file's metadata that change when the file is written or replaced.
 #[derive(PartialEq)]
-struct Stamp {
+struct FileVersion {
     length: u64,
     modified: Option<SystemTime>,
-    /// The device, the inode number and the `ctime` in seconds and nanoseconds. A copy of a file
-    /// can preserve its modification time, but not these values.
+    // A copy of a file can preserve the modification time, but not the following values.
     #[cfg(unix)]
-    inode: (u64, u64, i64, i64),
+    device_and_inode: (u64, u64),
+    #[cfg(unix)]
+    ctime_secs_and_nanos: (i64, i64),
     #[cfg(not(unix))]
     created: Option<SystemTime>,
 }
 
-impl Stamp {
-    /// Returns the stamp of the regular file at `path`, if there is one. Follows symbolic links, so
-    /// that pointing a link at another file changes the stamp.
-    fn from_path(path: &Path) -> Option<Stamp> {
+impl FileVersion {
+    /// Returns the version of the regular file at `path`, if there is one. Follows symbolic links,
+    /// so that pointing a link at another file changes the version.
+    fn from_path(path: &Path) -> Option<FileVersion> {
         #[cfg(unix)]
         use std::os::unix::fs::MetadataExt as _;
         let file = path.metadata().ok().filter(|file| file.is_file())?;
-        Some(Stamp {
+        Some(FileVersion {
             length: file.len(),
             modified: file.modified().ok(),
             #[cfg(unix)]
-            inode: (file.dev(), file.ino(), file.ctime(), file.ctime_nsec()),
+            device_and_inode: (file.dev(), file.ino()),
+            #[cfg(unix)]
+            ctime_secs_and_nanos: (file.ctime(), file.ctime_nsec()),
             #[cfg(not(unix))]
             created: file.created().ok(),
         })
     }
 }
 
-fn stamps(paths: &[PathBuf]) -> Vec<Option<Stamp>> {
-    paths.iter().map(|path| Stamp::from_path(path)).collect()
+fn versions(paths: &[PathBuf]) -> Vec<Option<FileVersion>> {
+    paths.iter().map(|path| FileVersion::from_path(path)).collect()
 }
 
 /// Hashes the contents of the files.
@@ -190,7 +195,7 @@ mod tests {
     /// Simulates that the metadata has been stable for longer than `TIMESTAMP_RESOLUTION`.
     fn mark_stable(value: &Reloading<String>) {
         value.get();
-        value.get_with(stamps(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);
+        value.get_with(versions(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);
         assert_eq!(value.state.lock().changed_at, None);
     }
 
@@ -201,8 +206,8 @@ mod tests {
         // Simulates a write that leaves the metadata unchanged.
         let rewrite = |text: &str, now: Instant| {
             fs::write(directory.join("token"), text).unwrap();
-            value.state.lock().stamps = stamps(&value.paths);
-            value.get_with(stamps(&value.paths), || now)
+            value.state.lock().versions = versions(&value.paths);
+            value.get_with(versions(&value.paths), || now)
         };
         assert_eq!(rewrite("two", start), "two");
         assert_eq!(rewrite("six", start + 2 * TIMESTAMP_RESOLUTION), "six");
@@ -222,7 +227,7 @@ mod tests {
         let value = credential.reloading("bearer_token", fail_second_load).unwrap();
         fs::write(directory.join("token"), "two").unwrap();
         let start = Instant::now();
-        let get_after = |delay| value.get_with(stamps(&value.paths), || start + delay);
+        let get_after = |delay| value.get_with(versions(&value.paths), || start + delay);
         assert_eq!(get_after(Duration::ZERO), "one");
         assert_eq!(get_after(RETRY_INTERVAL / 2), "one");
         assert_eq!(get_after(RETRY_INTERVAL), "two");

@@ -80,12 +80,12 @@ impl Credential {
                 Reloading::new(Vec::new(), move || convert(text.reveal()).map_err(invalid))
             }
             Credential::File(path) => Reloading::new(vec![path.clone()], move || {
-                let in_file = |reason: String| invalid(format!("{}: {reason}", path.display()));
-                let text = read_secret(&path).map_err(in_file)?;
+                let file_error = |reason: String| invalid(format!("{}: {reason}", path.display()));
+                let text = read_secret(&path).map_err(file_error)?;
                 if text.is_empty() {
-                    return Err(in_file("the file is empty".to_owned()));
+                    return Err(file_error("the file is empty".to_owned()));
                 }
-                convert(&text).map_err(in_file)
+                convert(&text).map_err(file_error)
             }),
         }
     }
@@ -100,7 +100,7 @@ pub fn read_secret(path: &Path) -> Result<String, String> {
     Ok(decoded(&bytes)?.trim_end().to_owned())
 }
 
-/// The secrets of a request, to be removed from the server's response before it is shown.
+/// The secrets of a request, to be removed from the server's response before it is logged.
 #[derive(Clone, Debug, Default)]
 pub struct Redactor(Vec<Secret>);
 
@@ -114,8 +114,8 @@ impl Redactor {
         let secret = secret.trim();
         if !secret.is_empty() {
             // Longest first, because one secret may contain another.
-            let at = self.0.partition_point(|other| other.0.len() > secret.len());
-            self.0.insert(at, Secret::new(secret));
+            let index = self.0.partition_point(|other| other.0.len() > secret.len());
+            self.0.insert(index, Secret::new(secret));
         }
     }
 
@@ -134,11 +134,10 @@ impl Redactor {
         let mut offset = 0;
         while let Some(next) = text[offset..].chars().next() {
             let starts_here = |Secret(secret): &&Secret| {
-                text[offset..].strip_prefix(secret.as_str()).is_some_and(|rest| {
-                    secret.len() >= Self::MIN_SUBSTRING_BYTES
-                        || !text[..offset].ends_with(char::is_alphanumeric)
-                            && !rest.starts_with(char::is_alphanumeric)
-                })
+                let Some(rest) = text[offset..].strip_prefix(secret.as_str()) else { return false };
+                let is_inside_word = text[..offset].ends_with(char::is_alphanumeric)
+                    || rest.starts_with(char::is_alphanumeric);
+                !is_inside_word || secret.len() >= Self::MIN_SUBSTRING_BYTES
             };
             match self.0.iter().find(starts_here) {
                 Some(Secret(secret)) => {

@@ -59,8 +59,11 @@ impl Settings {
 
     /// Returns the name of the first TLS setting that has a value, for use in an error message.
     pub fn tls_setting(&self) -> Option<&'static str> {
-        let ca = self.ca.is_some().then_some("ca_file");
-        ca.or_else(|| self.identity.is_some().then_some("client_certificate"))
+        match (&self.ca, &self.identity) {
+            (Some(_), _) => Some("ca_file"),
+            (None, Some(_)) => Some("client_certificate"),
+            (None, None) => None,
+        }
     }
 }
 

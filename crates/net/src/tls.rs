@@ -22,13 +22,13 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Reads a PEM file. `what` is "certificate" or "key", for error messages.
+/// Reads a PEM file. `file_kind` is "certificate" or "key", for error messages.
 ///
 /// If files without a final newline were joined with `cat`, an `END` marker and the next `BEGIN`
 /// marker share a line. This function inserts the missing newline.
-fn read_pem(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
+fn read_pem(file_kind: &str, path: &Path) -> Result<Vec<u8>, Error> {
     let bytes = read_file(path, MAX_PEM_BYTES)
-        .map_err(|error| read_error(what, path, &pem::Error::Io(error)))?;
+        .map_err(|error| read_error(file_kind, path, &pem::Error::Io(error)))?;
     // Each of the joined files may have had a byte order mark.
     let text = String::from_utf8_lossy(&utf8(&bytes)).replace('\u{feff}', "");
     Ok(text.replace("----------BEGIN", "-----\n-----BEGIN").into_bytes())
@@ -37,24 +37,24 @@ fn read_pem(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
 /// Reads all certificates from a PEM file. Fails if there are none, or if any cannot be parsed.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let text = read_pem("certificate", path)?;
-    let parsed: Result<Vec<CertificateDer<'static>>, _> =
-        CertificateDer::pem_slice_iter(&text).collect();
+    let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     let parsed = parsed.map_err(|error| read_error("certificate", path, &error))?;
+
     // The parser can silently skip a malformed certificate, so compare with the number of markers.
     let marker_count = String::from_utf8_lossy(&text).matches(BEGIN_MARKER).count();
     if marker_count > parsed.len() {
         let reason = format!(
-            "{} has {marker_count} certificates, of which {} can be read: each must begin with the line {BEGIN_MARKER} and end with the line -----END CERTIFICATE-----",
+            "{} has {marker_count} certificates, of which {} can be read: each must begin with \
+             the line {BEGIN_MARKER} and end with the line -----END CERTIFICATE-----",
             path.display(),
             parsed.len()
         );
         return Err(Error::InvalidSetting { setting: "tls", reason });
     }
     if parsed.is_empty() {
-        Err(read_error("certificate", path, &pem::Error::NoItemsFound))
-    } else {
-        Ok(parsed)
+        return Err(read_error("certificate", path, &pem::Error::NoItemsFound));
     }
+    Ok(parsed)
 }
 
 const BEGIN_MARKER: &str = "-----BEGIN CERTIFICATE-----";
@@ -81,25 +81,27 @@ pub fn unusable(certificate: &Path, key: &Path, error: &rustls::Error) -> Error 
     Error::InvalidSetting { setting: "tls", reason }
 }
 
-fn read_error(what: &str, path: &Path, error: &pem::Error) -> Error {
+fn read_error(file_kind: &str, path: &Path, error: &pem::Error) -> Error {
     let path = path.display();
     match error {
         pem::Error::Io(error) => Error::Io {
-            attempt: format!("read the TLS {what} {path}"),
+            attempt: format!("read the TLS {file_kind} {path}"),
             kind: error.kind(),
             reason: format!("{error}; give the path of a readable PEM file"),
         },
         pem::Error::NoItemsFound => Error::InvalidSetting {
             setting: "tls",
             reason: format!(
-                "{path} has no {what}: it must be a PEM file, with a line -----BEGIN {}-----",
-                if what == "key" { "PRIVATE KEY" } else { "CERTIFICATE" }
+                "{path} has no {file_kind}: it must be a PEM file, with a line -----BEGIN {}-----",
+                if file_kind == "key" { "PRIVATE KEY" } else { "CERTIFICATE" }
             ),
         },
         // Omit the parser's message, because it may quote a private key.
         _ => Error::InvalidSetting {
             setting: "tls",
-            reason: format!("{path} is not a valid PEM file; the {what} must be in PEM format"),
+            reason: format!(
+                "{path} is not a valid PEM file; the {file_kind} must be in PEM format"
+            ),
         },
     }
 }

@@ -52,19 +52,19 @@ impl Url {
             return Err("a fragment (#…) is never sent to a server; remove it".to_owned());
         }
         // `Uri` accepts some of these characters, but servers and proxies do not.
-        if let Some(at) = text.find(|c: char| !c.is_ascii_graphic() || r#""<>\^`{|}"#.contains(c)) {
-            let at = at + 1;
-            return Err(format!(
-                "byte {at} is not allowed in a URL; percent-encode it (a space is %20)"
-            ));
+        let is_forbidden = |c: char| !c.is_ascii_graphic() || r#""<>\^`{|}"#.contains(c);
+        if let Some(index) = text.find(is_forbidden) {
+            let advice = "percent-encode it (a space is %20)";
+            return Err(format!("byte {} is not allowed in a URL; {advice}", index + 1));
         }
+
         let uri = Uri::try_from(text).map_err(|_| {
             format!("its host or port is invalid; {HINT}, with an IPv6 address in brackets: [::1]")
         })?;
         let authority = uri.authority().ok_or(format!("it has no host; {HINT}"))?;
         let authority = Authority::validate(authority, Some(if encrypted { 443 } else { 80 }))?;
-        let (path, query) = (uri.path().to_owned(), uri.query().map(str::to_owned));
-        Ok(Url { encrypted, authority, path, query })
+        let query = uri.query().map(str::to_owned);
+        Ok(Url { encrypted, authority, path: uri.path().to_owned(), query })
     }
 
     /// Parses the setting `url`.
@@ -85,9 +85,10 @@ impl Url {
     /// Requests use this form, which keeps a default port out of the `Host` header. Some proxies
     /// select a virtual host by the exact text of that header.
     pub fn without_default_port(&self) -> String {
-        let (origin, url) = (self.origin(), self.to_string());
-        let port = if self.encrypted { ":443" } else { ":80" };
-        format!("{}{}", origin.strip_suffix(port).unwrap_or(&origin), &url[origin.len()..])
+        let origin = self.origin();
+        let path_and_query = &self.to_string()[origin.len()..];
+        let default_port = if self.encrypted { ":443" } else { ":80" };
+        format!("{}{path_and_query}", origin.strip_suffix(default_port).unwrap_or(&origin))
     }
 }
 
@@ -126,9 +127,8 @@ impl Authority {
                         which keep them out of messages"
                 .to_owned());
         }
+
         let host = parsed.host();
-        // The text after the host, which should be empty or `:port`.
-        let port = &parsed.as_str()[host.len()..];
         let ipv6 = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let is_valid = match ipv6 {
@@ -138,15 +138,14 @@ impl Authority {
             }
         };
         if !is_valid {
-            return Err(
-                "its host is not a hostname, an IPv4 address or an IPv6 address in brackets"
-                    .to_owned(),
-            );
+            let reason =
+                "its host is not a hostname, an IPv4 address or an IPv6 address in brackets";
+            return Err(reason.to_owned());
         }
-        let port = if port.is_empty() {
-            default_port.ok_or("it has no port; write host:port")?
-        } else {
-            parse_port(port).ok_or("its port is not a number from 1 to 65535")?
+
+        let port = match &parsed.as_str()[host.len()..] {
+            "" => default_port.ok_or("it has no port; write host:port")?,
+            suffix => parse_port(suffix).ok_or("its port is not a number from 1 to 65535")?,
         };
         Ok(Authority { host: ipv6.unwrap_or(host).to_owned(), port })
     }

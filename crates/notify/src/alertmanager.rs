@@ -1,9 +1,9 @@
 //! The handler that posts alerts to Alertmanager's v2 API.
 
 use super::client::post;
-use super::delivery::DeliverySettings;
 use super::endpoint::Deliver;
-use super::notice::Notification;
+use super::notification::Notification;
+use super::settings::DeliverySettings;
 use serde::Serializer;
 use std::borrow::Borrow;
 use std::time::Duration;

@@ -3,11 +3,11 @@
 use super::Notifier;
 use super::alertmanager::{self, Alertmanager};
 use super::callback::Callback;
-use super::delivery::{DeliverySettings, check_duration};
 use super::endpoint::{Deliver, Endpoint, NotificationKind};
 use super::log::Log;
 use super::metrics;
 use super::queue::Queue;
+use super::settings::{DeliverySettings, check_duration};
 use super::webhook::{self, Webhook};
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
@@ -128,15 +128,15 @@ impl NotifierBuilder {
     /// Omit `instance` only if that is intended, as for two monitors of the same targets.
     pub fn external_label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let name = name.into();
-        self.labels.retain(|label| label.0 != name);
+        self.labels.retain(|(other, _)| *other != name);
         self.labels.push((name, value.into()));
         self
     }
 
     /// Sets how long dropping the notifier waits for queued notifications to be delivered. The
     /// default is 5 s.
-    pub fn flush_within(mut self, limit: Duration) -> Self {
-        self.flush_timeout = limit;
+    pub fn flush_within(mut self, timeout: Duration) -> Self {
+        self.flush_timeout = timeout;
         self
     }
 
@@ -154,10 +154,8 @@ impl NotifierBuilder {
     pub fn start(self) -> Result<Notifier, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.handlers.is_empty() {
-            return invalid(
-                "handlers",
-                "the notifier has no handler; add one with `handler`".to_owned(),
-            );
+            let reason = "the notifier has no handler; add one with `handler`";
+            return invalid("handlers", reason.to_owned());
         }
         if let Err(reason) = check_names("handler", &self.handlers) {
             return invalid("handler's name", reason);
@@ -170,6 +168,7 @@ impl NotifierBuilder {
                 advice: "send the alerts to Alertmanager, and let it notify the other receivers",
             });
         }
+
         let labels = external_labels(self.labels, &self.engine)?;
         let mut notifier = Notifier {
             tracker: Mutex::default(),
@@ -180,8 +179,8 @@ impl NotifierBuilder {
         notifier.tracker.get_mut().subscriptions.default_external_labels = labels;
         for (name, handler) in self.handlers {
             // If this fails, dropping `notifier` stops the threads that have already started.
-            let started = notifier.start_handler(&self.registry, &name, handler);
-            started.map_err(|error| with_endpoint_name(error, "handler", &name))?;
+            let result = notifier.start_handler(&self.registry, &name, handler);
+            result.map_err(|error| with_endpoint_name(error, "handler", &name))?;
         }
         Ok(notifier)
     }
@@ -198,9 +197,9 @@ fn external_labels(
     add_instance(&mut application_labels, &engine_labels);
     let defaults = engine_labels
         .iter()
-        .filter(|label| application_labels.iter().all(|other| other.0 != label.0));
-    let all = defaults.chain(&application_labels).filter(|(_, value)| !value.is_empty());
-    Ok(Labels::new(all.map(|(name, value)| (&**name, &**value))))
+        .filter(|(name, _)| application_labels.iter().all(|(other, _)| other != name));
+    let labels = defaults.chain(&application_labels).filter(|(_, value)| !value.is_empty());
+    Ok(Labels::new(labels.map(|(name, value)| (&**name, &**value))))
 }
 
 impl Notifier {
@@ -221,6 +220,7 @@ impl Notifier {
             self.endpoints.push(Endpoint::start(kind, queue, settings, deliver)?);
             Ok::<_, Error>(())
         };
+
         let subscriptions = &mut self.tracker.get_mut().subscriptions;
         subscriptions.needs_pending |= settings.sends_pending;
         let notices = NotificationKind::Notices { includes_pending: settings.sends_pending };
@@ -232,7 +232,8 @@ impl Notifier {
                 start(notices, "callback", callback.into_deliver(name, &self.engine))?;
             }
             Kind::Alertmanager(handler) => {
-                let alerts = NotificationKind::Alerts(subscriptions.resend_delays_ms.len());
+                let handler_index = subscriptions.resend_delays_ms.len();
+                let alerts = NotificationKind::Alerts { handler_index };
                 subscriptions.resend_delays_ms.push(duration_to_ms(handler.resend_delay));
                 let mut origins = Vec::new();
                 for client in clients {

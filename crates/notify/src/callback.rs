@@ -1,8 +1,8 @@
 //! The handler that calls an application's function.
 
-use super::delivery::DeliverySettings;
 use super::endpoint::Deliver;
-use super::notice::{Notice, Notification};
+use super::notification::{Notice, Notification};
+use super::settings::DeliverySettings;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::EngineHandle;
@@ -46,7 +46,7 @@ impl Callback {
     /// function reports the handler `name` to `engine` as blocked.
     pub(super) fn into_deliver(self, name: &str, engine: &EngineHandle) -> Deliver {
         let recovery = format!("handler {name:?}: the callback is no longer blocked");
-        let blocked = engine.condition(Part::Notify, recovery);
+        let blocked_condition = engine.condition(Part::Notify, recovery);
         let message = format!(
             "handler {name:?} does not receive alerts: its callback has not returned for \
              {DEFAULT_NOTIFY_TIME_LIMIT:?}"
@@ -56,11 +56,11 @@ impl Callback {
         Box::new(move |entries, _| {
             let [Notification::Notice(notice)] = entries else { return Outcome::Delivered };
             if is_timed {
-                blocked.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, &message);
+                blocked_condition.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, &message);
             }
-            // A panic is caught only to clear `blocked`. It then resumes, and the caller counts it.
+            // Clear the condition even after a panic. The panic then resumes, so that it is counted.
             let result = catch_unwind(AssertUnwindSafe(|| (self.function)(notice)));
-            blocked.clear();
+            blocked_condition.clear();
             result.unwrap_or_else(|panic| resume_unwind(panic));
             Outcome::Delivered
         })

@@ -26,6 +26,7 @@ pub(super) fn post(
         Ok(response) => response,
         Err(failure) => return Failure::new(failure.kind, format!("{origin}: {failure}")).into(),
     };
+
     let status = response.status();
     if let 200..=299 = status {
         return Outcome::Delivered;
@@ -35,10 +36,11 @@ pub(super) fn post(
         details => format!("{origin} responded with {status}: {details}"),
     };
     if matches!(status, 408 | 429 | 500..=599) || response.is_retryable_auth_failure() {
-        let delay =
+        let retry_after =
             response.header("retry-after").and_then(|value| parse_retry_after(value, unix_now()));
-        return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
+        return Outcome::Failed { reason: Reason::Status, message, retry_after };
     }
+
     let advice = match status {
         300..=399 => "redirects are not followed; configure the final URL",
         401 | 403 => "check the handler's credentials",

@@ -1,9 +1,9 @@
 //! An endpoint is one destination of a handler, such as one URL. It has a queue, and a thread that
 //! delivers the queued notifications.
 
-use super::delivery::DeliverySettings;
-use super::notice::Notification;
+use super::notification::Notification;
 use super::queue::Queue;
+use super::settings::DeliverySettings;
 use super::tracker::DueNotifications;
 use super::webhook;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,9 +22,9 @@ pub(super) type Deliver = Box<dyn FnMut(&[Notification], Duration) -> Outcome + 
 /// The kind of notification that an endpoint receives.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum NotificationKind {
-    /// Individual alerts for an Alertmanager handler. The number is the handler's index in
+    /// Individual alerts for an Alertmanager handler. `handler_index` is an index into
     /// [`DueNotifications::postable_alerts`].
-    Alerts(usize),
+    Alerts { handler_index: usize },
     /// Webhook messages about each rule group that changed, with at most `max_alerts` alerts each.
     Groups { max_alerts: usize },
     /// State changes of single alerts. Alerts that have not fired are included only if
@@ -61,6 +61,7 @@ impl Endpoint {
             });
             mailbox.lock().queue.close();
         };
+
         let backoff = Backoff::new(min_backoff, max_backoff, MAX_NOTIFY_RETRY_AFTER);
         let mailbox = Mailbox::new(Delivery::new(queue, backoff));
         let operation = "start a thread for notifications";
@@ -72,8 +73,9 @@ impl Endpoint {
     pub(super) fn enqueue(&self, due: &DueNotifications) {
         let mut entries = Vec::new();
         match self.kind {
-            NotificationKind::Alerts(index) => {
-                entries.extend(due.postable_alerts[index].iter().cloned().map(Notification::Alert));
+            NotificationKind::Alerts { handler_index } => {
+                let alerts = &due.postable_alerts[handler_index];
+                entries.extend(alerts.iter().cloned().map(Notification::Alert));
             }
             NotificationKind::Groups { max_alerts } => {
                 for change in &due.group_changes {

@@ -11,12 +11,12 @@ mod alertmanager;
 mod builder;
 mod callback;
 mod client;
-mod delivery;
 mod endpoint;
 mod log;
 mod metrics;
-mod notice;
+mod notification;
 mod queue;
+mod settings;
 mod status;
 mod tracker;
 mod webhook;
@@ -26,7 +26,7 @@ pub use builder::{Handler, NotifierBuilder, check_files, check_settings};
 pub use callback::Callback;
 pub use log::Log;
 pub use metrics::self_monitoring_declarations;
-pub use notice::Notice;
+pub use notification::Notice;
 pub use status::{Flush, HandlerStatus};
 pub use webhook::Webhook;
 
@@ -63,7 +63,7 @@ pub struct Notifier {
     tracker: Mutex<Tracker>,
     endpoints: Vec<Endpoint>,
     flush_timeout: Duration,
-    /// Its `is_inherited` method detects a forked child process, in which the threads do not exist.
+    /// Used to detect a forked child process, in which the threads do not exist.
     engine: EngineHandle,
 }
 
@@ -86,17 +86,17 @@ impl Notifier {
 
     /// Delivers the queued notifications and stops the handlers' threads.
     ///
-    /// Blocks until delivery finishes or `limit` expires. An attempt or callback that hangs is left
+    /// Blocks until delivery finishes or `timeout` expires. An attempt or callback that hangs is left
     /// running in the background. A backoff in progress is cut short, but a delay that the server
     /// requested is not.
     ///
     /// Notifications that are still queued at the end are dropped, as are any that arrive later.
     /// Calling this method again returns the final status.
-    pub fn shutdown(&self, limit: Duration) -> Flush {
+    pub fn shutdown(&self, timeout: Duration) -> Flush {
         if self.engine.is_inherited() {
             return Flush::default();
         }
-        let deadline = Deadline::after(limit);
+        let deadline = Deadline::after(timeout);
         for endpoint in &self.endpoints {
             endpoint.worker.mailbox().update(|delivery| delivery.begin_flush(deadline));
         }
@@ -118,18 +118,18 @@ impl RuleObserver for Notifier {
         // The lock is held throughout, so that the queues stay in evaluation order.
         let mut tracker = self.tracker.lock();
         // Collect the firing alerts that full queues have dropped, so that they are reported again.
-        let mut missed = HashSet::new();
+        let mut dropped_alerts = HashSet::new();
         for endpoint in &self.endpoints {
-            endpoint.worker.mailbox().lock().queue.take_missed(&mut missed);
+            endpoint.worker.mailbox().lock().queue.take_dropped_alerts(&mut dropped_alerts);
         }
-        let due = tracker.process_evaluation(now_ms, evaluation, rules, &missed);
+        let due = tracker.process_evaluation(now_ms, evaluation, rules, &dropped_alerts);
         for endpoint in &self.endpoints {
             endpoint.enqueue(&due);
         }
     }
 
-    fn finish(&self, limit: Duration) {
-        self.shutdown(limit);
+    fn finish(&self, timeout: Duration) {
+        self.shutdown(timeout);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The handler that writes a logfmt line for each state change.
 
-use super::delivery::DeliverySettings;
-use super::notice::{Notice, Notification};
+use super::notification::{Notice, Notification};
+use super::settings::DeliverySettings;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
@@ -58,18 +58,19 @@ impl Log {
     /// # Ok::<(), std::io::Error>(())
     /// ```
     pub fn to(writer: impl Write + Send + 'static) -> Log {
-        let (writer, delivery) = (Box::new(writer), DeliverySettings::default());
-        Log { writer, delivery, current_notice: None, line: Vec::new(), written_bytes: 0 }
+        Log {
+            writer: Box::new(writer),
+            delivery: DeliverySettings::default(),
+            current_notice: None,
+            line: Vec::new(),
+            written_bytes: 0,
+        }
     }
 
     /// Writes the line for `notice`. If an earlier call failed for the same notice, continues where
     /// that call stopped.
     fn write_notice(&mut self, notice: &Arc<Notice>) -> io::Result<()> {
-        if !self
-            .current_notice
-            .as_ref()
-            .is_some_and(|current_notice| Arc::ptr_eq(current_notice, notice))
-        {
+        if !self.current_notice.as_ref().is_some_and(|current| Arc::ptr_eq(current, notice)) {
             // The previous notice may have been dropped after a partial write. Finish its line.
             if self.written_bytes > 0 {
                 self.finish_line()?;
@@ -83,8 +84,8 @@ impl Log {
 
     /// Writes the rest of `line`, and flushes the writer.
     fn finish_line(&mut self) -> io::Result<()> {
-        while let Some(rest) = self.line.get(self.written_bytes..).filter(|rest| !rest.is_empty()) {
-            match self.writer.write(rest) {
+        while self.written_bytes < self.line.len() {
+            match self.writer.write(&self.line[self.written_bytes..]) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(len) => self.written_bytes += len,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
@@ -133,6 +134,7 @@ fn format_line(notice: &Notice) -> String {
     let labels = alert.labels.iter().filter(|(name, _)| *name != "alertname");
     let labels = labels.map(|(name, value)| ("labels.", name, value));
     let annotations = alert.annotations.iter().map(|(name, value)| ("annotations.", name, value));
+
     let mut line = String::new();
     for (prefix, name, value) in fields.chain(labels).chain(annotations) {
         let previous_len = line.len();

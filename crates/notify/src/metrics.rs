@@ -5,7 +5,7 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, in_scope, register_own_metrics};
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Registry, Unit};
-use tachometer_net::delivery::{self, Metrics, Reason, Wording};
+use tachometer_net::delivery::{self, LogPhrases, Metrics, Reason};
 
 tachometer_engine::labels! {
     /// The `reason` label of `failures_total`.
@@ -71,7 +71,7 @@ tachometer_engine::bundle! {
 
 pub(super) type Reporter = delivery::Reporter<FailureReason, DropReason>;
 
-const WORDING: Wording = Wording {
+const LOG_PHRASES: LogPhrases = LogPhrases {
     failing: " does not receive alerts",
     retrying: "they stay queued and are retried",
     recovered: "receives alerts again",
@@ -88,13 +88,13 @@ pub(super) fn reporter(
     let metrics = register_own_metrics(registry, |registry| {
         let scope = registry.scope([("handler", handler), ("endpoint", endpoint)])?;
         let Endpoint { sent, failures, dropped, queue, last_success } = Endpoint::register(&scope)?;
-        Ok(Metrics { waiting: queue, sent, failures, dropped, last_success })
+        Ok(Metrics { queue_length: queue, sent, failures, dropped, last_success })
     })?;
     let name = format!("handler {handler:?}: {endpoint}");
-    Ok(Reporter::new(engine, Part::Notify, name, &WORDING, metrics))
+    Ok(Reporter::new(engine, Part::Notify, name, &LOG_PHRASES, metrics))
 }
 
-/// Returns the declarations of this crate's own metrics.
+/// Returns the declarations of this crate's self-monitoring metrics.
 pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![in_scope(Endpoint::declaration(), &["handler", "endpoint"])]
 }

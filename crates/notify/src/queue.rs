@@ -9,10 +9,10 @@
 //! it drops the oldest notification. A notification in flight is never dropped.
 //!
 //! If a dropped notification was the only report that an alert is firing, the queue remembers the
-//! alert so that it can be reported later. See [`Queue::take_missed`].
+//! alert so that it can be reported later. See [`Queue::take_dropped_alerts`].
 
 use super::metrics::{DropReason, Reporter};
-use super::notice::{AlertKey, Notification};
+use super::notification::{AlertKey, Notification};
 use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tachometer_net::delivery::{self, Outcome, Reason, Status};
@@ -28,7 +28,7 @@ pub(super) struct Queue {
     entries: Entries,
     /// The labels of firing alerts whose notifications were dropped. An alert is removed when a
     /// newer notification about it is queued.
-    missed: HashSet<Labels>,
+    dropped_alerts: HashSet<Labels>,
     /// Entries up to this position are sent one at a time, because their batch was rejected.
     unbatched_until: Option<u64>,
     /// Whether new entries are dropped.
@@ -42,7 +42,7 @@ struct Entries {
     /// The entries by position, which is their delivery order.
     by_position: BTreeMap<u64, Notification>,
     /// The positions of the entries that report no firing alert.
-    resolved: BTreeSet<u64>,
+    resolved_positions: BTreeSet<u64>,
     /// The position of the latest copy of each Alertmanager alert.
     by_key: HashMap<AlertKey, u64>,
     /// The total number of alerts in the entries.
@@ -60,7 +60,7 @@ impl Queue {
             endpoint: endpoint.to_owned(),
             capacity,
             entries: Entries::default(),
-            missed: HashSet::new(),
+            dropped_alerts: HashSet::new(),
             unbatched_until: None,
             is_closed: false,
             reporter,
@@ -74,7 +74,7 @@ impl Queue {
         }
         for entry in entries {
             for (labels, _) in entry.alerts_sent_once() {
-                self.missed.remove(labels);
+                self.dropped_alerts.remove(labels);
             }
             self.entries.insert(entry);
             while self.entries.alert_count > self.capacity
@@ -82,7 +82,7 @@ impl Queue {
             {
                 for (labels, is_firing) in dropped.alerts_sent_once() {
                     if is_firing {
-                        self.missed.insert(labels.clone());
+                        self.dropped_alerts.insert(labels.clone());
                     }
                 }
                 self.reporter.count_dropped(DropReason::Full, 1);
@@ -91,14 +91,14 @@ impl Queue {
                 );
             }
         }
-        self.reporter.set_waiting(self.entries.by_position.len());
+        self.reporter.set_queue_length(self.entries.by_position.len());
     }
 
-    /// Moves the firing alerts whose notifications were dropped to `missed`, so that they can be
-    /// queued again. Does nothing until the queue is empty and therefore has room for them.
-    pub(super) fn take_missed(&mut self, missed: &mut HashSet<Labels>) {
+    /// Takes the firing alerts whose notifications were dropped, so that they can be queued again.
+    /// Does nothing until the queue is empty and therefore has capacity for them.
+    pub(super) fn take_dropped_alerts(&mut self, dropped_alerts: &mut HashSet<Labels>) {
         if self.entries.by_position.is_empty() {
-            missed.extend(std::mem::take(&mut self.missed));
+            dropped_alerts.extend(std::mem::take(&mut self.dropped_alerts));
         }
     }
 
@@ -108,15 +108,15 @@ impl Queue {
             self.unbatched_until = self.entries.last_in_flight;
         }
         let is_retried = matches!(outcome, Outcome::Failed { .. } | Outcome::Resend { .. });
-        let removed = self.entries.remove_in_flight(is_retried);
-        self.reporter.report(outcome, removed);
+        let removed_count = self.entries.remove_in_flight(is_retried);
+        self.reporter.report(outcome, removed_count);
         if let Outcome::Dropped { reason, .. } = outcome {
             let reason =
                 if *reason == Reason::Panic { DropReason::Panic } else { DropReason::Refused };
-            self.reporter.count_dropped(reason, removed);
+            self.reporter.count_dropped(reason, removed_count);
         }
         if !self.is_closed {
-            self.reporter.set_waiting(self.entries.by_position.len());
+            self.reporter.set_queue_length(self.entries.by_position.len());
         }
     }
 
@@ -125,12 +125,12 @@ impl Queue {
         if std::mem::replace(&mut self.is_closed, true) {
             return;
         }
-        let undelivered = std::mem::take(&mut self.entries).by_position.len();
-        self.missed = HashSet::new();
-        self.drop_at_shutdown(undelivered);
+        let undelivered_count = std::mem::take(&mut self.entries).by_position.len();
+        self.dropped_alerts = HashSet::new();
+        self.drop_at_shutdown(undelivered_count);
         // The gauge shows the empty queue, but the final status shows what the flush left behind.
-        self.reporter.set_waiting(0);
-        self.reporter.status.waiting = undelivered;
+        self.reporter.set_queue_length(0);
+        self.reporter.status.waiting = undelivered_count;
     }
 
     fn drop_at_shutdown(&mut self, count: usize) {
@@ -143,7 +143,8 @@ impl Queue {
     pub(super) fn status(&self) -> HandlerStatus {
         let Status { waiting, sent, dropped, last_success, last_error } =
             self.reporter.status.clone();
-        let (handler, endpoint) = (self.handler.clone(), self.endpoint.clone());
+        let handler = self.handler.clone();
+        let endpoint = self.endpoint.clone();
         HandlerStatus { handler, endpoint, waiting, sent, dropped, last_success, last_error }
     }
 }
@@ -163,6 +164,7 @@ impl delivery::Queue for Queue {
         let is_batched = matches!(first, Notification::Alert(_))
             && self.unbatched_until.is_none_or(|last| *first_position > last);
         let max_len = if is_batched { MAX_NOTIFY_BATCH } else { 1 };
+
         let mut labels_in_batch = HashSet::new();
         let mut batch = Vec::new();
         for (position, entry) in self.entries.by_position.iter().take(max_len) {
@@ -198,7 +200,7 @@ impl Entries {
             self.by_key.insert(key, position);
         }
         if entry.reports_nothing_firing() {
-            self.resolved.insert(position);
+            self.resolved_positions.insert(position);
         }
         self.alert_count += entry.alert_count();
         self.by_position.insert(position, entry);
@@ -207,7 +209,7 @@ impl Entries {
     fn remove(&mut self, position: u64) -> Option<Notification> {
         let entry = self.by_position.remove(&position)?;
         self.alert_count -= entry.alert_count();
-        self.resolved.remove(&position);
+        self.resolved_positions.remove(&position);
         if let Some(key) = entry.key()
             && self.by_key.get(&key) == Some(&position)
         {
@@ -222,7 +224,8 @@ impl Entries {
         let first_evictable = self.last_in_flight.map_or(0, |last| last + 1);
         let oldest =
             || self.by_position.range(first_evictable..).next().map(|(position, _)| *position);
-        let position = self.resolved.range(first_evictable..).next().copied().or_else(oldest)?;
+        let position =
+            self.resolved_positions.range(first_evictable..).next().copied().or_else(oldest)?;
         self.remove(position)
     }
 
@@ -230,16 +233,16 @@ impl Entries {
     /// stays queued for the next attempt, unless a newer copy of it is queued.
     fn remove_in_flight(&mut self, is_retried: bool) -> u64 {
         let Some(last_in_flight) = self.last_in_flight.take() else { return 0 };
-        let mut finished = Vec::new();
+        let mut finished_positions = Vec::new();
         for (position, entry) in self.by_position.range(..=last_in_flight) {
             let is_latest = entry.key().is_none_or(|key| self.by_key.get(&key) == Some(position));
             if !(is_retried && is_latest) {
-                finished.push(*position);
+                finished_positions.push(*position);
             }
         }
-        for position in &finished {
+        for position in &finished_positions {
             self.remove(*position);
         }
-        finished.len() as u64
+        finished_positions.len() as u64
     }
 }

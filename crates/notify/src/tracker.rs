@@ -7,7 +7,7 @@
 //! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
 //! alerts that it held back are sent to every handler if they are still firing.
 
-use super::notice::{
+use super::notification::{
     GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external_labels,
 };
 use std::cell::OnceCell;
@@ -81,14 +81,14 @@ struct TrackedAlert {
 type ChangesByGroup = BTreeMap<(String, String), Vec<ReportedAlert>>;
 
 impl Tracker {
-    /// Returns the notifications that are due after this evaluation. `missed` holds the firing
-    /// alerts whose notifications were dropped.
+    /// Returns the notifications that are due after this evaluation. `dropped_alerts` holds the
+    /// firing alerts whose notifications were dropped.
     pub(super) fn process_evaluation(
         &mut self,
         now_ms: i64,
         evaluation: &Evaluation,
         rules: &Rules,
-        missed: &HashSet<Labels>,
+        dropped_alerts: &HashSet<Labels>,
     ) -> DueNotifications {
         self.evaluation_number += 1;
         let mut due = DueNotifications::default();
@@ -96,6 +96,7 @@ impl Tracker {
         if self.subscriptions.needs_pending {
             due.notices = pending_notices(evaluation, rules);
         }
+
         let mut changed = ChangesByGroup::new();
         let external_labels = with_external_labels(
             &rules.settings().external_labels,
@@ -107,17 +108,17 @@ impl Tracker {
                 if state.alerts.is_empty() {
                     continue;
                 }
-                let earlier = group_rules[..index].iter();
+                let earlier_rules = group_rules[..index].iter();
                 let rule_id = RuleId {
                     file: group_state.file.clone(),
                     group: group_state.group.name().to_owned(),
-                    occurrence: earlier.filter(|other| other.name() == rule.name()).count(),
+                    occurrence: earlier_rules.filter(|other| other.name() == rule.name()).count(),
                     rule: rule.name().to_owned(),
                 };
                 let context = RuleContext {
                     now_ms,
                     rules,
-                    missed,
+                    dropped_alerts,
                     external_labels: &external_labels,
                     interval_ms: duration_to_ms(group_state.interval),
                     evaluation_number: self.evaluation_number,
@@ -133,6 +134,7 @@ impl Tracker {
             }
         }
         self.remove_absent(now_ms, rules, &mut due);
+
         if self.subscriptions.needs_groups {
             for ((file, group), changed) in changed {
                 due.group_changes.push(Arc::new(GroupChange {
@@ -207,7 +209,7 @@ impl RuleId {
 struct RuleContext<'a> {
     now_ms: i64,
     rules: &'a Rules,
-    missed: &'a HashSet<Labels>,
+    dropped_alerts: &'a HashSet<Labels>,
     /// The external labels, which are added to each alert for Alertmanager.
     external_labels: &'a Labels,
     /// The evaluation interval of the rule's group.
@@ -260,6 +262,8 @@ impl RuleContext<'_> {
             tracked.reported = None;
             tracked.last_queued_ms.fill(None);
         }
+
+        // Silences are matched at most once, and only if a notification is due.
         let silenced = OnceCell::new();
         let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
         // A resolved alert is normally reported only if it was reported as firing. After a restart,
@@ -271,9 +275,9 @@ impl RuleContext<'_> {
         let was_reported = tracked.reported.is_some();
         let should_notify = if is_firing && was_reported {
             // Repeat the report only if a full queue dropped it.
-            self.missed.contains(&alert.labels) && !is_silenced()
+            self.dropped_alerts.contains(&alert.labels) && !is_silenced()
         } else if is_firing {
-            tracked.reported = (!is_silenced()).then(to_reported);
+            tracked.reported = if is_silenced() { None } else { Some(to_reported()) };
             tracked.reported.is_some()
         } else if was_reported {
             tracked.reported = None;
@@ -287,6 +291,7 @@ impl RuleContext<'_> {
             let group = (self.rule_id.file.clone(), self.rule_id.group.clone());
             changed.entry(group).or_default().push(to_reported());
         }
+
         // Queue the alert for each Alertmanager handler that is due to receive it.
         for (index, queued_ms) in tracked.last_queued_ms.iter_mut().enumerate() {
             let resend_delay_ms = self.subscriptions.resend_delays_ms[index];
@@ -327,13 +332,19 @@ impl RuleContext<'_> {
 /// Returns notices for the alerts that became pending, or stopped being pending without firing.
 fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
     let mut notices = Vec::new();
-    for change in &evaluation.transitions {
-        if matches!(change.to, AlertState::Pending | AlertState::Inactive) && !change.is_silenced {
-            let file = file_of(change, rules);
-            let (group, rule) = (change.group.clone(), change.rule.clone());
-            // A notice does not include the occurrence, so any value will do.
-            let rule_id = RuleId { file, group, occurrence: 0, rule };
-            notices.push(rule_id.notice(change.time_ms, change.from, &change.alert));
+    for transition in &evaluation.transitions {
+        if matches!(transition.to, AlertState::Pending | AlertState::Inactive)
+            && !transition.is_silenced
+        {
+            notices.push(Arc::new(Notice {
+                time_ms: transition.time_ms,
+                file: file_of(transition, rules),
+                group: transition.group.clone(),
+                rule: transition.rule.clone(),
+                from: transition.from,
+                to: transition.alert.state,
+                alert: transition.alert.clone(),
+            }));
         }
     }
     notices
@@ -345,18 +356,18 @@ fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
 /// A transition does not include its file, and several files can have a group of the same name.
 /// Among those groups, this function prefers a group that has the rule. If several do, it prefers a
 /// group whose alerts are consistent with the transition.
-fn file_of(change: &Transition, rules: &Rules) -> String {
-    let candidates = groups(rules).iter().filter(|state| state.group.name() == change.group);
+fn file_of(transition: &Transition, rules: &Rules) -> String {
+    let candidates = groups(rules).iter().filter(|state| state.group.name() == transition.group);
     let best = candidates.min_by_key(|group_state| {
         let (mut has_rule, mut has_alert) = (false, false);
         for (rule, state) in group_state.group.rules().iter().zip(&group_state.rules) {
-            if rule.name() == change.rule {
+            if rule.name() == transition.rule {
                 has_rule = true;
-                has_alert |= state.alerts.contains_key(&change.alert.labels);
+                has_alert |= state.alerts.contains_key(&transition.alert.labels);
             }
         }
         // A rule discards an alert that becomes inactive.
-        let should_have_alert = change.to == AlertState::Pending;
+        let should_have_alert = transition.to == AlertState::Pending;
         // The lowest key wins, and `false` sorts before `true`.
         (!has_rule, has_alert != should_have_alert)
     });

@@ -2,11 +2,11 @@
 
 use super::alertmanager::serialize_labels;
 use super::client::post;
-use super::delivery::DeliverySettings;
 use super::endpoint::Deliver;
-use super::notice::{
+use super::notification::{
     GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
 };
+use super::settings::DeliverySettings;
 use serde::Serialize;
 use std::sync::Arc;
 use tachometer_net::client::Client;
@@ -74,10 +74,10 @@ pub(super) fn messages(
     capacity: usize,
 ) -> impl Iterator<Item = GroupMessage> {
     let max_len = capacity.clamp(1, MAX_WEBHOOK_ALERTS);
-    (0..change.changed.len()).step_by(max_len).map(move |from| {
-        let to = change.changed.len().min(from + max_len);
-        let still_firing_count = change.still_firing.len().min(max_len - (to - from));
-        GroupMessage { change: change.clone(), changed_range: from..to, still_firing_count }
+    (0..change.changed.len()).step_by(max_len).map(move |start| {
+        let changed_range = start..change.changed.len().min(start + max_len);
+        let still_firing_count = change.still_firing.len().min(max_len - changed_range.len());
+        GroupMessage { change: change.clone(), changed_range, still_firing_count }
     })
 }
 
@@ -133,18 +133,17 @@ fn status(is_firing: bool) -> &'static str {
 impl<'a> Body<'a> {
     fn new(message: &'a GroupMessage, receiver: &'a str) -> Body<'a> {
         let change = &message.change;
-        let changed = change.changed.get(message.changed_range.clone()).unwrap_or_default();
-        let unchanged = change.still_firing.get(..message.still_firing_count).unwrap_or_default();
-        let item =
-            |reported: &'a ReportedAlert| WebhookAlert::new(reported, &change.external_labels);
-        let alerts: Vec<WebhookAlert<'_>> = changed.iter().chain(unchanged).map(item).collect();
+        let changed = &change.changed[message.changed_range.clone()];
+        let unchanged = &change.still_firing[..message.still_firing_count];
+        let convert = |reported| WebhookAlert::new(reported, &change.external_labels);
+        let alerts: Vec<_> = changed.iter().chain(unchanged).map(convert).collect();
         let group_labels =
             Labels::new([("rule_file", &*change.file), ("rule_group", &*change.group)]);
         Body {
             receiver,
             status: status(message.is_group_firing()),
-            common_labels: common_labels_of(alerts.iter().map(|item| &item.labels)),
-            common_annotations: common_labels_of(alerts.iter().map(|item| item.annotations)),
+            common_labels: common_labels_of(alerts.iter().map(|alert| &alert.labels)),
+            common_annotations: common_labels_of(alerts.iter().map(|alert| alert.annotations)),
             external_url: &change.external_url,
             version: "4",
             // Alertmanager's format is `ROUTE:LABELS`, in which the root route is `{}`.
@@ -180,16 +179,19 @@ fn summary(alerts: &[WebhookAlert<'_>]) -> String {
     // escaping makes each line five times as long (`&` becomes `&amp;`).
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
-    let format_line = |item: &WebhookAlert<'_>| {
-        let name = item.labels.get("alertname").unwrap_or_default();
+    let format_line = |alert: &WebhookAlert<'_>| {
+        let name = alert.labels.get("alertname").unwrap_or_default();
         let description =
-            ["summary", "description"].into_iter().find_map(|key| item.annotations.get(key));
-        let labels = item.labels.iter().filter(|(label, _)| *label != "alertname");
+            ["summary", "description"].into_iter().find_map(|key| alert.annotations.get(key));
+        let labels = alert.labels.iter().filter(|(label, _)| *label != "alertname");
         let labels: Vec<_> = labels.map(|(label, value)| format!("{label}={value}")).collect();
         let description =
             description.map_or(String::new(), |description| format!(": {description}"));
-        let line =
-            format!("[{}] {name}{description} ({})", item.status.to_uppercase(), labels.join(", "));
+        let line = format!(
+            "[{}] {name}{description} ({})",
+            alert.status.to_uppercase(),
+            labels.join(", ")
+        );
         // Escape Slack's markup, so that a label cannot notify a whole channel or forge a link.
         let line = truncate(&line, MAX_LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
@@ -202,10 +204,10 @@ fn summary(alerts: &[WebhookAlert<'_>]) -> String {
 }
 
 /// Returns the labels that all the sets have in common.
-fn common_labels_of<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
-    let Some(first) = all.next() else { return Labels::empty() };
+fn common_labels_of<'a>(mut label_sets: impl Iterator<Item = &'a Labels>) -> Labels {
+    let Some(first) = label_sets.next() else { return Labels::empty() };
     let mut common: Vec<(&str, &str)> = first.iter().collect();
-    for labels in all {
+    for labels in label_sets {
         common.retain(|(name, value)| labels.get(name) == Some(value));
     }
     Labels::new(common)

@@ -39,6 +39,7 @@ pub(super) fn send(
             std::thread::sleep(PUSH_DATAGRAMS_PAUSE);
         }
     };
+
     let Err(error) = send_all() else { return Ok(Response::ok()) };
     let failure = Failure::from_io(&error, "while sending datagrams");
     if *sent_bytes > 0 && failure.kind == FailureKind::Closed {
@@ -69,7 +70,7 @@ pub(super) fn whole_lines_len(lines: &[u8], max_bytes: usize) -> usize {
     if lines.len() <= max_bytes {
         return lines.len();
     }
-    // `end_of_lines` returns the index of a newline. Leave room for that byte, and include it.
+    // `end_of_lines` excludes the final newline, which must fit in `max_bytes` too.
     (end_of_lines(lines, max_bytes - 1) + 1).min(lines.len())
 }
 

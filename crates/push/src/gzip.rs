@@ -10,7 +10,7 @@ use tachometer_support::limits::MAX_PUSH_SPOOL_BYTES;
 
 /// Compresses a payload, unless it already has a content encoding.
 pub(super) fn compress(payload: &mut Payload) {
-    if payload.headers.iter().any(|header| header.0.eq_ignore_ascii_case("Content-Encoding")) {
+    if has_content_encoding(payload) {
         return;
     }
     // The fastest level already finds the repetition that makes up most of a payload. Higher levels
@@ -24,10 +24,14 @@ pub(super) fn compress(payload: &mut Payload) {
 
 /// Returns the body as it was before [`compress`], or `None` if it is corrupt or too large.
 pub(super) fn decompress(payload: &Payload) -> Option<Vec<u8>> {
-    if !payload.headers.iter().any(|header| header.0.eq_ignore_ascii_case("Content-Encoding")) {
+    if !has_content_encoding(payload) {
         return Some(payload.body.clone());
     }
     read_at_most(GzDecoder::new(&payload.body[..]), MAX_PUSH_SPOOL_BYTES).ok()?
+}
+
+fn has_content_encoding(payload: &Payload) -> bool {
+    payload.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("Content-Encoding"))
 }
 
 #[cfg(test)]

@@ -10,17 +10,15 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
-mod checked;
+mod connect_order;
 mod datagrams;
+mod formats;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod gzip;
-mod kinds;
-mod lane;
 pub mod limits;
 mod lines;
 mod metrics;
-mod order;
 mod otlp;
 mod protocol;
 mod pushgateway;
@@ -32,19 +30,19 @@ mod sender;
 mod spool;
 mod status;
 mod target;
+mod target_state;
 mod transport;
+mod validated;
 
-pub use checked::check_target;
 pub use metrics::self_monitoring_declarations;
 pub use otlp::OtlpProtocol;
 pub use protocol::{Answer, Page, Part, Payload, Protocol, Verdict};
 pub use spool::record as spool_format;
 pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
+pub use validated::check_target;
 
-use checked::Route;
-use lane::{Lane, StartContext};
-use order::ConnectOrder;
+use connect_order::ConnectOrder;
 use scheduler::{Event, LatestSnapshot, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
@@ -65,6 +63,8 @@ use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
 use target::invalid;
+use target_state::{StartContext, TargetState};
+use validated::Route;
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
@@ -240,22 +240,22 @@ impl PusherBuilder {
     }
 
     /// Sets the timeout for the final flush, across all targets. The default is 5 s.
-    pub fn flush_within(mut self, limit: Duration) -> Self {
-        self.flush_timeout = limit;
+    pub fn flush_within(mut self, timeout: Duration) -> Self {
+        self.flush_timeout = timeout;
         self
     }
 
-    /// Resolves hostnames with `find` instead of the system resolver, for example to use the
+    /// Resolves hostnames with `lookup` instead of the system resolver, for example to use the
     /// application's service discovery.
     ///
-    /// `find` may block. It runs on a separate thread, with at most one call in progress per
-    /// target. `find` is called again after a push fails, or when its result is 30 s old. Proxy
+    /// `lookup` may block. It runs on a separate thread, with at most one call in progress per
+    /// target. `lookup` is called again after a push fails, or when its result is 30 s old. Proxy
     /// environment variables are ignored if a resolver is set.
     pub fn resolver(
         mut self,
-        find: impl Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
+        lookup: impl Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
     ) -> Self {
-        self.lookup = Some(Arc::new(find));
+        self.lookup = Some(Arc::new(lookup));
         self
     }
 
@@ -292,6 +292,7 @@ impl PusherBuilder {
             });
         }
         check_names("target", &self.targets).map_err(|reason| invalid("target's name", reason))?;
+
         let latest = self.engine.latest();
         let labels = self.engine.labels();
         let part = tachometer_engine::diagnostics::Part::Push;
@@ -303,10 +304,9 @@ impl PusherBuilder {
             tracker: tracker.as_ref(),
             now: Instant::now(),
         };
+
         let (events, event_receiver) = mpsc::channel();
-        // Each target has a lane, which is its state on the pusher's thread, and a sender, which is
-        // the thread that connects to its server.
-        let mut lanes = Vec::new();
+        let mut targets = Vec::new();
         let mut senders = Vec::new();
         let mut connect_orders = HashMap::<_, ConnectOrder>::new();
         for (name, target) in self.targets {
@@ -319,15 +319,14 @@ impl PusherBuilder {
             let mut spool = Spool::new(target.settings.spool);
             if let Some(path) = &target.settings.spool_file {
                 spool.use_file(path, &self.engine).map_err(|error| {
-                    invalid(
-                        "spool_file",
-                        format!("push target {name:?}: {}: {error}", path.display()),
-                    )
+                    let reason = format!("push target {name:?}: {}: {error}", path.display());
+                    invalid("spool_file", reason)
                 })?;
             }
             let metrics = register_own_metrics(&self.registry, |registry| {
                 metrics::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
+
             // HTTP targets with the same host and port take turns to connect.
             let order = match &target.route {
                 Route::Http { url, .. } => {
@@ -335,18 +334,20 @@ impl PusherBuilder {
                 }
                 _ => ConnectOrder::default(),
             };
-            let (index, events) = (lanes.len(), events.clone());
+            let index = targets.len();
+            let events = events.clone();
             // Sending fails only once the pusher has stopped.
             let on_finished = move |attempt| drop(events.send(Event::Finished(index, attempt)));
             senders.push(Sender::start(transport, order, &target.settings, on_finished)?);
-            lanes.push(Lane::new(target, spool, metrics, start));
+            targets.push(TargetState::new(target, spool, metrics, start));
         }
-        let status = lanes.iter_mut().map(Lane::update_status).collect();
-        let latest_snapshot = Mutex::new(LatestSnapshot::new(lanes.len(), latest, tracker));
+
+        let status = targets.iter_mut().map(TargetState::update_status).collect();
+        let latest_snapshot = Mutex::new(LatestSnapshot::new(targets.len(), latest, tracker));
         let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
         let scheduler = Scheduler {
             events: event_receiver,
-            lanes,
+            targets,
             senders,
             shared: shared.clone(),
             flush_timeout: self.flush_timeout,
@@ -354,10 +355,11 @@ impl PusherBuilder {
         let run = move |_: &Mailbox| scheduler.run();
         let thread = Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), run)
             .map_err(spawn_error)?;
-        let (engine, flush) = (self.engine, OnceLock::new());
-        let inner = Arc::new(Inner { engine, events, shared, thread, flush });
+
+        let flush = OnceLock::new();
+        let inner = Arc::new(Inner { engine: self.engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&inner);
-        // The pusher does not need snapshots to precompute each histogram's increase (its gain).
+        // The pusher does not need snapshots to precompute each histogram's increase.
         inner.engine.subscribe_without_gains(subscriber);
         // Pick up a snapshot that was published before the subscription began.
         inner.shared.record_snapshot(inner.engine.latest());

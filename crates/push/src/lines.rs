@@ -11,10 +11,12 @@ use tachometer_support::limits::MAX_PUSH_RESPONSE_BYTES;
 /// all lines. A peer that closes with unread lines resets the connection instead.
 pub(super) fn send(dialer: &Dialer, lines: &[u8], deadline: Deadline) -> SendResult {
     let mut socket = dialer.connect(deadline)?;
-    let written = socket.write_all(lines);
-    let written =
-        written.and_then(|()| socket.tcp().map_or(Ok(()), |tcp| tcp.shutdown(Shutdown::Write)));
-    written.map_err(|error| Failure::from_io(&error, "while sending"))?;
+    let to_failure = |error| Failure::from_io(&error, "while sending");
+    socket.write_all(lines).map_err(to_failure)?;
+    if let Some(tcp) = socket.tcp() {
+        tcp.shutdown(Shutdown::Write).map_err(to_failure)?;
+    }
+
     // Discard whatever the peer sends, until it closes its side or has sent more than `limit`.
     let limit = MAX_PUSH_RESPONSE_BYTES as u64;
     let received = io::copy(&mut socket.take(limit + 1), &mut io::sink())

@@ -1,13 +1,11 @@
 //! The pusher's log messages, and its metrics about itself. The metrics are registered only if the
 //! engine's `own_metrics` setting is on.
-//!
-//! A *payload* is one message to a target, and the *spool* is a target's queue of payloads.
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, in_scope};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
-use tachometer_net::delivery::{self, Metrics, Reason, Wording};
+use tachometer_net::delivery::{self, LogPhrases, Metrics, Reason};
 
 tachometer_engine::labels! {
     /// The `reason` label of `failures_total`.
@@ -86,7 +84,7 @@ tachometer_engine::bundle! {
 
 pub(super) type Reporter = delivery::Reporter<FailureReason, DropReason>;
 
-const WORDING: Wording = Wording {
+const LOG_PHRASES: LogPhrases = LogPhrases {
     failing: "",
     retrying: "the data stays queued and is retried",
     recovered: "accepts metrics again",
@@ -100,16 +98,16 @@ pub(super) fn reporter(
     metrics: Option<&TargetMetrics>,
 ) -> Reporter {
     let metrics = metrics.map(|metrics| Metrics {
-        waiting: metrics.spool_entries.clone(),
+        queue_length: metrics.spool_entries.clone(),
         sent: metrics.sent.clone(),
         failures: metrics.failures.clone(),
         dropped: metrics.dropped.clone(),
         last_success: metrics.last_success.clone(),
     });
-    Reporter::new(engine, Part::Push, format!("push target {name:?}"), &WORDING, metrics)
+    Reporter::new(engine, Part::Push, format!("push target {name:?}"), &LOG_PHRASES, metrics)
 }
 
-/// Returns the declarations of this crate's own metrics.
+/// Returns the declarations of this crate's self-monitoring metrics.
 pub fn self_monitoring_declarations() -> Vec<Bundle> {
     vec![in_scope(TargetMetrics::declaration(), &["target"])]
 }

@@ -61,9 +61,8 @@ impl<'a> Answer<'a> {
 
     /// Returns the value of a header. The name is case-insensitive.
     pub fn header(&self, name: &str) -> Option<&'a str> {
-        let headers = self.headers;
-        let found = headers.iter().find(|header| header.0.eq_ignore_ascii_case(name));
-        found.map(|header| header.1.as_str())
+        let (_, value) = self.headers.iter().find(|(key, _)| key.eq_ignore_ascii_case(name))?;
+        Some(value)
     }
 }
 
@@ -292,8 +291,9 @@ impl<E: Encoder> Protocol for Page<E> {
         self.encoder.encode(snapshot, &mut body);
         self.last_len = body.len();
         *self.unacknowledged = self.encoder.is_delta().then(|| snapshot.clone());
-        let time = snapshot.unix_time().as_millis();
-        let query = self.time_parameter.map_or(String::new(), |name| format!("{name}={time}"));
+
+        let time_ms = snapshot.unix_time().as_millis();
+        let query = self.time_parameter.map_or(String::new(), |name| format!("{name}={time_ms}"));
         let template = Payload { query, ..Payload::new(Vec::new(), self.encoder.content_type()) };
         if self.splits_at_lines && body.len() > MAX_PUSH_LINES_BYTES {
             let mut rest = &body[..];

@@ -7,11 +7,11 @@ use tachometer_net::url::{Url, base64, percent_encode};
 
 /// A grouping key as pairs of label name and value: `job`, followed by the other labels.
 #[derive(Clone, Debug)]
-pub(super) struct Group(Vec<(String, String)>);
+pub(super) struct GroupingKey(Vec<(String, String)>);
 
-impl Group {
-    pub(super) fn new(job: String) -> Group {
-        Group(vec![("job".to_owned(), job)])
+impl GroupingKey {
+    pub(super) fn new(job: String) -> GroupingKey {
+        GroupingKey(vec![("job".to_owned(), job)])
     }
 
     pub(super) fn add(&mut self, name: String, value: String) {
@@ -29,10 +29,11 @@ impl Group {
         }
         base.path.truncate(base.path.trim_end_matches('/').len());
         if base.path.contains("/metrics/job") {
-            return Err(
-                "give the gateway's URL without /metrics/job, because the group is appended automatically".into()
-            );
+            let reason = "give the gateway's URL without /metrics/job, because the group is \
+                          appended automatically";
+            return Err(reason.to_owned());
         }
+
         base.path.push_str("/metrics");
         for (index, (name, value)) in self.0.iter().enumerate() {
             if check_label_name(name, Kind::Gauge).is_err() {
@@ -44,6 +45,7 @@ impl Group {
             if value.is_empty() && index == 0 {
                 return Err("the job must not be empty".to_owned());
             }
+
             base.path.push('/');
             base.path.push_str(name);
             if value.is_empty() {

@@ -21,16 +21,16 @@ pub(super) struct RemoteWrite {
     /// Whether all series are ended when the pusher stops.
     end_series: bool,
     /// The snapshots whose [`SentOnce`] data is not yet acknowledged, oldest first.
-    pending: VecDeque<Pending>,
+    pending: VecDeque<PendingSnapshot>,
 }
 
 /// A snapshot whose requests include data that is sent only once.
 #[derive(Debug)]
-struct Pending {
+struct PendingSnapshot {
     /// The snapshot's sequence number.
     generation: u64,
     /// The number of requests that were neither acknowledged nor dropped.
-    unacknowledged: usize,
+    queued_requests: usize,
     sent_once: SentOnce,
 }
 
@@ -58,19 +58,22 @@ fn version_of(payload: &Payload) -> RemoteWriteVersion {
     if is_v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }
 }
 
-/// Returns the number of rejected samples and histograms if `answer` reports a partial write.
+/// Returns the number of rejected samples and histograms if `response` reports a partial write.
 ///
 /// Only version 2.0 reports partial writes. The response then has status 400, and its headers give
 /// the number of points that were written. The payload's remaining points were rejected.
-fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
+fn rejected_points(payload: &Payload, response: &Answer<'_>) -> Option<u64> {
     let [samples_header, histograms_header, _] = RemoteWriteVersion::COUNTED;
-    let count = |name| answer.header(name)?.parse::<u64>().ok();
+    let count = |name| response.header(name)?.parse::<u64>().ok();
     let counts = [samples_header, histograms_header].map(count);
-    let written = counts.into_iter().flatten().fold(0, u64::saturating_add);
-    if answer.status != 400 || written == 0 || version_of(payload) == RemoteWriteVersion::V1 {
+    let written_points = counts.into_iter().flatten().fold(0, u64::saturating_add);
+    if response.status != 400
+        || written_points == 0
+        || version_of(payload) == RemoteWriteVersion::V1
+    {
         return None;
     }
-    downgrade::count_points(&payload.body)?.checked_sub(written)
+    downgrade::count_points(&payload.body)?.checked_sub(written_points)
 }
 
 impl Protocol for RemoteWrite {
@@ -80,29 +83,34 @@ impl Protocol for RemoteWrite {
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| new_payload(version, body.to_vec())));
         let sent_once = SentOnce::of(&self.encoder);
-        let unacknowledged = payloads.len() - first_payload;
-        if !sent_once.is_empty() && unacknowledged > 0 {
+        let queued_requests = payloads.len() - first_payload;
+        if !sent_once.is_empty() && queued_requests > 0 {
             let generation = snapshot.generation();
-            self.pending.push_back(Pending { generation, unacknowledged, sent_once });
+            self.pending.push_back(PendingSnapshot { generation, queued_requests, sent_once });
         }
     }
 
-    fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
+    fn acknowledged(&mut self, part: Part, _body: &[u8]) {
         if let Some(index) = self.pending_index(part.generation) {
-            self.pending[index].unacknowledged -= 1;
-            if self.pending[index].unacknowledged == 0 {
+            self.pending[index].queued_requests -= 1;
+            if self.pending[index].queued_requests == 0 {
                 self.pending.remove(index);
             }
         }
     }
 
-    fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
+    fn answered(
+        &mut self,
+        part: Option<Part>,
+        payload: &Payload,
+        response: &Answer<'_>,
+    ) -> Verdict {
         let has_counts =
-            RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
-        match version_of(payload).answer(answer.status, has_counts) {
+            RemoteWriteVersion::COUNTED.iter().any(|name| response.header(name).is_some());
+        match version_of(payload).answer(response.status, has_counts) {
             RemoteWriteAnswer::Written => {
                 if let Some(part) = part {
-                    self.acknowledged(part, answer.body);
+                    self.acknowledged(part, response.body);
                 }
                 Verdict::Taken
             }
@@ -114,7 +122,7 @@ impl Protocol for RemoteWrite {
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
-                let Some(rejected) = rejected_points(payload, answer) else {
+                let Some(rejected) = rejected_points(payload, response) else {
                     return Verdict::Refused;
                 };
                 // The response does not show whether the staleness markers were written, so treat
@@ -122,7 +130,7 @@ impl Protocol for RemoteWrite {
                 if let Some(part) = part {
                     self.lost(part);
                 }
-                let message = String::from_utf8_lossy(answer.body).into_owned();
+                let message = String::from_utf8_lossy(response.body).into_owned();
                 Verdict::Partly { rejected, message }
             }
         }
@@ -132,9 +140,9 @@ impl Protocol for RemoteWrite {
         &mut self,
         _part: Option<Part>,
         payload: &Payload,
-        answer: &Answer<'_>,
+        response: &Answer<'_>,
     ) -> Option<Verdict> {
-        if !answer.rejects_native_histograms() {
+        if !response.rejects_native_histograms() {
             return None;
         }
         let classic = fall_back_to_classic(&mut self.encoder, &payload.body, version_of(payload))?;
@@ -151,8 +159,8 @@ impl Protocol for RemoteWrite {
 
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
-        if let Some(pending) =
-            self.pending_index(part.generation).and_then(|index| self.pending.remove(index))
+        if let Some(index) = self.pending_index(part.generation)
+            && let Some(pending) = self.pending.remove(index)
         {
             pending.sent_once.send_again(&mut self.encoder);
         }

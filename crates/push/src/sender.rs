@@ -1,8 +1,8 @@
 //! Runs the retry loop of one target on a dedicated thread, so that a slow server delays no other
-//! target. The target's queue of payloads (its *spool*) stays on the pusher's thread. That thread
-//! passes the first payload to the loop, and interprets each response.
+//! target. The target's spool stays on the pusher's thread, which passes the first payload to the
+//! loop and interprets each response.
 
-use super::order::{ConnectOrder, Ticket};
+use super::connect_order::{ConnectOrder, Ticket};
 use super::protocol::Payload;
 use super::target::Settings;
 use super::transport::{SendResult, Transport};
@@ -63,7 +63,7 @@ impl Sender {
         let mailbox = Mailbox::new(Delivery::new(SpoolHead { payload: None, order }, backoff));
         let transport = Arc::new(transport);
         let sender = Sender { mailbox: mailbox.clone(), transport: transport.clone() };
-        let timeout = settings.time_limit;
+        let timeout = settings.timeout;
         let run = move |mailbox: &Mailbox<Delivery<SpoolHead>>| {
             // Ignore the time that remains until the shutdown deadline. At that deadline, the
             // `Sender` is dropped, which aborts the attempt.
@@ -85,23 +85,25 @@ fn make_attempt(
     ticket: Ticket,
     timeout: Duration,
 ) -> Attempt {
-    let started = Instant::now();
+    let started_at = Instant::now();
     let release_next = ticket.wait(timeout);
     // The next request to this server may start as soon as this one has connected.
-    transport.dialer().inspect(|dialer| dialer.drop_on_connect(Some(release_next)));
-    let _working = Working::begin(Work::Pushes);
+    transport.dialer().drop_on_connect(Some(release_next));
+
+    let _cpu_timer = Working::begin(Work::Pushes);
     let mut udp_bytes_sent = 0;
     let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut udp_bytes_sent));
     let result = catch_unwind(send)
         .unwrap_or_else(|_| Err(Outcome::failed(Reason::Panic, "the client panicked")));
+
     // Let the next request start, even if this attempt failed before it connected.
-    transport.dialer().inspect(|dialer| dialer.drop_on_connect(None));
-    Attempt { result, udp_bytes_sent, duration: started.elapsed() }
+    transport.dialer().drop_on_connect(None);
+    Attempt { result, udp_bytes_sent, duration: started_at.elapsed() }
 }
 
 impl Drop for Sender {
     fn drop(&mut self) {
         self.mailbox.stop();
-        self.transport.dialer().inspect(|dialer| dialer.abort());
+        self.transport.dialer().abort();
     }
 }

@@ -1,4 +1,4 @@
-//! The delivery status of push targets. A *payload* is one message to a target.
+//! The delivery status of push targets.
 
 use std::time::Duration;
 

@@ -1,14 +1,14 @@
 //! A target's address, interval, timeout and retry settings. Formats and their options are in
-//! `kinds`.
+//! `formats`.
 
-use super::checked::{CheckedTarget, Route};
+use super::formats::{Endpoint, Format};
 #[cfg(feature = "grpc")]
 use super::grpc;
-use super::kinds::{Endpoint, Format};
 use super::otlp::environment::Environment;
 use super::protocol::{Page, Protocol};
-use super::pushgateway::Group;
+use super::pushgateway::GroupingKey;
 use super::spool::Capacity;
+use super::validated::{Route, ValidatedTarget};
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
@@ -119,7 +119,7 @@ tachometer_net::http_settings!(Target);
 #[derive(Debug)]
 pub(super) struct Settings {
     pub(super) interval: Duration,
-    pub(super) time_limit: Duration,
+    pub(super) timeout: Duration,
     pub(super) min_backoff: Duration,
     pub(super) max_backoff: Duration,
     pub(super) spool: Capacity,
@@ -142,8 +142,8 @@ pub(super) enum Address {
     Url(Secret, UrlKind),
     /// The `host:port` of a TCP server.
     Lines(String),
-    /// The `host:port` of a UDP server, and the maximum datagram size in bytes.
-    Datagrams(String, usize),
+    /// The `host:port` of a UDP server, and the maximum datagram size.
+    Datagrams { address: String, max_bytes: usize },
 }
 
 /// How the request URL is derived from the configured one.
@@ -154,7 +154,7 @@ pub(super) enum UrlKind {
     /// The path of an API, such as `/v1/metrics`, is appended.
     Endpoint(Endpoint),
     /// A Pushgateway group's path is appended.
-    Group(Group),
+    GroupingKey(GroupingKey),
     /// The path of the gRPC export method is appended.
     #[cfg(feature = "grpc")]
     Grpc,
@@ -164,7 +164,7 @@ impl Target {
     pub(super) fn new(address: Address, format: Format) -> Target {
         let settings = Settings {
             interval: DEFAULT_PUSH_INTERVAL,
-            time_limit: DEFAULT_PUSH_TIME_LIMIT,
+            timeout: DEFAULT_PUSH_TIME_LIMIT,
             min_backoff: DEFAULT_PUSH_RETRY_FIRST,
             max_backoff: DEFAULT_PUSH_RETRY_LONGEST,
             spool: Capacity {
@@ -209,8 +209,8 @@ impl Target {
     /// Samples are stored with the snapshot's timestamp, even if delivery is delayed.
     pub fn victoria_metrics(url: impl Into<String>) -> Target {
         let url_kind = UrlKind::Endpoint(Endpoint::new("/api/v1/import/prometheus", &[]));
-        let page = Page::new(TextEncoder::new()).time_in_query("timestamp").split_at_lines();
-        Self::from_url(url, url_kind, Format::Custom(Box::new(page))).with_instance_label()
+        let protocol = Page::new(TextEncoder::new()).time_in_query("timestamp").split_at_lines();
+        Self::from_url(url, url_kind, Format::Custom(Box::new(protocol))).with_instance_label()
     }
 
     /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
@@ -220,7 +220,8 @@ impl Target {
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
         let format = Format::from_encoder(TextEncoder::new());
-        let mut target = Self::from_url(url, UrlKind::Group(Group::new(job.into())), format);
+        let mut target =
+            Self::from_url(url, UrlKind::GroupingKey(GroupingKey::new(job.into())), format);
         target.settings.method = Method::Put;
         target.settings.keeps_only_latest = true;
         target
@@ -248,8 +249,12 @@ impl Target {
 
     /// Like [`Target::datagrams`], but sends the payloads of `protocol`.
     pub fn datagrams_with(address: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
-        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::new(address, Format::Custom(Box::new(protocol)))
+        Self::udp(address, Format::Custom(Box::new(protocol)))
+    }
+
+    pub(super) fn udp(address: impl Into<String>, format: Format) -> Target {
+        let max_bytes = DEFAULT_PUSH_DATAGRAM_BYTES;
+        Self::new(Address::Datagrams { address: address.into(), max_bytes }, format)
     }
 
     /// Adds a label to the grouping key of a [Pushgateway](Target::pushgateway) target. For other
@@ -266,7 +271,7 @@ impl Target {
     /// StatsD sums the counts of all processes.
     pub fn grouping(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
         match &mut self.address {
-            Address::Url(_, UrlKind::Group(group)) => group.add(name.into(), value.into()),
+            Address::Url(_, UrlKind::GroupingKey(group)) => group.add(name.into(), value.into()),
             _ => self.settings.labels.push((name.into(), value.into())),
         }
         self
@@ -279,14 +284,14 @@ impl Target {
 
     /// Sets the HTTP method. With `POST`, a Pushgateway keeps the group's metrics whose names are
     /// not in the push.
-    pub fn method(mut self, new_method: Method) -> Target {
+    pub fn method(mut self, method: Method) -> Target {
         if !matches!(
             self.address,
-            Address::Url(_, UrlKind::Exact | UrlKind::Endpoint(_) | UrlKind::Group(_))
+            Address::Url(_, UrlKind::Exact | UrlKind::Endpoint(_) | UrlKind::GroupingKey(_))
         ) {
             return self.mark_unsupported("method", "only HTTP targets have this setting");
         }
-        self.settings.method = new_method;
+        self.settings.method = method;
         self
     }
 
@@ -308,7 +313,7 @@ impl Target {
         every(interval: Duration) => settings.interval;
         /// Sets the timeout for one attempt, from hostname resolution to the end of the response.
         /// The default is 10 s.
-        time_limit(limit: Duration) => settings.time_limit;
+        time_limit(timeout: Duration) => settings.timeout;
     }
 
     /// Sets the initial and maximum retry backoff. The defaults are 500 ms and 30 s.
@@ -362,27 +367,28 @@ impl Target {
     /// A single line that is longer than the limit is sent in a larger datagram.
     pub fn datagram_bytes(mut self, max_bytes: usize) -> Target {
         match &mut self.address {
-            Address::Datagrams(_, bytes) => *bytes = max_bytes,
+            Address::Datagrams { max_bytes: limit, .. } => *limit = max_bytes,
             _ => return self.mark_unsupported("datagram_bytes", "this target has no datagrams"),
         }
         self
     }
 
     /// Validates the settings of the target called `name`, without reading any file.
-    pub(super) fn validate(mut self, name: &str) -> Result<CheckedTarget, Error> {
-        let named = |error| with_endpoint_name(error, "push target", name);
+    pub(super) fn validate(mut self, name: &str) -> Result<ValidatedTarget, Error> {
+        let add_name = |error| with_endpoint_name(error, "push target", name);
         if let Some((setting, reason)) = self.unsupported_setting {
-            return Err(named(invalid(setting, reason)));
+            return Err(add_name(invalid(setting, reason)));
         }
-        self.settings.check().map_err(named)?;
+        self.settings.check().map_err(add_name)?;
         if self.settings.keeps_only_latest {
             self.settings.spool.entries = 1;
         }
+
         let Target { address, format, http, settings, environment, .. } = self;
         let route =
-            address.route(&http).map_err(|error| named(environment.add_variable_name(error)))?;
-        let protocol = format.into_protocol(settings.gzip, &address).map_err(named)?;
-        Ok(CheckedTarget { name: name.to_owned(), route, http, environment, protocol, settings })
+            address.route(&http).map_err(|error| add_name(environment.add_variable_name(error)))?;
+        let protocol = format.into_protocol(settings.gzip, &address).map_err(add_name)?;
+        Ok(ValidatedTarget { name: name.to_owned(), route, http, environment, protocol, settings })
     }
 }
 
@@ -393,7 +399,7 @@ pub(super) fn invalid(setting: &'static str, reason: impl ToString) -> Error {
 
 impl Settings {
     fn check(&self) -> Result<(), Error> {
-        for (setting, duration) in [("every", self.interval), ("time_limit", self.time_limit)] {
+        for (setting, duration) in [("every", self.interval), ("time_limit", self.timeout)] {
             if duration < MIN_PUSH_INTERVAL {
                 let reason = format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}");
                 return Err(invalid(setting, reason));
@@ -426,11 +432,12 @@ impl Address {
         match self {
             Address::Url(url, url_kind) => url_route(url.reveal(), url_kind, http),
             Address::Lines(text) => Ok(Route::Lines(parse_non_http(text, http)?)),
-            Address::Datagrams(_, 0) => {
+            Address::Datagrams { max_bytes: 0, .. } => {
                 Err(invalid("datagram_bytes", "the value must be greater than 0"))
             }
-            Address::Datagrams(text, bytes) => {
-                Ok(Route::Datagrams(parse_non_http(text, http)?, *bytes))
+            Address::Datagrams { address, max_bytes } => {
+                let address = parse_non_http(address, http)?;
+                Ok(Route::Datagrams { address, max_bytes: *max_bytes })
             }
         }
     }
@@ -447,7 +454,7 @@ fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result
     let url = match url_kind {
         UrlKind::Exact => url,
         UrlKind::Endpoint(endpoint) => endpoint.append_to(url)?,
-        UrlKind::Group(group) => {
+        UrlKind::GroupingKey(group) => {
             group.append_to(url).map_err(|reason| invalid("grouping", reason))?
         }
         #[cfg(feature = "grpc")]
@@ -482,6 +489,7 @@ pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<()
         // empty value instead.
         let without_file = Header { secret: Credential::text(text), ..header.clone() };
         Headers::new(&[without_file], Redactor::default())?;
+
         let name = header.name.to_ascii_lowercase();
         let problem = match url_kind {
             _ if RESERVED.contains(&name.as_str()) => Some("the pusher sets this header itself"),

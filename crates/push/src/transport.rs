@@ -31,7 +31,8 @@ impl Response {
         Response { status: 200, ..Response::default() }
     }
 
-    pub(super) fn answer(&self) -> Answer<'_> {
+    /// Returns the view of this response that a [`Protocol`](super::Protocol) receives.
+    pub(super) fn as_answer(&self) -> Answer<'_> {
         Answer { status: self.status, headers: &self.headers, body: &self.body }
     }
 }
@@ -49,17 +50,17 @@ pub(super) enum Transport {
     Grpc(grpc::Client),
     /// Lines of text over TCP.
     Lines(Dialer),
-    /// Lines of text over UDP, with the maximum datagram size in bytes.
-    Datagrams(Dialer, usize),
+    /// Lines of text over UDP.
+    Datagrams { dialer: Dialer, max_bytes: usize },
 }
 
 impl Transport {
-    pub(super) fn dialer(&self) -> Option<&Dialer> {
+    pub(super) fn dialer(&self) -> &Dialer {
         match self {
-            Transport::Http { client, .. } => client.dialer(),
+            Transport::Http { client, .. } => client.dialer().expect("HTTP targets use TCP"),
             #[cfg(feature = "grpc")]
-            Transport::Grpc(client) => Some(&client.dialer),
-            Transport::Lines(dialer) | Transport::Datagrams(dialer, _) => Some(dialer),
+            Transport::Grpc(client) => &client.dialer,
+            Transport::Lines(dialer) | Transport::Datagrams { dialer, .. } => dialer,
         }
     }
 
@@ -71,23 +72,24 @@ impl Transport {
         udp_bytes_sent: &mut usize,
     ) -> SendResult {
         let deadline = Deadline::after(timeout);
-        let (dialer, result) = match self {
+        let result = match self {
             Transport::Http { client, method, separator } => {
+                // The HTTP client reports failures to the dialer itself.
                 return send_http(client, *method, *separator, payload, timeout);
             }
             #[cfg(feature = "grpc")]
-            Transport::Grpc(client) => (&client.dialer, client.export(payload, deadline)),
-            Transport::Lines(dialer) => (dialer, lines::send(dialer, &payload.body, deadline)),
-            Transport::Datagrams(dialer, max_bytes) => {
-                let body = &payload.body;
-                (dialer, datagrams::send(dialer, body, *max_bytes, deadline, udp_bytes_sent))
+            Transport::Grpc(client) => client.export(payload, deadline),
+            Transport::Lines(dialer) => lines::send(dialer, &payload.body, deadline),
+            Transport::Datagrams { dialer, max_bytes } => {
+                datagrams::send(dialer, &payload.body, *max_bytes, deadline, udp_bytes_sent)
             }
         };
-        if !result.as_ref().is_ok_and(|response| response.answer().is_success()) {
+
+        if !result.as_ref().is_ok_and(|response| response.as_answer().is_success()) {
             let timed_out = matches!(result, Err(Outcome::Failed { reason: Reason::Timeout, .. }));
             // After a timeout, the dialer switches to another address. Prevent that if some
             // datagrams were sent, so that the rest of the payload goes to the same address.
-            dialer.record_failure(timed_out && *udp_bytes_sent == 0);
+            self.dialer().record_failure(timed_out && *udp_bytes_sent == 0);
         }
         result
     }
@@ -110,6 +112,7 @@ fn send_http(
     };
     let headers: Vec<_> = payload.headers.iter().map(|(name, value)| (&**name, &**value)).collect();
     let mut response = client.send(method, &query, &headers, &payload.body, timeout)?;
+
     let status = response.status();
     if response.is_retryable_auth_failure() {
         // The server rejected credentials that come from a file, which may be updated soon.
@@ -122,6 +125,7 @@ fn send_http(
         let message = format!("the server responded with the unexpected status {status}");
         return Err(Outcome::failed(Reason::Malformed, message));
     }
+
     // The status determines the outcome, even if the rest of the response cannot be read.
     let body = response.partial_body();
     let headers = response.headers().map(|(name, value)| (name.to_owned(), value.to_owned()));

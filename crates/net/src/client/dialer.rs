@@ -80,15 +80,19 @@ impl Dialer {
             (None, Some(_)) => None,
             (setting, _) => Proxy::select(url, setting.as_ref())?,
         };
+        #[cfg(feature = "tls")]
+        let tls = if url.encrypted {
+            Some(TlsClient::new(&url.authority, settings, protocol)?)
+        } else {
+            None
+        };
         let first_hop = proxy.as_ref().map_or(&url.authority, |proxy| &proxy.authority);
         Ok(Dialer {
             resolver: Resolver::new(first_hop.clone(), lookup),
             proxy,
             uses_tunnel: url.encrypted || protocol == Protocol::Http2,
             #[cfg(feature = "tls")]
-            tls: (url.encrypted)
-                .then(|| TlsClient::new(&url.authority, settings, protocol))
-                .transpose()?,
+            tls,
             ..Dialer::direct(url.authority.clone(), None)
         })
     }
@@ -104,13 +108,16 @@ impl Dialer {
         if url.encrypted && cfg!(not(feature = "tls")) {
             return invalid("url", "https:// requires the `tls` feature of tachometer");
         }
-        if let Some(setting) = settings.tls_setting().filter(|_| !url.encrypted) {
-            return invalid(
-                setting,
-                "this setting requires an https:// URL, but the URL is http://",
-            );
+        if !url.encrypted
+            && let Some(setting) = settings.tls_setting()
+        {
+            let reason = "this setting requires an https:// URL, but the URL is http://";
+            return invalid(setting, reason);
         }
-        settings.proxy.as_ref().map_or(Ok(()), |proxy| Proxy::select(url, Some(proxy)).map(drop))
+        if let Some(proxy) = &settings.proxy {
+            Proxy::select(url, Some(proxy))?;
+        }
+        Ok(())
     }
 
     /// Returns the TLS settings, if the connection is encrypted.
@@ -134,12 +141,11 @@ impl Dialer {
     pub fn connect(&self, deadline: Deadline) -> Result<Socket, Failure> {
         let addresses = self.addresses(deadline)?;
         let mut last_error = String::new();
-        for (tried, address) in addresses.iter().enumerate() {
+        for (index, address) in addresses.iter().enumerate() {
             // Each address except the last gets only half of the remaining time, so that an
             // unresponsive one leaves time for the rest.
-            let timeout = deadline
-                .remaining()
-                .map(|remaining| remaining / (addresses.len() - tried).min(2) as u32);
+            let divisor = if index + 1 < addresses.len() { 2 } else { 1 };
+            let timeout = deadline.remaining().map(|remaining| remaining / divisor);
             match timeout.and_then(|timeout| TcpStream::connect_timeout(address, timeout)) {
                 Ok(stream) => return self.finish_connecting(stream, deadline),
                 Err(_) if deadline.remaining().is_err() => {
@@ -172,8 +178,11 @@ impl Dialer {
             let error = io::Error::from(ErrorKind::ConnectionAborted);
             return Err(Failure::from_io(&error, "while connecting"));
         }
+
         let mut socket = Socket { stream: Stream::Tcp(stream), deadline };
-        if let Some(proxy) = self.proxy.as_ref().filter(|_| self.uses_tunnel) {
+        if self.uses_tunnel
+            && let Some(proxy) = &self.proxy
+        {
             proxy.tunnel(&mut socket, &self.target)?;
         }
         Ok(socket)
@@ -181,7 +190,7 @@ impl Dialer {
 
     /// Returns the proxy that requests are sent to, if they do not go through a tunnel.
     pub(super) fn forwarding_proxy(&self) -> Option<&Proxy> {
-        self.proxy.as_ref().filter(|_| !self.uses_tunnel)
+        if self.uses_tunnel { None } else { self.proxy.as_ref() }
     }
 
     /// Records a failed request. The next request resolves the hostname again and uses a new

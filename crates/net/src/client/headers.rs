@@ -37,7 +37,8 @@ impl Headers {
                     format!("{raw_name:?}: a name must consist of letters, digits and '-'");
                 Error::InvalidSetting { setting: "header", reason }
             })?;
-            let (header_name, scheme) = (name.clone(), scheme.clone());
+            let header_name = name.clone();
+            let scheme = scheme.clone();
             let convert = move |text: &str| header_value(&header_name, &scheme, text);
             values.push((name, secret.reloading("header", convert)?));
         }
@@ -76,7 +77,7 @@ fn header_value(
     let mut secrets = vec![Secret::new(secret)];
     let text = match scheme {
         Scheme::Plain => secret.to_owned(),
-        Scheme::Token(word) => format!("{word} {secret}"),
+        Scheme::Token(prefix) => format!("{prefix} {secret}"),
         Scheme::Basic(user) => format!("Basic {}", encode_basic_credentials(user, secret)),
     };
     // A server may echo the credentials without their scheme (such as `Bearer`), so redact that

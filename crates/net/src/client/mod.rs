@@ -129,6 +129,7 @@ impl Client {
                 return Err(Error::InvalidSetting { setting: "header", reason });
             }
         }
+
         let config = Agent::config_builder()
             .http_status_as_error(false)
             .max_redirects(0)
@@ -179,16 +180,19 @@ impl Client {
             uri.map_err(|error| Failure::new(FailureKind::Malformed, error.to_string()))?;
         *request.method_mut() = method;
         let redactor = self.fill_headers(request.headers_mut(), headers);
+
         let deadline = Deadline::after(timeout);
         let mut result = self.send_once(request.clone(), body, deadline);
         if self.keep_alive && result.as_ref().is_err_and(is_connection_closed) {
             result = self.send_once(request, body, deadline);
         }
         let result = result.map_err(|error| Failure::from_ureq(&error));
-        if !result.as_ref().is_ok_and(|response| response.status().is_success()) {
+
+        let is_success = result.as_ref().is_ok_and(|response| response.status().is_success());
+        if !is_success && let Some(dialer) = self.dialer() {
             let timed_out =
                 result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
-            self.dialer().inspect(|dialer| dialer.record_failure(timed_out));
+            dialer.record_failure(timed_out);
         }
         Ok(ClientResponse {
             response: result?,
@@ -212,7 +216,9 @@ impl Client {
             map.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         let mut redactor = self.headers.apply(map);
-        proxy_auth.inspect(|(_, value)| redactor.add(value.trim_start_matches("Basic ")));
+        if let Some((_, value)) = proxy_auth {
+            redactor.add(value.trim_start_matches("Basic "));
+        }
         redactor
     }
 
@@ -222,7 +228,8 @@ impl Client {
         body: &[u8],
         deadline: Deadline,
     ) -> Result<Response<Body>, ureq::Error> {
-        let (agent, timeout) = (&self.agent, Some(deadline.remaining()?));
+        let agent = &self.agent;
+        let timeout = Some(deadline.remaining()?);
         if head.method() == Method::GET {
             agent.run(agent.configure_request(head).timeout_global(timeout).build())
         } else {
@@ -261,8 +268,8 @@ impl ClientResponse {
 
     /// Returns the headers whose values are text.
     pub fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
-        let all = self.response.headers().iter();
-        all.filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?.trim())))
+        let headers = self.response.headers().iter();
+        headers.filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?.trim())))
     }
 
     /// Returns the value of a header, if it is text.

@@ -55,18 +55,18 @@ impl Proxy {
         let (credentials, host) = rest.rsplit_once('@').unwrap_or(("", rest));
         let url =
             Url::parse(&format!("http://{host}")).map_err(|reason| format!("{reason}; {HINT}"))?;
-        let authorization = (!credentials.is_empty()).then(|| {
+
+        let mut authorization = None;
+        if !credentials.is_empty() {
             let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
-            let decoded = |text| percent_decode_str(text).decode_utf8_lossy();
-            Secret::new(format!(
-                "Basic {}",
-                encode_basic_credentials(&decoded(user), &decoded(password))
-            ))
-        });
+            let decode = |text| percent_decode_str(text).decode_utf8_lossy();
+            let encoded = encode_basic_credentials(&decode(user), &decode(password));
+            authorization = Some(Secret::new(format!("Basic {encoded}")));
+        }
         Ok(Proxy { authority: url.authority, authorization })
     }
 
-    /// Asks the proxy at the other end of `socket` for a tunnel to `target`.
+    /// Requests a tunnel to `target` from the proxy at the other end of `socket`.
     pub(super) fn tunnel(&self, socket: &mut Socket, target: &Authority) -> Result<(), Failure> {
         let to_failure = |error| Failure::from_io(&error, "while waiting for the proxy");
         let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n");
@@ -74,12 +74,15 @@ impl Proxy {
             request += &format!("Proxy-Authorization: {}\r\n", value.reveal());
         }
         socket.write_all(format!("{request}\r\n").as_bytes()).map_err(to_failure)?;
+
         // Read one byte at a time, because the data after the headers belongs to the tunnel.
-        let (mut head, mut byte) = (Vec::new(), [0]);
+        let mut head = Vec::new();
+        let mut byte = [0];
         while !head.ends_with(b"\r\n\r\n") && head.len() < MAX_PUSH_RESPONSE_HEAD_BYTES {
             socket.read_exact(&mut byte).map_err(to_failure)?;
             head.extend(byte);
         }
+
         let mut headers = [httparse::EMPTY_HEADER; MAX_PUSH_RESPONSE_HEADERS];
         let mut response = httparse::Response::new(&mut headers);
         let problem = match (response.parse(&head), response.code) {
@@ -88,30 +91,30 @@ impl Proxy {
             (_, Some(status)) => format!("responded with {status}"),
             (_, None) => "does not speak HTTP".to_owned(),
         };
-        Err(Failure::new(
-            FailureKind::Connect,
-            format!("the proxy at {} {problem}", self.authority),
-        ))
+        let message = format!("the proxy at {} {problem}", self.authority);
+        Err(Failure::new(FailureKind::Connect, message))
     }
 }
 
 /// Returns `true` if `target` is on this machine or matches an entry of the `NO_PROXY` list.
-fn bypasses_proxy(target: &Authority, list: &str) -> bool {
+fn bypasses_proxy(target: &Authority, no_proxy: &str) -> bool {
     let host = target.host.trim_end_matches('.').to_ascii_lowercase();
     let address = host.parse::<IpAddr>().ok();
-    let matches = |entry: &str| {
+    let matches_target = |entry: &str| {
         let network = entry.parse::<IpNet>().or(entry.parse::<IpAddr>().map(IpNet::from));
         if let Ok(network) = network {
             return address.is_some_and(|address| network.contains(&address));
         }
         let name = entry.strip_suffix(&format!(":{}", target.port)).unwrap_or(entry);
         let name = name.trim_matches(['*', '.', '[', ']']).to_ascii_lowercase();
+        if name.is_empty() {
+            return entry == "*";
+        }
         // A name matches itself and its subdomains: `b.com` matches `a.b.com`, but not `ab.com`.
-        let subdomain = host.strip_suffix(&name).filter(|_| !name.is_empty());
-        entry == "*" || subdomain.is_some_and(|text| text.is_empty() || text.ends_with('.'))
+        host.strip_suffix(&name).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
     };
     address.is_some_and(|address| address.is_loopback() || address.is_unspecified())
-        || list.split([',', ' ']).chain(["localhost"]).any(matches)
+        || no_proxy.split([',', ' ']).chain(["localhost"]).any(matches_target)
 }
 
 #[cfg(test)]

@@ -68,9 +68,13 @@ impl Resolver {
                 return Err(to_failure(&"the timeout expired"));
             }
         }
+
         let mut addresses = state.result.clone().map_err(|reason| to_failure(&reason))?;
-        let first = state.first_index.checked_rem(addresses.len());
-        addresses.rotate_left(first.ok_or_else(|| to_failure(&"it has no address"))?);
+        if addresses.is_empty() {
+            return Err(to_failure(&"it has no address"));
+        }
+        let first_index = state.first_index % addresses.len();
+        addresses.rotate_left(first_index);
         Ok(addresses)
     }
 
@@ -94,7 +98,7 @@ impl Resolver {
             };
             let result = catch_unwind(AssertUnwindSafe(run_lookup))
                 .unwrap_or_else(|_| Err(io::Error::other("the resolver panicked")));
-            let is_usable = result.as_ref().is_ok_and(|found| !found.is_empty());
+            let is_usable = result.as_ref().is_ok_and(|addresses| !addresses.is_empty());
             state.update(|state| {
                 state.expires_at = is_usable.then(|| Instant::now() + MAX_AGE);
                 state.result = result.map_err(|error| error.to_string());

@@ -66,15 +66,16 @@ impl Connector for Route {
         details: &ConnectionDetails,
         _: Option<()>,
     ) -> Result<Option<Connection>, ureq::Error> {
-        let (config, uri) = (details.config, details.uri);
-        let is_forwarded = self.dialer().is_some_and(|dialer| dialer.forwarding_proxy().is_some());
+        let ConnectionDetails { config, uri, .. } = details;
+        let is_forwarded = self.dialer().and_then(Dialer::forwarding_proxy).is_some();
+        let authority = if is_forwarded { uri.authority() } else { None };
         Ok(Some(Connection {
             failures_at_open: self.dialer().map_or(0, Dialer::failure_count),
             stream: self.open(to_deadline(details.timeout)).map_err(io::Error::other)?,
             route: self.clone(),
             buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
             is_tls: details.needs_tls(),
-            origin: uri.authority().filter(|_| is_forwarded).map(|host| format!("http://{host}")),
+            origin: authority.map(|authority| format!("http://{authority}")),
             is_reusable: !is_forwarded,
             has_write_failed: false,
         }))
@@ -169,19 +170,20 @@ impl Transport for Connection {
         self.stream.socket().deadline = to_deadline(timeout);
         let output = &self.buffers.output()[..amount];
         // The first slash in the request line is the start of the path.
-        let insertion = self.origin.take().zip(output.iter().position(|byte| *byte == b'/'));
-        let written = match insertion {
-            Some((origin, at)) => {
-                self.stream.write_all(&[&output[..at], origin.as_bytes(), &output[at..]].concat())
-            }
-            None => self.stream.write_all(output),
+        let result = if let Some(origin) = self.origin.take()
+            && let Some(path_start) = output.iter().position(|byte| *byte == b'/')
+        {
+            let (method, rest) = output.split_at(path_start);
+            self.stream.write_all(&[method, origin.as_bytes(), rest].concat())
+        } else {
+            self.stream.write_all(output)
         };
-        match written.and_then(|()| self.stream.flush()) {
+        match result.and_then(|()| self.stream.flush()) {
             Err(error) if error.kind() == ErrorKind::TimedOut => {
                 Err(io::Error::other(Failure::from_io(&error, "while sending the request")).into())
             }
-            written => {
-                self.has_write_failed = written.is_err();
+            result => {
+                self.has_write_failed = result.is_err();
                 Ok(())
             }
         }
@@ -197,10 +199,7 @@ impl Transport for Connection {
     fn is_open(&mut self) -> bool {
         self.is_reusable
             && !self.has_write_failed
-            && self
-                .route
-                .dialer()
-                .is_none_or(|dialer| dialer.failure_count() == self.failures_at_open)
+            && self.route.dialer().map_or(0, Dialer::failure_count) == self.failures_at_open
             && self.stream.socket().is_idle()
     }
 

@@ -13,7 +13,7 @@ pub struct Backoff {
     max_delay: Duration,
     max_retry_after: Duration,
     /// The number of failed attempts since the last reset.
-    failures: u32,
+    failure_count: u32,
     /// The end of the exponential backoff.
     backoff_until: Option<Instant>,
     /// The end of the delay that the server requested.
@@ -28,7 +28,7 @@ impl Backoff {
             initial_delay,
             max_delay: max_delay.min(MAX_DELAY),
             max_retry_after,
-            failures: 0,
+            failure_count: 0,
             backoff_until: None,
             retry_after_until: None,
         }
@@ -37,8 +37,8 @@ impl Backoff {
     /// Records a failed attempt. The next attempt is due after the backoff, or after the server's
     /// `retry_after` if that is longer.
     pub(super) fn record_failure(&mut self, retry_after: Option<Duration>, now: Instant) {
-        let doubled = self.initial_delay.saturating_mul(1 << self.failures.min(30));
-        self.failures = self.failures.saturating_add(1);
+        let doubled = self.initial_delay.saturating_mul(1 << self.failure_count.min(30));
+        self.failure_count = self.failure_count.saturating_add(1);
         self.backoff_until = Some(now + with_jitter(doubled.min(self.max_delay)));
         self.retry_after_until = retry_after.map(|delay| now + delay.min(self.max_retry_after));
     }
@@ -57,7 +57,7 @@ impl Backoff {
     /// Cancels the exponential backoff, so that the next failure starts from `initial_delay` again.
     /// A delay that the server requested still applies.
     pub(super) fn reset(&mut self) {
-        self.failures = 0;
+        self.failure_count = 0;
         self.backoff_until = None;
     }
 }

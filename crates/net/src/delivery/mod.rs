@@ -1,12 +1,10 @@
 //! The retry loop of push targets and notification handlers.
 //!
-//! Each destination, or *endpoint*, has a thread that calls [`run`]. The loop decides *when* to
-//! send: one attempt at a time, with a backoff after each failure. The endpoint's [`Queue`] decides
-//! *what* to send and what to drop. A [`Reporter`] turns each [`Outcome`] into status, metrics and
-//! log messages.
+//! Each endpoint has a thread that calls [`run`]. The loop decides when to send: one attempt at a
+//! time, with a backoff after each failure. The endpoint's [`Queue`] decides what to send and what
+//! to drop. A [`Reporter`] turns each [`Outcome`] into status, metrics and log messages.
 //!
-//! At shutdown, the loop keeps sending until the queue is empty or a deadline passes. This last
-//! phase is the *final flush*.
+//! At shutdown, a final flush keeps sending until the queue is empty or a deadline passes.
 
 mod backoff;
 mod outcome;
@@ -14,7 +12,7 @@ mod reporter;
 
 pub use backoff::{Backoff, parse_retry_after, with_jitter};
 pub use outcome::{Outcome, Reason};
-pub use reporter::{Metrics, Reporter, Status, Wording};
+pub use reporter::{LogPhrases, Metrics, Reporter, Status};
 
 use crate::client::Deadline;
 use std::time::{Duration, Instant};

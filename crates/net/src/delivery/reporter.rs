@@ -29,7 +29,7 @@ pub struct Status {
 #[derive(Debug)]
 pub struct Metrics<F: LabelEnum, D: LabelEnum> {
     /// Queued items.
-    pub waiting: Gauge,
+    pub queue_length: Gauge,
     /// Delivered items.
     pub sent: Counter,
     /// Failures, by reason.
@@ -42,7 +42,7 @@ pub struct Metrics<F: LabelEnum, D: LabelEnum> {
 
 /// The phrases from which a [`Reporter`] builds its log messages.
 #[derive(Debug)]
-pub struct Wording {
+pub struct LogPhrases {
     /// Describes the problem in `{endpoint}{failing}: {error}; {retrying}`, which is logged when an
     /// attempt fails. It must be empty or begin with a space.
     pub failing: &'static str,
@@ -59,11 +59,11 @@ pub struct Wording {
 pub struct Reporter<F: LabelEnum, D: LabelEnum> {
     /// The current status.
     pub status: Status,
-    /// `None` if the engine does not record its own metrics.
+    /// `None` if self-monitoring metrics are turned off.
     metrics: Option<Metrics<F, D>>,
     /// The name of the endpoint, which starts each log message.
     endpoint: String,
-    wording: &'static Wording,
+    phrases: &'static LogPhrases,
     /// Raised while attempts fail.
     failure_condition: Condition,
     /// Raised when items are dropped.
@@ -77,10 +77,10 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
         engine: &EngineHandle,
         part: Part,
         endpoint: String,
-        wording: &'static Wording,
+        phrases: &'static LogPhrases,
         metrics: Option<Metrics<F, D>>,
     ) -> Self {
-        let Wording { recovered, items_are, .. } = wording;
+        let LogPhrases { recovered, items_are, .. } = phrases;
         let failure_condition = engine.condition(part, format!("{endpoint} {recovered}"));
         let loss_condition =
             engine.condition(part, format!("{endpoint}: {items_are} no longer dropped"));
@@ -88,14 +88,14 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
             status: Status::default(),
             metrics,
             endpoint,
-            wording,
+            phrases,
             failure_condition,
             loss_condition,
         }
     }
 
-    /// Reports the outcome of sending `item_count` items. If the items are dropped, the
-    /// caller must also call [`count_dropped`](Self::count_dropped).
+    /// Reports the outcome of sending `item_count` items. If the items are dropped, the caller must
+    /// also call [`count_dropped`](Self::count_dropped).
     pub fn report(&mut self, outcome: &Outcome, item_count: u64) {
         match outcome {
             Outcome::Delivered => {
@@ -110,7 +110,7 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
                 }
             }
             Outcome::Failed { reason, message, .. } => {
-                let Wording { failing, retrying, .. } = self.wording;
+                let LogPhrases { failing, retrying, .. } = self.phrases;
                 let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
                 self.failure_condition.raise(Level::Warn, warning);
                 self.count_failure(F::from(*reason), message);
@@ -141,15 +141,15 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
 
     /// Logs that items are dropped because of `cause`.
     pub fn log_data_loss(&self, cause: impl Display) {
-        let message = format!("{}: {} dropped: {cause}", self.endpoint, self.wording.items_are);
+        let message = format!("{}: {} dropped: {cause}", self.endpoint, self.phrases.items_are);
         self.loss_condition.occurred(Level::Error, message);
     }
 
     /// Sets the number of queued items.
-    pub fn set_waiting(&mut self, item_count: usize) {
+    pub fn set_queue_length(&mut self, item_count: usize) {
         self.status.waiting = item_count;
         if let Some(metrics) = &self.metrics {
-            metrics.waiting.set(item_count as f64);
+            metrics.queue_length.set(item_count as f64);
         }
     }
 }

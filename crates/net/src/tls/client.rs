@@ -34,7 +34,8 @@ impl TlsClient {
             let reason = format!("{:?} is not a valid name for a certificate", server.host);
             Error::InvalidSetting { setting: "url", reason }
         })?;
-        let (ca, identity) = (settings.ca.clone(), settings.identity.clone());
+        let ca = settings.ca.clone();
+        let identity = settings.identity.clone();
         let identity_paths = identity.iter().flat_map(|(certificate, key)| [certificate, key]);
         let paths = ca.iter().chain(identity_paths).cloned().collect();
         let load = move || build_config(ca.as_deref(), identity.as_ref(), protocol).map(Arc::new);
@@ -85,6 +86,7 @@ fn build_config(
     let roots = ca.map_or_else(system_roots, |path| ca_file_roots(&ca_certificates, path))?;
     let webpki = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
     let verifier = Verifier { webpki: webpki.map_err(|error| invalid(&error))?, ca_certificates };
+
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| invalid(&error))?
@@ -102,12 +104,12 @@ fn build_config(
 }
 
 fn system_roots() -> Result<RootCertStore, Error> {
-    let found = rustls_native_certs::load_native_certs();
+    let native = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     // Skip certificates that cannot be parsed, because some systems include very old ones.
-    roots.add_parsable_certificates(found.certs);
+    roots.add_parsable_certificates(native.certs);
     if roots.is_empty() {
-        let reason = found.errors.first().map_or(String::new(), |error| format!(" ({error})"));
+        let reason = native.errors.first().map_or(String::new(), |error| format!(" ({error})"));
         let reason = format!(
             "this system has no certificate authorities{reason}; install them (on Debian, the package \
              ca-certificates), or set `ca_file`"
@@ -168,7 +170,7 @@ impl ServerCertVerifier for Verifier {
                 verify_server_name(&certificate.try_into()?, name)?;
                 Ok(ServerCertVerified::assertion())
             }
-            verified => verified,
+            result => result,
         }
     }
 

@@ -9,9 +9,9 @@ use tachometer_export::fields::Fields;
 use tachometer_net::secret::Redactor;
 
 /// Returns the prefix of a message of `len` bytes: a compression flag and the big-endian length.
-pub(crate) fn message_prefix(compressed: bool, len: u32) -> [u8; 5] {
+pub(crate) fn message_prefix(is_compressed: bool, len: u32) -> [u8; 5] {
     let [a, b, c, d] = len.to_be_bytes();
-    [u8::from(compressed), a, b, c, d]
+    [u8::from(is_compressed), a, b, c, d]
 }
 
 /// Returns the single message in a response body, or `None` if it is truncated, compressed or
@@ -42,19 +42,16 @@ pub fn retry_delay(encoded: &[u8]) -> Option<Duration> {
     const LENIENT: GeneralPurposeConfig =
         GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
     const ENGINE: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::STANDARD, LENIENT);
-    retry_delay_of_status(&ENGINE.decode(encoded).ok()?)
-}
-
-fn retry_delay_of_status(status: &[u8]) -> Option<Duration> {
+    let status = ENGINE.decode(encoded).ok()?;
     // Field 3 of `google.rpc.Status` is `details`.
-    let details = Fields::of(status).filter_map(|field| field.bytes(3));
-    details.filter_map(delay_of_detail).next()
+    Fields::of(&status).filter_map(|field| field.bytes(3)).find_map(delay_of_detail)
 }
 
 /// Parses a protobuf `Any`, and returns its delay if it is a `RetryInfo`. The fields of `Any` are
 /// 1 `type_url` and 2 `value`.
 fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
-    let (mut type_url, mut value) = (&[][..], &[][..]);
+    let mut type_url: &[u8] = &[];
+    let mut value: &[u8] = &[];
     for field in Fields::of(detail) {
         type_url = field.bytes(1).unwrap_or(type_url);
         value = field.bytes(2).unwrap_or(value);
@@ -62,6 +59,7 @@ fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
     if !type_url.ends_with(b"/google.rpc.RetryInfo") {
         return None;
     }
+
     // Field 1 of `RetryInfo` is a `Duration`, whose fields are 1 `seconds` and 2 `nanos`.
     let (mut seconds, mut nanos) = (0, 0);
     for field in Fields::of(value).filter_map(|field| field.bytes(1)).flat_map(Fields::of) {

@@ -35,14 +35,14 @@ use tokio::net::TcpStream;
 /// within this limit is read to the end, but only its first [`MAX_PUSH_RESPONSE_BYTES`] are stored.
 const MAX_MESSAGE_BYTES: usize = 4 << 20;
 
-const METHOD: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
+const EXPORT_PATH: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
 /// Returns the URI of the export method on the server at `url`.
 pub(super) fn export_uri(url: &Url) -> Result<Uri, String> {
     if url.path != "/" || url.query.is_some() {
         return Err("gRPC uses a fixed path, so write it as http://host:port".to_owned());
     }
-    let uri = format!("{}{METHOD}", url.origin());
+    let uri = format!("{}{EXPORT_PATH}", url.origin());
     uri.parse().map_err(|error| format!("it cannot be the URL of an HTTP/2 request: {error}"))
 }
 
@@ -141,17 +141,16 @@ fn request_head(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Requ
     let headers = request.headers_mut();
     headers.insert("te", HeaderValue::from_static("trailers"));
     headers.insert("content-type", HeaderValue::from_static("application/grpc"));
-    let compressed = payload.headers.iter().any(|(name, value)| {
+    let is_compressed = payload.headers.iter().any(|(name, value)| {
         name.eq_ignore_ascii_case("content-encoding") && value.eq_ignore_ascii_case("gzip")
     });
-    if compressed {
+    if is_compressed {
         headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
     }
     // The suffix `m` means milliseconds. gRPC allows at most eight digits, and some servers treat
     // zero as no timeout.
-    if let Ok(timeout) =
-        HeaderValue::try_from(format!("{}m", remaining.as_millis().clamp(1, 99_999_999)))
-    {
+    let timeout_ms = remaining.as_millis().clamp(1, 99_999_999);
+    if let Ok(timeout) = HeaderValue::try_from(format!("{timeout_ms}m")) {
         headers.insert("grpc-timeout", timeout);
     }
     let agent = HeaderValue::from_static(concat!("tachometer/", env!("CARGO_PKG_VERSION")));
@@ -166,13 +165,14 @@ async fn connect_and_call(
     payload: Arc<Payload>,
     context: CallContext,
 ) -> SendResult {
-    const WINDOW: u32 = MAX_PUSH_RESPONSE_BYTES as u32;
+    const WINDOW_BYTES: u32 = MAX_PUSH_RESPONSE_BYTES as u32;
     let mut builder = Builder::new();
     builder.enable_push(false).max_header_list_size(MAX_PUSH_RESPONSE_HEAD_BYTES as u32);
-    builder.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
+    builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
     let (sender, mut connection) = builder.handshake(stream).await.map_err(h2_failure)?;
+
     let mut exchange = pin!(send_request(sender, request, payload, context));
-    let finished = poll_fn(|cx| {
+    let call = poll_fn(|cx| {
         // `exchange` is polled before and after the connection. The first poll queues frames for
         // the connection to send. The second reads whatever the connection has received.
         if let Poll::Ready(result) = exchange.as_mut().poll(cx) {
@@ -198,7 +198,7 @@ async fn connect_and_call(
             }
         }
     });
-    finished.await.map_err(h2_failure)?
+    call.await.map_err(h2_failure)?
 }
 
 /// Lets `h2` send a payload without copying it.
@@ -219,11 +219,12 @@ async fn send_request(
 ) -> Result<SendResult, h2::Error> {
     let malformed = |message: String| Ok(Err(Outcome::failed(Reason::Malformed, message)));
     let mut sender = sender.ready().await?;
-    let compressed = request.headers().contains_key("grpc-encoding");
+    let is_compressed = request.headers().contains_key("grpc-encoding");
     let (response, mut stream) = sender.send_request(request, false)?;
     // The length always fits, because the target's queue accepts no payload of 4 GiB or more.
     let len = u32::try_from(payload.body.len()).unwrap_or(u32::MAX);
-    stream.send_data(Bytes::copy_from_slice(&details::message_prefix(compressed, len)), false)?;
+    stream
+        .send_data(Bytes::copy_from_slice(&details::message_prefix(is_compressed, len)), false)?;
     stream.send_data(Bytes::from_owner(Body(payload)), true)?;
 
     let (head, mut body) = response.await?.into_parts();
@@ -248,7 +249,9 @@ async fn send_request(
     if status != 200 || !content_type.starts_with(b"application/grpc") {
         return malformed(format!("the response ({status}) is not gRPC"));
     }
-    let (mut message, mut received_bytes) = (Vec::new(), 0);
+
+    let mut message = Vec::new();
+    let mut received_bytes = 0;
     while let Some(chunk) = body.data().await {
         let chunk = chunk?;
         body.flow_control().release_capacity(chunk.len())?;
@@ -260,6 +263,7 @@ async fn send_request(
         let capacity = MAX_PUSH_RESPONSE_BYTES - message.len();
         message.extend_from_slice(&chunk[..chunk.len().min(capacity)]);
     }
+
     let trailers = body.trailers().await?.unwrap_or_default();
     match status::call_result(&trailers, &message, &context) {
         Some(result) => Ok(result),

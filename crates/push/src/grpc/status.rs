@@ -10,9 +10,9 @@ use tachometer_net::delivery::{Outcome, Reason};
 const MAX_STATUS_MESSAGE_CHARS: usize = 200;
 
 /// The status names, in the order of their codes, starting at zero.
-const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS \
-    PERMISSION_DENIED RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED \
-    INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
+const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND \
+    ALREADY_EXISTS PERMISSION_DENIED RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE \
+    UNIMPLEMENTED INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
 
 /// Returns the result of a call whose response has `headers` and `message`, or `None` if the
 /// headers have no `grpc-status`. `headers` may also be the response's trailers.
@@ -49,9 +49,10 @@ fn failure(code: usize, headers: &HeaderMap, context: &CallContext) -> Outcome {
         );
         message = format!("{message}: {text}");
     }
+
     let delay = headers.get("grpc-status-details-bin");
     let delay = delay.and_then(|details| details::retry_delay(details.as_bytes()));
-    let retryable = match code {
+    let is_retryable = match code {
         // CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE and DATA_LOSS.
         1 | 4 | 10 | 11 | 14 | 15 => true,
         // PERMISSION_DENIED and UNAUTHENTICATED. Credentials from a file may be replaced soon.
@@ -60,9 +61,10 @@ fn failure(code: usize, headers: &HeaderMap, context: &CallContext) -> Outcome {
         8 => delay.is_some(),
         _ => false,
     };
-    if retryable {
+    if is_retryable {
         return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
     }
+
     let advice = match code {
         // PERMISSION_DENIED and UNAUTHENTICATED.
         7 | 16 => "check the target's credentials",

@@ -30,7 +30,7 @@ impl Environment {
         };
         let mut files = self.files.iter();
         let file = files.find(|(_, path)| reason.contains(&*path.to_string_lossy()));
-        let endpoint = self.endpoint_variable.as_ref().filter(|_| is_url);
+        let endpoint = if is_url { self.endpoint_variable.as_ref() } else { None };
         match endpoint.or(file.map(|(name, _)| name)) {
             Some(name) => {
                 let reason = format!("the variable {name}: {reason}");
@@ -101,6 +101,7 @@ impl Target {
             self.http.ca = path("CERTIFICATE");
             self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         }
+
         let headers_variable = exporter_variable("HEADERS");
         for (name, value) in parse_variable(&headers_variable, parse_pairs).unwrap_or_default() {
             self = self.header(name, value);
@@ -111,32 +112,34 @@ impl Target {
             warn_invalid(&headers_variable);
             self.http.headers.clear();
         }
-        for (key, value) in
-            parse_variable("OTEL_RESOURCE_ATTRIBUTES", parse_pairs).unwrap_or_default()
-        {
+
+        let attributes = parse_variable("OTEL_RESOURCE_ATTRIBUTES", parse_pairs);
+        for (key, value) in attributes.unwrap_or_default() {
             self = self.resource(key, value);
         }
         if let Some(name) = variable("OTEL_SERVICE_NAME") {
             self = self.resource("service.name", name);
         }
+
         let settings = &mut self.settings;
         settings.interval =
             duration_variable("OTEL_METRIC_EXPORT_INTERVAL").unwrap_or(settings.interval);
         let timeouts =
             [&exporter_variable("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(duration_variable);
-        settings.time_limit = timeouts.into_iter().flatten().min().unwrap_or(settings.time_limit);
+        settings.timeout = timeouts.into_iter().flatten().min().unwrap_or(settings.timeout);
+
         let preference = exporter_variable("TEMPORALITY_PREFERENCE");
         let temporality = match enum_variable(&preference, &["cumulative", "delta", "lowmemory"]) {
             Some("delta" | "lowmemory") => Temporality::Delta,
             _ => Temporality::Cumulative,
         };
-        let explicit = is_enabled(
+        let uses_explicit_buckets = is_enabled(
             &exporter_variable("DEFAULT_HISTOGRAM_AGGREGATION"),
             "base2_exponential_bucket_histogram",
             "explicit_bucket_histogram",
         );
         let gzip = is_enabled(&exporter_variable("COMPRESSION"), "none", "gzip");
-        self.gzip(gzip).temporality(temporality).classic_histograms(explicit)
+        self.gzip(gzip).temporality(temporality).classic_histograms(uses_explicit_buckets)
     }
 }
 
@@ -218,11 +221,11 @@ fn is_enabled(name: &str, off: &'static str, on: &'static str) -> bool {
 
 /// Parses `key=value,key=value`, whose parts are percent-encoded.
 fn parse_pairs(text: &str) -> Option<Vec<(String, String)>> {
-    let decoded =
+    let decode =
         |part: &str| Some(percent_decode_str(part.trim()).decode_utf8().ok()?.into_owned());
-    let pair = |pair: &str| {
+    let parse_pair = |pair: &str| {
         let (key, value) = pair.split_once('=')?;
-        Some((decoded(key).filter(|key| !key.is_empty())?, decoded(value)?))
+        Some((decode(key).filter(|key| !key.is_empty())?, decode(value)?))
     };
-    text.split(',').filter(|pair| !pair.trim().is_empty()).map(pair).collect()
+    text.split(',').filter(|pair| !pair.trim().is_empty()).map(parse_pair).collect()
 }

@@ -21,7 +21,7 @@ pub(super) struct Bounds {
 ///
 /// The bucket with index `i` covers `(base^i, base^(i + 1)]`, where `base` is `2^(2^-scale)`.
 #[derive(Default)]
-struct Exponential {
+struct ExponentialBuckets {
     scale: i64,
     zero_count: u64,
     /// The index of the bucket whose count is `counts[0]`.
@@ -57,9 +57,9 @@ impl Bounds {
             return serde_json::to_vec(&request).ok();
         }
         // The metrics are at `resource_metrics` (field 1), `scope_metrics` (2), `metrics` (2).
-        let in_scope =
+        let convert_scope =
             |scope: &[u8]| map_field(scope, 2, |metric| converter.convert_metric(metric));
-        map_field(request, 1, |resource| map_field(resource, 2, in_scope))
+        map_field(request, 1, |resource| map_field(resource, 2, convert_scope))
     }
 }
 
@@ -88,7 +88,7 @@ impl Converter<'_> {
     /// With `has_full_resolution`, the count goes below the bound, where values equal to the bound
     /// belong. Otherwise the count goes above the bound. Later requests with finer buckets can then
     /// only move counts below the bound, so its cumulative count never decreases.
-    fn explicit_counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
+    fn explicit_counts(&self, point: &ExponentialBuckets, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
         let lower_edge = |index: i64| (index as f64 * (-point.scale as f64).exp2()).exp2();
@@ -125,7 +125,8 @@ impl Converter<'_> {
 
     /// Converts an `ExponentialHistogramDataPoint` to a `HistogramDataPoint`.
     fn convert_point(&self, point: &[u8], bounds: &[f64]) -> Option<Vec<u8>> {
-        let (mut out, mut buckets) = (Vec::new(), Exponential::default());
+        let mut out = Vec::new();
+        let mut buckets = ExponentialBuckets::default();
         for field in Fields::of(point) {
             let value = field.value;
             // Collect the buckets, and copy each other field to its number in the new message.
@@ -156,6 +157,7 @@ impl Converter<'_> {
                 _ => out.extend_from_slice(field.raw),
             }
         }
+
         // Fields 6 and 7 are `bucket_counts` and `explicit_bounds`.
         let counts = self.explicit_counts(&buckets, bounds);
         out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
@@ -179,7 +181,7 @@ impl Converter<'_> {
                 let parse_count =
                     |count: &Json| count.as_str().and_then(|text| text.parse().ok()).unwrap_or(0);
                 let mut positive = remove_field("positive");
-                let buckets = Exponential {
+                let buckets = ExponentialBuckets {
                     scale: remove_field("scale").as_i64().unwrap_or(0),
                     zero_count: parse_count(&remove_field("zeroCount")),
                     offset: positive["offset"].as_i64().unwrap_or(0),
@@ -216,12 +218,14 @@ fn map_field(
     number: u32,
     convert: impl Fn(&[u8]) -> Option<Vec<u8>>,
 ) -> Option<Vec<u8>> {
-    let (mut out, mut fields) = (Vec::new(), Fields::of(message));
+    let mut out = Vec::new();
+    let mut fields = Fields::of(message);
     for field in &mut fields {
         match field.bytes(number.into()) {
             Some(nested) => write_message(&mut out, number, &convert(nested)?),
             None => out.extend_from_slice(field.raw),
         }
     }
-    fields.end().ok().map(|()| out)
+    fields.end().ok()?;
+    Some(out)
 }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::fields::Fields;
 use tachometer_export::{OtlpEncoder, OtlpRequests};
+use tachometer_support::input::text::utf8;
 use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 
 /// The OTLP push protocol, which encodes each snapshot as an `ExportMetricsServiceRequest`.
@@ -55,8 +56,8 @@ impl OtlpProtocol {
 
     /// Handles an error response. If the receiver does not accept exponential histograms, converts
     /// `payload` to explicit buckets. Otherwise the payload is refused.
-    fn fall_back(&mut self, payload: &Payload, answer: &Answer<'_>) -> Verdict {
-        if !answer.rejects_native_histograms() {
+    fn fall_back(&mut self, payload: &Payload, response: &Answer<'_>) -> Verdict {
+        if !response.rejects_native_histograms() {
             return Verdict::Refused;
         }
         self.use_explicit_buckets();
@@ -73,8 +74,9 @@ impl OtlpProtocol {
 impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         // The size limit applies before the conversion to explicit buckets, which can make a
-        // request several times as large. Divide the limit to leave room for that growth.
-        let limit = MAX_OTLP_REQUEST_BYTES / if self.uses_explicit_buckets { 16 } else { 1 };
+        // request several times as large. Lower the limit to allow for that growth.
+        let max_growth = if self.uses_explicit_buckets { 16 } else { 1 };
+        let limit = MAX_OTLP_REQUEST_BYTES / max_growth;
         // A snapshot without metrics produces no request.
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
@@ -93,7 +95,7 @@ impl Protocol for OtlpProtocol {
         self.requests.is_delta()
     }
 
-    fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
+    fn acknowledged(&mut self, part: Part, _body: &[u8]) {
         let is_delivered = true;
         self.requests.report_outcome(part.index, is_delivered);
     }
@@ -104,19 +106,25 @@ impl Protocol for OtlpProtocol {
         &mut self,
         _part: Option<Part>,
         payload: &Payload,
-        answer: &Answer<'_>,
+        response: &Answer<'_>,
     ) -> Option<Verdict> {
-        (!matches!(answer.status, 429 | 502..=504)).then(|| self.fall_back(payload, answer))
+        let is_retryable = matches!(response.status, 429 | 502..=504);
+        if is_retryable { None } else { Some(self.fall_back(payload, response)) }
     }
 
-    fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
-        if !answer.is_success() {
-            return self.fall_back(payload, answer);
+    fn answered(
+        &mut self,
+        part: Option<Part>,
+        payload: &Payload,
+        response: &Answer<'_>,
+    ) -> Verdict {
+        if !response.is_success() {
+            return self.fall_back(payload, response);
         }
         if let Some(part) = part {
-            self.acknowledged(part, answer.body);
+            self.acknowledged(part, response.body);
         }
-        match partial_success(is_json(payload), answer.body) {
+        match partial_success(is_json(payload), response.body) {
             Some((rejected, message)) if rejected > 0 || !message.is_empty() => {
                 Verdict::Partly { rejected, message }
             }
@@ -138,45 +146,41 @@ fn is_json(payload: &Payload) -> bool {
 /// they are absent. An invalid body is not an error, because the status has already confirmed
 /// delivery.
 fn parse_protobuf(body: &[u8]) -> Option<(u64, String)> {
-    let (mut rejected, mut message, mut is_present) = (0, String::new(), false);
+    let mut result = None;
     // Field 1 is `partial_success`, whose fields are 1 `rejected_data_points` and 2
     // `error_message`. If a field occurs more than once, protobuf keeps the last value of a scalar
     // and merges messages.
     for partial in Fields::of(body).filter_map(|field| field.bytes(1)) {
-        is_present = true;
+        let (rejected, message) = result.get_or_insert((0, String::new()));
         for field in Fields::of(partial) {
-            rejected = field.uint(1).unwrap_or(rejected);
-            if let Some(text) = field.bytes(2) {
-                message = String::from_utf8_lossy(text).into_owned();
+            if let Some(count) = field.uint(1) {
+                *rejected = (count as i64).max(0) as u64;
+            } else if let Some(text) = field.bytes(2) {
+                *message = String::from_utf8_lossy(text).into_owned();
             }
         }
     }
-    is_present.then(|| (clamp_to_zero(rejected as i64), message))
+    result
 }
 
 /// Like [`parse_protobuf`], but for a JSON response.
-fn parse_json(answer: &[u8]) -> Option<(u64, String)> {
-    let answer: Json =
-        serde_json::from_slice(&tachometer_support::input::text::utf8(answer)).ok()?;
+fn parse_json(body: &[u8]) -> Option<(u64, String)> {
+    let response: Json = serde_json::from_slice(&utf8(body)).ok()?;
     // `null` is equivalent to a missing field.
-    let partial = answer.get("partialSuccess").filter(|partial| !partial.is_null())?;
+    let partial = response.get("partialSuccess").filter(|partial| !partial.is_null())?;
     // Protobuf's JSON mapping writes 64-bit integers as strings, but parsers must also accept
     // numbers.
-    let rejected = match partial.get("rejectedDataPoints") {
+    let rejected: i64 = match partial.get("rejectedDataPoints") {
         Some(Json::String(number)) => number.parse().unwrap_or(0),
         Some(number) => number.as_i64().unwrap_or(0),
         None => 0,
     };
     let message = partial.get("errorMessage").and_then(Json::as_str).unwrap_or_default();
-    Some((clamp_to_zero(rejected), message.to_owned()))
+    Some((rejected.max(0) as u64, message.to_owned()))
 }
 
-fn clamp_to_zero(number: i64) -> u64 {
-    u64::try_from(number).unwrap_or(0)
-}
-
-/// Parses the response body `answer` as JSON or protobuf. Returns the number of points that the
-/// receiver rejected from an accepted request, and the receiver's message.
-pub fn partial_success(json: bool, answer: &[u8]) -> Option<(u64, String)> {
-    if json { parse_json(answer) } else { parse_protobuf(answer) }
+/// Parses a response body as JSON or protobuf. Returns the number of points that the receiver
+/// rejected from an accepted request, and the receiver's message.
+pub fn partial_success(is_json: bool, body: &[u8]) -> Option<(u64, String)> {
+    if is_json { parse_json(body) } else { parse_protobuf(body) }
 }

@@ -1,13 +1,13 @@
 //! The spool file, which keeps a push target's queued payloads across restarts.
 //!
-//! A record is appended when a payload is queued, and another when the payload is *settled*, that
-//! is, delivered or dropped. The file is truncated when the queue is empty, and compacted when most
-//! of its payloads are settled.
+//! A record is appended when a payload is queued, and another when it is removed because it was
+//! delivered or dropped. The file is truncated when the queue is empty, and compacted when most of
+//! its payloads have been removed.
 //!
 //! Each record is written immediately, with one write and no sync, so it survives any kind of
 //! process exit. The file is synced once, when the pusher stops. A power failure may lose or tear
 //! the last records. The next process truncates the file at the first torn record. If the record
-//! that settled a payload was lost, the payload is sent again.
+//! of a payload's removal was lost, the payload is sent again.
 
 use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
@@ -26,9 +26,8 @@ pub(super) struct SpoolFile {
     lock: LockedFile,
     /// The lock on the separate lock file, whose name is `path` followed by `.lock`.
     _lock_file: WriteLock,
-    /// The records of settled payloads that could not be written yet. They are written before any
-    /// other record.
-    unwritten: Vec<u8>,
+    /// The removal records that could not be written yet. They are written before any other record.
+    unwritten_removals: Vec<u8>,
 }
 
 impl SpoolFile {
@@ -42,6 +41,7 @@ impl SpoolFile {
         let lock_file = WriteLock::acquire(path)?;
         let file = open_or_create(path)?;
         let lock = LockedFile::new(file.try_clone()?)?;
+
         // A valid file is smaller than `max_len`, because it is compacted at about twice the size
         // of its queued payloads.
         let max_len = 4 * MAX_PUSH_SPOOL_BYTES as u64;
@@ -56,47 +56,50 @@ impl SpoolFile {
             let message = "it is not a spool file and was left unchanged; choose another path";
             return Err(io::Error::new(ErrorKind::InvalidData, message));
         };
+
         let is_damaged = contents.valid_len > 0 && bytes.len() > contents.valid_len;
         let log = LogFile::open(file, contents.valid_len as u64).and_then(with_magic)?;
-        let (path, unwritten) = (path.to_owned(), Vec::new());
-        let spool = SpoolFile { log, path, _lock_file: lock_file, lock, unwritten };
+        let path = path.to_owned();
+        let spool =
+            SpoolFile { log, path, lock, _lock_file: lock_file, unwritten_removals: Vec::new() };
         Ok((spool, contents, is_damaged))
     }
 
     /// Appends a payload. On failure, the file is unchanged.
     pub(super) fn append_entry(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
-        let mut records = self.unwritten.clone();
+        let mut records = self.unwritten_removals.clone();
         record::entry(number, payload, &mut records);
         self.log.append(&records)?;
-        self.unwritten.clear();
+        self.unwritten_removals.clear();
         Ok(())
     }
 
-    /// Records that a payload is settled. If the write fails, it is retried together with the next
+    /// Records the removal of a payload. If the write fails, it is retried together with the next
     /// record.
-    pub(super) fn append_settled(&mut self, number: u64) -> io::Result<()> {
-        record::settled(number, &mut self.unwritten);
-        self.log.append(&self.unwritten)?;
-        self.unwritten.clear();
+    pub(super) fn append_removal(&mut self, number: u64) -> io::Result<()> {
+        record::settled(number, &mut self.unwritten_removals);
+        self.log.append(&self.unwritten_removals)?;
+        self.unwritten_removals.clear();
         Ok(())
     }
 
-    /// Reclaims the space of settled payloads if that is worthwhile. `waiting` lists the payloads
-    /// that are still queued, and `bytes` is their total size. On failure, the file is unchanged.
+    /// Reclaims the space of removed payloads if that is worthwhile. `bytes` is the total size of
+    /// `queued_payloads`. On failure, the file is unchanged.
     pub(super) fn compact<'a>(
         &mut self,
         bytes: usize,
-        waiting: impl Iterator<Item = (u64, &'a Payload)>,
+        queued_payloads: impl Iterator<Item = (u64, &'a Payload)>,
     ) -> io::Result<()> {
         if bytes == 0 {
             // Truncating needs no free space, so it works on a full disk.
             self.log.truncate(MAGIC.len() as u64)?;
-            self.unwritten.clear();
+            self.unwritten_removals.clear();
             return Ok(());
         }
         if self.log.length() <= 2 * bytes as u64 + PUSH_SPOOL_SLACK_BYTES {
             return Ok(());
         }
+
         let path = with_suffix(&self.path, ".new");
         let file = open_or_create(&path)?;
         let rewrite = || {
@@ -104,7 +107,7 @@ impl SpoolFile {
             let lock = LockedFile::new(file.try_clone()?)?;
             let mut log = with_magic(LogFile::open(file, 0)?)?;
             let mut buffer = Vec::new();
-            for (number, payload) in waiting {
+            for (number, payload) in queued_payloads {
                 buffer.clear();
                 record::entry(number, payload, &mut buffer);
                 log.append(&buffer)?;
@@ -112,10 +115,8 @@ impl SpoolFile {
             std::fs::rename(&path, &self.path)?;
             io::Result::Ok((log, lock))
         };
-        let (log, lock) = rewrite().inspect_err(|_| drop(std::fs::remove_file(&path)))?;
-        self.log = log;
-        self.lock = lock;
-        self.unwritten.clear();
+        (self.log, self.lock) = rewrite().inspect_err(|_| drop(std::fs::remove_file(&path)))?;
+        self.unwritten_removals.clear();
         Ok(())
     }
 }

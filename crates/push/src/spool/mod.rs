@@ -1,5 +1,5 @@
-//! The *spool*, which is the queue of payloads for one push target. It is first in, first out,
-//! bounded in entries and bytes, and optionally backed by a file.
+//! The queue of payloads for one push target. It is first in, first out, bounded in entries and
+//! bytes, and optionally backed by a file.
 //!
 //! Only the first entry is sent. While it is in flight, it cannot be dropped and does not count
 //! towards the capacity. The server may already have received the entry, so dropping it could count
@@ -64,9 +64,9 @@ pub(super) struct Spool {
     location: Option<(PathBuf, Arc<WriteStatus>)>,
     /// Whether the first entry is being sent.
     pub(super) is_sending: bool,
-    /// The number of failed file operations since `Lane::update_status` last reported them.
+    /// The number of failed file operations that have not been reported yet.
     pub(super) file_failures: u64,
-    /// Whether the file had a corrupt part. `Lane::update_status` reports this and resets it.
+    /// Whether the file had a corrupt part that has not been reported yet.
     pub(super) is_damaged: bool,
 }
 
@@ -115,6 +115,7 @@ impl Spool {
             })?;
             write_status.set(None);
             self.is_damaged |= is_damaged;
+
             self.next_number = contents.next;
             // Renumber the entries in memory, because the file may already use their numbers.
             for entry in &mut self.entries {
@@ -126,12 +127,14 @@ impl Spool {
             for (index, (number, payload)) in (first_index..).zip(contents.waiting) {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;
-                let (payload, part, replacements) = (Arc::new(payload), None, 0);
-                let entry = Entry { number, payload, part, replacements, bytes, is_written: true };
+                let payload = Arc::new(payload);
+                let entry =
+                    Entry { number, payload, part: None, replacements: 0, bytes, is_written: true };
                 self.entries.insert(index, entry);
             }
             self.file = Some(file);
         }
+
         for index in 0..self.entries.len() {
             if !self.entries[index].is_written {
                 let Entry { number, payload, .. } = self.entries[index].clone();
@@ -147,15 +150,16 @@ impl Spool {
         let (Some(file), Some((_, write_status))) = (&mut self.file, &self.location) else {
             return Err(ErrorKind::NotFound.into());
         };
-        let written = file.append_entry(number, payload);
-        write_status.set(written.as_ref().err().map(io::Error::to_string));
-        self.file_failures += u64::from(written.is_err());
-        written
+        let result = file.append_entry(number, payload);
+        write_status.set(result.as_ref().err().map(io::Error::to_string));
+        self.file_failures += u64::from(result.is_err());
+        result
     }
 
     /// Returns the reason why the configured file cannot be used, if any.
     pub(super) fn file_error(&self) -> Option<String> {
-        self.location.as_ref()?.1.last_error()
+        let (_, write_status) = self.location.as_ref()?;
+        write_status.last_error()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -201,8 +205,9 @@ impl Spool {
 
     /// Assigns the next number to a payload and writes it to the file.
     fn new_entry(&mut self, payload: Payload, part: Option<Part>, replacements: u8) -> Entry {
-        let (number, bytes) = (self.next_number, record::entry_bytes(&payload));
+        let number = self.next_number;
         self.next_number += 1;
+        let bytes = record::entry_bytes(&payload);
         self.bytes += bytes;
         let is_written = self.write(number, &payload).is_ok();
         Entry { number, payload: Arc::new(payload), part, replacements, bytes, is_written }
@@ -211,12 +216,12 @@ impl Spool {
     /// Drops the oldest entries until the rest fit. Returns the dropped payloads, with the reasons.
     pub(super) fn drop_excess(&mut self) -> Vec<(Option<Part>, DropReason)> {
         let mut dropped = Vec::new();
-        let in_flight = usize::from(self.is_sending);
+        let in_flight_count = usize::from(self.is_sending);
         let in_flight_bytes = if self.is_sending { self.entries[0].bytes } else { 0 };
-        while self.entries.len() - in_flight > self.capacity.entries
+        while self.entries.len() - in_flight_count > self.capacity.entries
             || self.bytes - in_flight_bytes > self.max_bytes()
         {
-            let Some(entry) = self.entries.remove(in_flight) else { break };
+            let Some(entry) = self.entries.remove(in_flight_count) else { break };
             self.record_removal(&entry);
             dropped.push((entry.part, DropReason::Full));
         }
@@ -245,10 +250,13 @@ impl Spool {
 
     /// Removes `bytes` that were already delivered from the start of the first entry's body.
     pub(super) fn trim_first(&mut self, bytes: usize) {
-        let Some(first) = self.first().filter(|_| bytes > 0) else { return };
-        let mut payload = Payload::clone(&first.payload);
-        payload.body.drain(..bytes.min(payload.body.len()));
-        self.replace_first(payload);
+        if bytes > 0
+            && let Some(first) = self.first()
+        {
+            let mut payload = Payload::clone(&first.payload);
+            payload.body.drain(..bytes.min(payload.body.len()));
+            self.replace_first(payload);
+        }
     }
 
     /// Releases the memory budget of an entry that has left the queue, and records its removal in
@@ -257,12 +265,12 @@ impl Spool {
         self.bytes -= entry.bytes;
         self.memory_claim.set_used(self.bytes);
         if let Some(file) = &mut self.file {
-            let waiting = self.entries.iter().map(|entry| (entry.number, &*entry.payload));
-            let append_failed = file.append_settled(entry.number).is_err();
+            let queued = self.entries.iter().map(|entry| (entry.number, &*entry.payload));
+            let append_failed = file.append_removal(entry.number).is_err();
             // A failed append is harmless if the queue is empty, because `compact` then empties the
             // file.
-            let compact_failed = file.compact(self.bytes, waiting).is_err();
-            self.file_failures += u64::from(compact_failed || append_failed && self.bytes > 0);
+            let compact_failed = file.compact(self.bytes, queued).is_err();
+            self.file_failures += u64::from(compact_failed || (append_failed && self.bytes > 0));
         }
     }
 
@@ -272,9 +280,10 @@ impl Spool {
         if let Some(file) = &mut self.file {
             self.file_failures += u64::from(file.log.sync().is_err());
         }
-        let (kept, lost): (Vec<_>, _) = self.entries.drain(..).partition(|entry| entry.is_written);
-        self.bytes = kept.iter().map(|entry| entry.bytes).sum();
-        self.entries = kept.into();
-        lost
+        let (in_file, only_in_memory): (Vec<_>, _) =
+            self.entries.drain(..).partition(|entry| entry.is_written);
+        self.bytes = in_file.iter().map(|entry| entry.bytes).sum();
+        self.entries = in_file.into();
+        only_in_memory
     }
 }

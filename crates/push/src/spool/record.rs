@@ -2,7 +2,7 @@
 //! number, followed by records that [`tachometer_records`] frames with a length and a checksum.
 //!
 //! A record starts with one byte for its kind, followed by the payload's number as a little-endian
-//! `u64`. An `ENTRY` record queues a payload. A `SETTLED` record with the same number removes that
+//! `u64`. An `ENTRY` record queues a payload. A `REMOVAL` record with the same number removes that
 //! payload, because it was delivered or dropped.
 
 use crate::protocol::Payload;
@@ -13,7 +13,7 @@ use tachometer_records::{Checksum, FRAME, push, scan};
 pub const MAGIC: [u8; 16] = *b"tachometer-spl 1";
 
 const ENTRY: u8 = 1;
-const SETTLED: u8 = 2;
+const REMOVAL: u8 = 2;
 
 /// The state that the records of a file describe.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub(super) fn entry_bytes(payload: &Payload) -> usize {
 /// Appends the record that removes payload `number` from the queue.
 pub fn settled(number: u64, out: &mut Vec<u8>) {
     push(out, |out| {
-        out.push(SETTLED);
+        out.push(REMOVAL);
         out.extend_from_slice(&number.to_le_bytes());
     });
 }
@@ -90,7 +90,7 @@ fn apply_record(mut record: Reader<'_>, contents: &mut Contents) -> Option<()> {
             let payload = Payload { body: record.0.to_vec(), headers, query };
             contents.waiting.insert(number, payload);
         }
-        SETTLED if record.0.is_empty() => {
+        REMOVAL if record.0.is_empty() => {
             contents.waiting.remove(&number);
         }
         _ => return None,
@@ -104,9 +104,7 @@ struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
     fn bytes(&mut self, len: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(len)?;
-        self.0 = rest;
-        Some(taken)
+        self.0.split_off(..len)
     }
 
     /// Reads the length of a text or of the header list.

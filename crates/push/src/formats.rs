@@ -15,14 +15,13 @@ use tachometer_net::identity::instance;
 use tachometer_net::secret::Credential;
 use tachometer_net::settings::Scheme;
 use tachometer_net::url::{Url, form};
-use tachometer_support::limits::DEFAULT_PUSH_DATAGRAM_BYTES;
 
 const INFLUX_V2_PATH: &str = "/api/v2/write";
 
 /// A target's format. It becomes a [`Protocol`] once all settings are known.
 #[derive(Debug)]
 pub(super) enum Format {
-    /// A finished protocol, which has no options that could still be set.
+    /// A protocol that needs no further configuration.
     Custom(Box<dyn Protocol>),
     Otlp(OtlpOptions),
     Statsd(StatsdOptions),
@@ -77,9 +76,9 @@ impl Format {
             Format::Statsd(StatsdOptions { plain, whole_counters }) => {
                 let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
                 let mut encoder = if whole_counters { encoder.whole_counters() } else { encoder };
-                if let Address::Datagrams(_, bytes) = address {
-                    let limited = encoder.datagram_bytes(*bytes);
-                    encoder = limited.map_err(|error| invalid("datagram_bytes", error))?;
+                if let Address::Datagrams { max_bytes, .. } = address {
+                    let result = encoder.datagram_bytes(*max_bytes);
+                    encoder = result.map_err(|error| invalid("datagram_bytes", error))?;
                 }
                 Box::new(Page::new(encoder))
             }
@@ -99,20 +98,14 @@ impl Format {
                 return Err(invalid("json", "OTLP over gRPC supports only protobuf"));
             }
             Format::Otlp(options) => {
-                let explicit = options.explicit_buckets;
-                let encoder = options.into_encoder().map_err(|error| invalid("resource", error))?;
-                let mut protocol = OtlpProtocol::new(encoder);
-                if explicit {
-                    protocol.use_explicit_buckets();
-                }
-                Box::new(protocol)
+                Box::new(options.into_protocol().map_err(|error| invalid("resource", error))?)
             }
         })
     }
 }
 
 impl OtlpOptions {
-    fn into_encoder(self) -> Result<OtlpEncoder, Error> {
+    fn into_protocol(self) -> Result<OtlpProtocol, Error> {
         let encoder = if self.json { OtlpEncoder::json() } else { OtlpEncoder::protobuf() };
         let mut encoder = encoder.temporality(self.temporality);
         let instance = instance();
@@ -122,7 +115,12 @@ impl OtlpOptions {
         for (key, value) in self.resource {
             encoder = encoder.resource(&key, &value)?;
         }
-        Ok(encoder)
+
+        let mut protocol = OtlpProtocol::new(encoder);
+        if self.explicit_buckets {
+            protocol.use_explicit_buckets();
+        }
+        Ok(protocol)
     }
 }
 
@@ -153,8 +151,10 @@ impl Endpoint {
         }
         base.path.push_str(self.path);
         if !self.query.is_empty() {
-            let query = base.query.take().filter(|query| !query.is_empty());
-            base.query = Some(query.map_or(String::new(), |query| query + "&") + &self.query);
+            base.query = match base.query.as_deref() {
+                None | Some("") => Some(self.query.clone()),
+                Some(query) => Some(format!("{query}&{}", self.query)),
+            };
         }
         Ok(base)
     }
@@ -229,12 +229,12 @@ impl Target {
     /// ```
     #[cfg(feature = "remote-write")]
     pub fn remote_write(url: impl Into<String>) -> Target {
-        let remote = RemoteWriteOptions {
+        let options = RemoteWriteOptions {
             version: RemoteWriteVersion::V1,
             classic: false,
             end_series: true,
         };
-        Self::from_url(url, UrlKind::Exact, Format::RemoteWrite(remote)).with_instance_label()
+        Self::from_url(url, UrlKind::Exact, Format::RemoteWrite(options)).with_instance_label()
     }
 
     /// Creates a target that pushes OTLP over gRPC to the receiver at `url`. Requires the `grpc`
@@ -315,8 +315,7 @@ impl Target {
     /// the data is included in later datagrams. Nothing is counted twice. Data is lost if the
     /// network drops a datagram or no server is listening.
     pub fn statsd(address: impl Into<String>) -> Target {
-        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::new(address, Format::Statsd(StatsdOptions::default()))
+        Self::udp(address, Format::Statsd(StatsdOptions::default()))
     }
 
     /// Like [`Target::statsd`], but for Telegraf's `statsd` input.
@@ -325,51 +324,60 @@ impl Target {
     /// Counters are sent as [whole numbers](StatsdEncoder::whole_counters), because Telegraf
     /// truncates fractions.
     pub fn telegraf(address: impl Into<String>) -> Target {
-        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::new(address, Format::Statsd(StatsdOptions { plain: false, whole_counters: true }))
-    }
-}
-
-/// Defines setters for the options of one format. If such a setter is called on a target of another
-/// format, starting the pusher fails with `$message`.
-macro_rules! options {
-    ($format:ident, $message:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
-        $(#[$doc])*
-        pub fn $name(mut self, $($value: $type),*) -> Target {
-            match &mut self.format {
-                Format::$format($options) => $set,
-                _ => return self.mark_unsupported(stringify!($name), $message),
-            }
-            self
-        }
-    )+ };
-}
-
-impl Target {
-    options! { Otlp, "only OTLP targets have this setting":
-        /// Sets whether [OTLP](Target::otlp) is encoded as JSON instead of protobuf.
-        json(json: bool) => |otlp| otlp.json = json;
-        /// Sets whether [OTLP](Target::otlp) counters and histograms are cumulative or deltas.
-        temporality(temporality: Temporality) => |otlp| otlp.temporality = temporality;
-        /// Sets an attribute of the [OTLP](Target::otlp) resource, which describes the monitored
-        /// process. Examples are `service.name` and `service.instance.id`.
-        resource(key: impl Into<String>, value: impl Into<String>) => |otlp| otlp.resource.push((key.into(), value.into()));
+        Self::udp(address, Format::Statsd(StatsdOptions { plain: false, whole_counters: true }))
     }
 
+    /// Sets whether [OTLP](Target::otlp) is encoded as JSON instead of protobuf.
+    pub fn json(self, json: bool) -> Target {
+        self.set_otlp_option("json", |otlp| otlp.json = json)
+    }
+
+    /// Sets whether [OTLP](Target::otlp) counters and histograms are cumulative or deltas.
+    pub fn temporality(self, temporality: Temporality) -> Target {
+        self.set_otlp_option("temporality", |otlp| otlp.temporality = temporality)
+    }
+
+    /// Sets an attribute of the [OTLP](Target::otlp) resource, which describes the monitored
+    /// process. Examples are `service.name` and `service.instance.id`.
+    pub fn resource(self, key: impl Into<String>, value: impl Into<String>) -> Target {
+        self.set_otlp_option("resource", |otlp| otlp.resource.push((key.into(), value.into())))
+    }
+
+    fn set_otlp_option(mut self, name: &'static str, set: impl FnOnce(&mut OtlpOptions)) -> Target {
+        let Format::Otlp(options) = &mut self.format else {
+            return self.mark_unsupported(name, "only OTLP targets have this setting");
+        };
+        set(options);
+        self
+    }
+
+    /// Sets the [remote write](Target::remote_write) version to try first.
+    ///
+    /// If the receiver does not support 2.0 (it responds with 400 or 415, or does not report
+    /// how much it wrote), the target resends the data as 1.0 and uses 1.0 from then on.
     #[cfg(feature = "remote-write")]
-    options! { RemoteWrite, "only remote write targets have this setting":
-        /// Sets the [remote write](Target::remote_write) version to try first.
-        ///
-        /// If the receiver does not support 2.0 (it responds with 400 or 415, or does not report
-        /// how much it wrote), the target resends the data as 1.0 and uses 1.0 from then on.
-        version(version: RemoteWriteVersion) => |remote| remote.version = version;
-        /// Sets whether [remote write](Target::remote_write) marks all series as stale when the
-        /// pusher stops. The default is `true`, as the specification requires.
-        ///
-        /// Instant queries stop returning a series once it is stale. Set this to `false` for a
-        /// short-lived job whose final values should stay visible for the receiver's five-minute
-        /// lookback period.
-        end_series(end: bool) => |remote| remote.end_series = end;
+    pub fn version(mut self, version: RemoteWriteVersion) -> Target {
+        let Format::RemoteWrite(options) = &mut self.format else {
+            return self.mark_unsupported("version", "only remote write targets have this setting");
+        };
+        options.version = version;
+        self
+    }
+
+    /// Sets whether [remote write](Target::remote_write) marks all series as stale when the
+    /// pusher stops. The default is `true`, as the specification requires.
+    ///
+    /// Instant queries stop returning a series once it is stale. Set this to `false` for a
+    /// short-lived job whose final values should stay visible for the receiver's five-minute
+    /// lookback period.
+    #[cfg(feature = "remote-write")]
+    pub fn end_series(mut self, end: bool) -> Target {
+        let Format::RemoteWrite(options) = &mut self.format else {
+            let reason = "only remote write targets have this setting";
+            return self.mark_unsupported("end_series", reason);
+        };
+        options.end_series = end;
+        self
     }
 
     /// Sets whether remote write and [OTLP](Target::otlp) send histograms with the explicit bounds
@@ -379,7 +387,7 @@ impl Target {
         match &mut self.format {
             Format::Otlp(otlp) => otlp.explicit_buckets = classic,
             #[cfg(feature = "remote-write")]
-            Format::RemoteWrite(remote) => remote.classic = classic,
+            Format::RemoteWrite(options) => options.classic = classic,
             _ => {
                 let reason = "only remote write and OTLP targets have this setting";
                 return self.mark_unsupported("classic_histograms", reason);
@@ -388,10 +396,14 @@ impl Target {
         self
     }
 
-    options! { Statsd, "only StatsD targets have this setting":
-        /// Sends plain [StatsD](Target::statsd), which has no tags. Labels are appended to the
-        /// metric name.
-        plain() => |statsd| statsd.plain = true;
+    /// Sends plain [StatsD](Target::statsd), which has no tags. Labels are appended to the metric
+    /// name.
+    pub fn plain(mut self) -> Target {
+        let Format::Statsd(options) = &mut self.format else {
+            return self.mark_unsupported("plain", "only StatsD targets have this setting");
+        };
+        options.plain = true;
+        self
     }
 
     /// Sets the [InfluxDB 2](Target::influx_v2) API token, which is sent in the `Authorization`

@@ -1,7 +1,7 @@
-//! Handles the result of an attempt to send the first payload in a target's queue (its *spool*).
-//! The payload is counted as delivered, kept for a retry, replaced or dropped.
+//! Handles the result of an attempt to send the first payload in a target's spool. The payload is
+//! counted as delivered, kept for a retry, replaced or dropped.
 
-use super::{Lane, PROTOCOL_PANICKED};
+use super::{PROTOCOL_PANICKED, TargetState};
 use crate::gzip;
 use crate::metrics::{DropReason, FailureReason};
 use crate::protocol::{Payload, Verdict};
@@ -14,7 +14,7 @@ use tachometer_net::delivery::{Outcome, Reason, parse_retry_after};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
-impl Lane {
+impl TargetState {
     /// Updates the spool and the status after an attempt has ended, and returns its outcome.
     pub(crate) fn finish_attempt(&mut self, attempt: Attempt) -> Outcome {
         if let Some(metrics) = &self.metrics {
@@ -39,10 +39,10 @@ impl Lane {
         match outcome {
             Outcome::Delivered => {
                 let part = self.spool.pop().and_then(|entry| entry.part);
-                // The ended series in this payload have arrived, so the next payload need not
+                // The removed series in this payload have arrived, so the next payload need not
                 // repeat them.
                 if part.is_some() && self.target.settings.keeps_only_latest {
-                    self.unsettled_ended.pop_front();
+                    self.queued_removals.pop_front();
                 }
             }
             Outcome::Dropped { .. } => {
@@ -57,13 +57,15 @@ impl Lane {
     /// Lets the protocol interpret `response`, and applies its verdict.
     fn apply_response(&mut self, response: &Response) -> Outcome {
         let entry = self.spool.first().expect("a payload in flight stays in the spool");
-        let answer = response.answer();
+        let answer = response.as_answer();
         // The protocol may replace a rejected payload with one in another format, normally only
         // once. A 5xx response allows a second replacement, because a server may first reject the
         // remote write version, and then reject the replacement's native histograms with a 5xx.
-        let can_replace = entry.replacements < if response.status < 500 { 1 } else { 2 };
+        let max_replacements = if response.status < 500 { 1 } else { 2 };
+        let can_replace = entry.replacements < max_replacements;
+
         let protocol = &mut self.target.protocol;
-        // Each call returns the protocol's verdict. `None` means that the payload is retried.
+        // If the protocol returns no verdict, the payload is retried.
         let interpret = AssertUnwindSafe(|| match response.status {
             429 | 500.. => protocol.unavailable(entry.part, &entry.payload, &answer),
             _ => Some(protocol.answered(entry.part, &entry.payload, &answer)),
@@ -89,12 +91,12 @@ impl Lane {
             }
             Err(_) => {
                 // The protocol panicked, so derive the outcome from the status alone.
-                let by_status = if answer.is_success() {
+                let outcome = if answer.is_success() {
                     Outcome::Delivered
                 } else {
                     refusal_outcome(response)
                 };
-                let outcome = self.apply_outcome(by_status);
+                let outcome = self.apply_outcome(outcome);
                 self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
                 outcome
             }
@@ -104,7 +106,7 @@ impl Lane {
     /// Counts the first payload as delivered. A protocol can accept a response that has an error
     /// status, as after a partial write. That error is then reported too.
     fn mark_delivered(&mut self, response: &Response) -> Outcome {
-        if !response.answer().is_success() {
+        if !response.as_answer().is_success() {
             self.reporter.report(&refusal_outcome(response), 1);
         }
         self.apply_outcome(Outcome::Delivered)
@@ -112,7 +114,7 @@ impl Lane {
 
     /// Records that the target rejected some points of a payload, or returned a warning.
     fn record_rejected(&mut self, rejected: u64, message: String) {
-        self.rejected = self.rejected.saturating_add(rejected);
+        self.rejected_points = self.rejected_points.saturating_add(rejected);
         if let Some(metrics) = &self.metrics {
             metrics.rejected_points.add(rejected);
         }
@@ -144,7 +146,7 @@ impl Lane {
 
 /// Returns the outcome of a response after which the payload is sent again unchanged.
 fn retry_outcome(response: &Response) -> Outcome {
-    let delay = match (response.status, response.answer().header("retry-after")) {
+    let delay = match (response.status, response.as_answer().header("retry-after")) {
         (429 | 503, Some(value)) => parse_retry_after(value, unix_now()),
         _ => None,
     };

@@ -96,8 +96,8 @@ macro_rules! timeout_setter {
             /// Sets the timeout for one attempt, from hostname resolution to the response. The
             /// default is 10 s.
             #[must_use]
-            pub fn time_limit(mut self, limit: Duration) -> Self {
-                self.delivery.timeout = limit;
+            pub fn time_limit(mut self, timeout: Duration) -> Self {
+                self.delivery.timeout = timeout;
                 self
             }
         }
@@ -111,8 +111,8 @@ macro_rules! pending_setter {
             /// Sets whether the handler is also notified when an alert becomes pending, and when a
             /// pending alert ends without firing. The default is `false`.
             #[must_use]
-            pub fn pending(mut self, wanted: bool) -> Self {
-                self.delivery.sends_pending = wanted;
+            pub fn pending(mut self, enabled: bool) -> Self {
+                self.delivery.sends_pending = enabled;
                 self
             }
         }

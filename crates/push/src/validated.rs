@@ -15,7 +15,7 @@ use tachometer_net::settings::{self, with_endpoint_name};
 use tachometer_net::url::{Authority, Url};
 
 /// A [`Target`] whose address has been parsed and whose protocol has been created.
-pub(super) struct CheckedTarget {
+pub(super) struct ValidatedTarget {
     pub(super) name: String,
     pub(super) route: Route,
     pub(super) http: settings::Settings,
@@ -24,7 +24,7 @@ pub(super) struct CheckedTarget {
     pub(super) settings: Settings,
 }
 
-impl CheckedTarget {
+impl ValidatedTarget {
     /// Returns the target's labels, which are added to every series. `engine_labels` are the labels
     /// that the engine already adds.
     pub(super) fn labels(&self, engine_labels: &Labels) -> Labels {
@@ -32,30 +32,31 @@ impl CheckedTarget {
         if self.settings.adds_instance {
             add_instance(&mut labels, engine_labels);
         }
-        labels.retain(|label| !label.1.is_empty());
+        labels.retain(|(_, value)| !value.is_empty());
         labels.sort_unstable();
         labels.into()
     }
 
     /// Creates the target's client and reads its files. This does not connect.
     pub(super) fn create_transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
-        let describe = |error| {
+        let add_context = |error| {
             with_endpoint_name(self.environment.add_variable_name(error), "push target", &self.name)
         };
         Ok(match &self.route {
             Route::Http { url, options } => {
                 let options = Options { lookup, ..options.clone() };
-                let client = Client::new(url, &self.http, options).map_err(describe)?;
+                let client = Client::new(url, &self.http, options).map_err(add_context)?;
                 let separator = if url.query.is_some() { '&' } else { '?' };
                 Transport::Http { client, method: self.settings.method, separator }
             }
             #[cfg(feature = "grpc")]
             Route::Grpc(url) => {
-                Transport::Grpc(grpc::Client::new(url, &self.http, lookup).map_err(describe)?)
+                Transport::Grpc(grpc::Client::new(url, &self.http, lookup).map_err(add_context)?)
             }
             Route::Lines(address) => Transport::Lines(Dialer::direct(address.clone(), lookup)),
-            Route::Datagrams(address, max_bytes) => {
-                Transport::Datagrams(Dialer::direct(address.clone(), lookup), *max_bytes)
+            Route::Datagrams { address, max_bytes } => {
+                let dialer = Dialer::direct(address.clone(), lookup);
+                Transport::Datagrams { dialer, max_bytes: *max_bytes }
             }
         })
     }
@@ -81,6 +82,9 @@ pub(super) enum Route {
     Grpc(Url),
     /// Lines of text over TCP.
     Lines(Authority),
-    /// Lines of text over UDP, with the maximum datagram size in bytes.
-    Datagrams(Authority, usize),
+    /// Lines of text over UDP.
+    Datagrams {
+        address: Authority,
+        max_bytes: usize,
+    },
 }

@@ -69,19 +69,20 @@ impl GroupMessage {
     }
 }
 
-/// Identifies an Alertmanager alert by its labels, its start time and whether it has resolved.
-/// Notifications with the same key are copies of each other.
-pub(super) type AlertKey = (Labels, i64, bool);
+/// Identifies an Alertmanager alert. Notifications with the same key are copies of each other.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(super) struct AlertKey {
+    labels: Labels,
+    starts_ms: i64,
+    is_resolved: bool,
+}
 
 impl Notification {
     /// Returns the key of an Alertmanager alert, or `None` for other notifications.
     pub(super) fn key(&self) -> Option<AlertKey> {
-        match self {
-            Notification::Alert(alert) => {
-                Some((alert.labels.clone(), alert.starts_ms, alert.is_resolved))
-            }
-            _ => None,
-        }
+        let Notification::Alert(alert) = self else { return None };
+        let PostableAlert { starts_ms, is_resolved, .. } = **alert;
+        Some(AlertKey { labels: alert.labels.clone(), starts_ms, is_resolved })
     }
 
     /// Returns the number of alerts that count against the queue's capacity.
@@ -99,8 +100,8 @@ impl Notification {
         match self {
             Notification::Alert(_) => Vec::new(),
             Notification::Group(message) => {
-                let changed = message.change.changed.get(message.changed_range.clone());
-                let alerts = changed.into_iter().flatten().map(|reported| &reported.alert);
+                let changed = &message.change.changed[message.changed_range.clone()];
+                let alerts = changed.iter().map(|reported| &reported.alert);
                 alerts.map(|alert| (&alert.labels, alert.resolved_at_ms.is_none())).collect()
             }
             Notification::Notice(notice) => {

@@ -1,21 +1,17 @@
-//! A *lane* is the state of one target on the pusher's thread: its schedule, its [`Protocol`], its
-//! status, and its *spool*, which is the queue of payloads to send.
+//! The state of one target on the pusher's thread: its schedule, its [`Protocol`], its [`Spool`] of
+//! queued payloads and its status. Nothing here waits for the network or for another target.
 //!
-//! The scheduler calls into each lane and passes in the current time. A lane never waits for the
-//! network or for another lane.
-//!
-//! To *prepare* a snapshot is to encode it as payloads. A payload is *settled* once it has been
-//! delivered or dropped. An *ended* series is one that was removed from the registry. Its final
-//! value is added to the next prepared snapshot, so that its last updates are not lost.
+//! When a series is removed from the registry, its final value is added to the next snapshot that
+//! is passed to [`Protocol::prepare`], so that its last updates are not lost.
 
 mod responses;
 
-use super::checked::CheckedTarget;
 use super::gzip;
 use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
 use super::protocol::{Part, Payload, Protocol};
 use super::spool::Spool;
 use super::status::TargetStatus;
+use super::validated::ValidatedTarget;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -32,33 +28,33 @@ use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
 
 /// The schedule, spool and delivery state of one target.
-pub(super) struct Lane {
-    target: CheckedTarget,
+pub(super) struct TargetState {
+    target: ValidatedTarget,
     pub(super) spool: Spool,
-    /// `None` if the engine does not record its own metrics.
+    /// `None` if self-monitoring metrics are turned off.
     metrics: Option<TargetMetrics>,
     reporter: Reporter,
     /// When to prepare the next snapshot. `None` once the pusher is stopping.
     pub(super) next_push_at: Option<Instant>,
-    /// A snapshot to prepare once the earlier payloads are settled.
-    deferred: Option<DueSnapshot>,
+    /// A snapshot to prepare once the earlier payloads have been delivered or dropped.
+    deferred_snapshot: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
     /// Implements the engine's `export_worst` setting, which groups series by the value of a label,
     /// exports the worst-ranked groups and sums the rest. `None` without that setting.
     sums: Option<LabelSums>,
-    /// Adds the target's labels and the ended series to each snapshot before it is encoded.
+    /// Adds the target's labels and the removed series to each snapshot before it is encoded.
     outgoing: Outgoing,
-    /// The final values of series that have ended, to include in the next payloads.
-    ended: RemovedSeries,
-    /// The maximum number of series in `ended`. It grows to the size of the largest snapshot.
-    max_ended: usize,
-    /// The gauge values of the last prepared snapshot. If a gauge ends with the same value, that
-    /// value is not sent again. Reset when a payload is lost.
+    /// The final values of removed series, to include in the next payloads.
+    removed_series: RemovedSeries,
+    /// The capacity of `removed_series`. It grows to the size of the largest snapshot.
+    max_removed_series: usize,
+    /// The gauge values of the last prepared snapshot. If a gauge is removed with the same value,
+    /// that value is not sent again. Reset when a payload is lost.
     sent_gauges: Cursor,
-    /// Ended series in payloads that are not yet settled, with one entry per prepared snapshot.
-    unsettled_ended: VecDeque<RemovedSeries>,
-    /// Whether a live series was left out of the last prepared snapshot, because an ended series
+    /// The removed series in queued payloads, with one entry per prepared snapshot.
+    queued_removals: VecDeque<RemovedSeries>,
+    /// Whether a live series was left out of the last prepared snapshot, because a removed series
     /// had the same labels. The next push must then happen even if there is no newer snapshot.
     has_withheld_series: bool,
     /// The generation (sequence number) of the last prepared snapshot. It starts at
@@ -69,7 +65,7 @@ pub(super) struct Lane {
     /// Whether a fallback to another format has been logged.
     has_logged_fallback: bool,
     /// See [`TargetStatus::rejected`].
-    rejected: u64,
+    rejected_points: u64,
     /// See [`TargetStatus::last_rejection`].
     last_rejection: Option<String>,
 }
@@ -78,7 +74,7 @@ pub(super) struct Lane {
 #[derive(Clone)]
 pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
-    /// The input for `Lane::sums`, which is this snapshot and the series that ended before it.
+    /// The input for `TargetState::sums`: this snapshot and the series removed before it.
     /// `None` without the `export_worst` setting.
     pub(super) sum_state: Option<SumState>,
 }
@@ -91,79 +87,85 @@ pub(super) struct StartContext<'a> {
     pub(super) labels: &'a Labels,
     /// The generation of the latest snapshot. Only later ones are pushed.
     pub(super) generation: u64,
-    /// Tracks ended series for the `export_worst` setting. `None` without that setting.
+    /// Tracks removed series for the `export_worst` setting. `None` without that setting.
     pub(super) tracker: Option<&'a Arc<SumTracker>>,
     pub(super) now: Instant,
 }
 
-impl Lane {
+impl TargetState {
     pub(super) fn new(
-        target: CheckedTarget,
+        target: ValidatedTarget,
         spool: Spool,
         metrics: Option<TargetMetrics>,
         start: StartContext<'_>,
-    ) -> Lane {
-        let mut lane = Lane {
+    ) -> TargetState {
+        let mut state = TargetState {
             reporter: metrics::reporter(start.engine, &target.name, metrics.as_ref()),
             next_push_at: start.now.checked_add(target.settings.interval),
             outgoing: Outgoing::new(target.labels(start.labels)),
             target,
             spool,
             metrics,
-            deferred: None,
+            deferred_snapshot: None,
             final_snapshot: None,
             sums: start.tracker.cloned().map(LabelSums::with_tracker),
-            ended: RemovedSeries::default(),
-            max_ended: MAX_PUSH_GONE_SERIES,
+            removed_series: RemovedSeries::default(),
+            max_removed_series: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
-            unsettled_ended: VecDeque::new(),
+            queued_removals: VecDeque::new(),
             has_withheld_series: false,
             prepared_generation: start.generation,
             prepared_payload_count: 0,
             has_logged_fallback: false,
-            rejected: 0,
+            rejected_points: 0,
             last_rejection: None,
         };
         // A spool file from an earlier process may hold more than the current limits allow.
-        for (_, reason) in lane.spool.drop_excess() {
-            lane.count_drop(reason);
+        for (_, reason) in state.spool.drop_excess() {
+            state.count_drop(reason);
         }
-        lane
+        state
     }
 
     /// Schedules the next push, and prepares the current one from the latest snapshot and the
-    /// series that `ended` since the previous push.
-    pub(super) fn start_push(&mut self, now: Instant, latest: DueSnapshot, ended: RemovedSeries) {
-        let Some(due) = self.next_push_at else { return };
+    /// series that were removed since the previous push.
+    pub(super) fn start_push(
+        &mut self,
+        now: Instant,
+        latest: DueSnapshot,
+        removed_series: RemovedSeries,
+    ) {
+        let Some(due_at) = self.next_push_at else { return };
         let interval = self.target.settings.interval;
         // If this push is late by whole intervals, skip them instead of catching up.
-        let missed = now.saturating_duration_since(due).as_nanos() / interval.as_nanos();
-        let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
-        self.next_push_at = interval.checked_mul(steps).and_then(|delay| due.checked_add(delay));
-        self.prepare_or_defer(latest, ended);
+        let missed_intervals =
+            now.saturating_duration_since(due_at).as_nanos() / interval.as_nanos();
+        let steps = u32::try_from(missed_intervals).unwrap_or(u32::MAX).saturating_add(1);
+        self.next_push_at = interval.checked_mul(steps).and_then(|delay| due_at.checked_add(delay));
+        self.prepare_or_defer(latest, removed_series);
     }
 
     /// Stops the regular pushes, and queues the final snapshot.
     pub(super) fn queue_final_snapshot(
         &mut self,
         final_snapshot: DueSnapshot,
-        ended: RemovedSeries,
+        removed_series: RemovedSeries,
     ) {
         self.next_push_at = None;
         self.final_snapshot = Some(final_snapshot.clone());
-        self.prepare_or_defer(final_snapshot, ended);
+        self.prepare_or_defer(final_snapshot, removed_series);
         self.prepare_deferred();
     }
 
-    /// Prepares the deferred snapshot if the earlier payloads are settled. If the pusher is
+    /// Prepares the deferred snapshot if the earlier payloads have left the spool. If the pusher is
     /// stopping and no snapshot remains deferred, also queues the payloads of [`Protocol::finish`].
     fn prepare_deferred(&mut self) {
         if !self.spool.has_entries_from_this_process()
-            && let Some(deferred) = self.deferred.take()
+            && let Some(deferred_snapshot) = self.deferred_snapshot.take()
         {
-            self.prepare(&deferred);
+            self.prepare(&deferred_snapshot);
         }
-        if self.deferred.is_none()
+        if self.deferred_snapshot.is_none()
             && let Some(final_snapshot) = self.final_snapshot.take()
         {
             let final_snapshot = self.select_series(&final_snapshot);
@@ -184,73 +186,78 @@ impl Lane {
         }
     }
 
-    /// Collects the `ended` series, and prepares the snapshot if it has anything new. If the
+    /// Collects `removed_series`, and prepares the snapshot if it has anything new. If the
     /// protocol [waits](Protocol::waits) and earlier payloads are still queued, defers the snapshot
     /// instead.
-    fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, ended: RemovedSeries) {
+    fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, removed_series: RemovedSeries) {
         let snapshot = &due_snapshot.snapshot;
-        self.max_ended = self.max_ended.max(snapshot.len()).max(ended.required_limit());
-        self.ended.join(ended, self.max_ended);
-        // Count the ended series that did not fit within `max_ended`.
-        let left_out = std::mem::take(&mut self.ended.left_out);
-        for _ in 0..left_out {
+        self.max_removed_series =
+            self.max_removed_series.max(snapshot.len()).max(removed_series.required_limit());
+        self.removed_series.join(removed_series, self.max_removed_series);
+        // Count the removed series that did not fit within `max_removed_series`.
+        for _ in 0..std::mem::take(&mut self.removed_series.left_out) {
             self.count_drop(DropReason::TooManyEnded);
         }
+
         if snapshot.generation() <= self.prepared_generation && !self.has_withheld_series {
             return;
         }
         if self.target.protocol.waits() && self.spool.has_entries_from_this_process() {
-            self.deferred = Some(due_snapshot);
+            self.deferred_snapshot = Some(due_snapshot);
         } else {
             self.prepare(&due_snapshot);
         }
     }
 
-    /// Encodes a snapshot together with the ended series, and queues the payloads.
+    /// Encodes a snapshot together with the removed series, and queues the payloads.
     fn prepare(&mut self, due_snapshot: &DueSnapshot) {
         let snapshot = &self.select_series(due_snapshot);
         self.prepared_generation = snapshot.generation();
         self.prepared_payload_count = 0;
+
         let keeps_only_latest = self.target.settings.keeps_only_latest;
-        // With `keeps_only_latest`, the new payload replaces all queued payloads except the one
-        // that is being sent. It must therefore include the ended series of the replaced payloads.
-        //
-        // Otherwise, any entries of `unsettled_ended` belong to payloads that have been settled
-        // since, so they are discarded.
-        let sending_count =
-            usize::from(keeps_only_latest && self.spool.is_sending_entry_from_this_process());
-        let superseded =
-            self.unsettled_ended.split_off(sending_count.min(self.unsettled_ended.len()));
         if keeps_only_latest {
-            for ended in superseded.into_iter().rev() {
-                self.requeue_ended(ended);
+            // The new payload replaces all queued payloads except the one in flight, so it must
+            // include their removed series.
+            let in_flight_count = usize::from(self.spool.is_sending_entry_from_this_process());
+            while self.queued_removals.len() > in_flight_count
+                && let Some(removed_series) = self.queued_removals.pop_back()
+            {
+                self.requeue_removed_series(removed_series);
             }
+        } else {
+            // Any remaining entries belong to payloads that have already left the spool.
+            self.queued_removals.clear();
         }
+
         let is_final = self.final_snapshot.is_some();
-        let mut ended = std::mem::take(&mut self.ended);
-        ended.omit_sent(&self.sent_gauges);
+        let mut removed_series = std::mem::take(&mut self.removed_series);
+        removed_series.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
-        let (snapshot, has_withheld_series) = self.outgoing.prepare(snapshot, &ended, is_final);
+        let (snapshot, has_withheld_series) =
+            self.outgoing.prepare(snapshot, &removed_series, is_final);
         self.has_withheld_series = has_withheld_series;
-        // If the protocol waits for each delivery, or newer payloads replace older ones, remember
-        // the ended series so that they can be resent if the payload is lost. Other targets get the
-        // ended series only once, with the time of this snapshot.
+
+        // If the protocol waits for each delivery, or newer payloads replace older ones, keep the
+        // removed series so that they can be resent if the payload is lost. Other targets get the
+        // removed series only once, with the time of this snapshot.
         if self.target.protocol.waits() || keeps_only_latest {
-            self.unsettled_ended.push_back(ended);
+            self.queued_removals.push_back(removed_series);
         }
         self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
 
-    /// Calls `make` to get payloads from the protocol, and adds them to the spool. If `make`
+    /// Calls `encode` to get payloads from the protocol, and adds them to the spool. If `encode`
     /// panics, nothing is added.
-    fn enqueue_payloads(&mut self, make: impl FnOnce(&mut dyn Protocol, &mut Vec<Payload>)) {
+    fn enqueue_payloads(&mut self, encode: impl FnOnce(&mut dyn Protocol, &mut Vec<Payload>)) {
         let mut payloads = Vec::new();
         let protocol = &mut *self.target.protocol;
-        let make = AssertUnwindSafe(|| make(protocol, &mut payloads));
-        if catch_unwind(make).is_err() {
+        let encode = AssertUnwindSafe(|| encode(protocol, &mut payloads));
+        if catch_unwind(encode).is_err() {
             self.reporter.log_data_loss(PROTOCOL_PANICKED);
             return self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
+
         for mut payload in payloads {
             if self.target.settings.gzip {
                 gzip::compress(&mut payload);
@@ -268,26 +275,26 @@ impl Lane {
         }
     }
 
-    /// Counts a lost payload, requeues its ended series, and notifies the protocol. If an earlier
+    /// Counts a lost payload, requeues its removed series, and notifies the protocol. If an earlier
     /// process prepared the payload, `part` is `None` and the payload is only counted.
     fn handle_lost_payload(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
         self.sent_gauges = Cursor::new(Tracked::Scalars);
-        // Requeue all of the snapshot's ended series. Some may have been delivered in another of
+        // Requeue all of the snapshot's removed series. Some may have been delivered in another of
         // its payloads, but encoding their final values again does not count them twice.
-        let lost = self.unsettled_ended.pop_front().unwrap_or_default();
-        self.requeue_ended(lost);
+        let lost = self.queued_removals.pop_front().unwrap_or_default();
+        self.requeue_removed_series(lost);
         let protocol = &mut self.target.protocol;
         if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
             self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
     }
 
-    /// Queues `ended` for the next payloads, ahead of the series that have ended since.
-    fn requeue_ended(&mut self, ended: RemovedSeries) {
-        let ended_later = std::mem::replace(&mut self.ended, ended);
-        self.ended.join(ended_later, self.max_ended);
+    /// Queues `removed_series` for the next payloads, ahead of the series that were removed later.
+    fn requeue_removed_series(&mut self, removed_series: RemovedSeries) {
+        let removed_later = std::mem::replace(&mut self.removed_series, removed_series);
+        self.removed_series.join(removed_later, self.max_removed_series);
     }
 
     fn count_drop(&mut self, reason: DropReason) {
@@ -313,10 +320,11 @@ impl Lane {
             self.reporter
                 .count_failure(FailureReason::Spool, "its spool file could not be written");
         }
-        self.reporter.set_waiting(self.spool.len());
+        self.reporter.set_queue_length(self.spool.len());
         if let Some(metrics) = &self.metrics {
             metrics.spool_bytes.set(self.spool.bytes() as f64);
         }
+
         let Status { waiting, sent, dropped, last_success, last_error } =
             self.reporter.status.clone();
         TargetStatus {
@@ -325,7 +333,7 @@ impl Lane {
             waiting_bytes: self.spool.bytes(),
             sent,
             dropped,
-            rejected: self.rejected,
+            rejected: self.rejected_points,
             last_rejection: self.last_rejection.clone(),
             last_success,
             last_error,
@@ -336,13 +344,13 @@ impl Lane {
     /// Closes the spool. The returned status counts the payloads that were not delivered before the
     /// pusher stopped.
     pub(super) fn close(mut self) -> TargetStatus {
-        let waiting = self.spool.len() + usize::from(self.deferred.is_some());
+        let waiting = self.spool.len() + usize::from(self.deferred_snapshot.is_some());
         let waiting_bytes = self.spool.bytes();
         self.spool.is_sending = false;
         for entry in self.spool.close() {
             self.handle_lost_payload(entry.part, DropReason::Shutdown);
         }
-        if self.deferred.is_some() {
+        if self.deferred_snapshot.is_some() {
             self.count_drop(DropReason::Shutdown);
         }
         TargetStatus { waiting, waiting_bytes, ..self.update_status() }
