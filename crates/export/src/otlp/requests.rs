@@ -86,10 +86,10 @@ impl OtlpRequests {
 
     /// Reports whether the request at `index` was delivered or lost. With delta temporality, the
     /// next requests include the lost data. With cumulative temporality, they repeat only the
-    /// markers for ended series, and only if no request of the snapshot was delivered before.
+    /// markers for ended series.
     pub fn report_outcome(&mut self, index: usize, delivered: bool) {
         if !self.is_delta() {
-            return if delivered { self.encoder.commit() } else { self.encoder.rollback() };
+            return self.report_cumulative_outcome(index, delivered);
         }
         if let Some(request) = self.requests.get_mut(index) {
             request.is_delivered = delivered;
@@ -97,6 +97,19 @@ impl OtlpRequests {
         self.unreported = self.unreported.saturating_sub(1);
         if self.unreported == 0 {
             self.commit_delivered();
+        }
+    }
+
+    /// Commits the snapshot once its end markers are delivered, or rolls it back if any may be
+    /// lost. End markers follow the plan's metrics, so only the last requests can contain them.
+    fn report_cumulative_outcome(&mut self, index: usize, is_delivered: bool) {
+        let OtlpEncoder { plan, cursor, scratch, .. } = &mut self.encoder;
+        let is_last = index + 1 >= self.requests.len();
+        let may_have_markers = is_last || self.requests[index].metrics.end == plan.metrics.len();
+        if is_delivered && (is_last || !scratch.has_end_markers) {
+            cursor.commit();
+        } else if !is_delivered && may_have_markers {
+            cursor.rollback();
         }
     }
 

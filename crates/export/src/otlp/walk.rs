@@ -129,6 +129,8 @@ pub(super) struct Scratch {
     part_start: Option<usize>,
     /// The closed parts of the latest request.
     pub(super) parts: Vec<PartEnd>,
+    /// Whether the latest request marks any series as ended.
+    pub(super) has_end_markers: bool,
 }
 
 /// The end of a part (a `ResourceMetrics`).
@@ -149,6 +151,7 @@ impl<F: Format> Walk<'_, F> {
         sink.buffer.extend_from_slice(F::OPEN);
         self.scratch.part_start = None;
         self.scratch.parts.clear();
+        self.scratch.has_end_markers = !ended.metrics.is_empty() || !ended.summaries.is_empty();
         for (index, metric) in plan.metrics.iter().enumerate() {
             let is_first = self.ensure_part_is_open(sink.buffer);
             self.write_metric(sink.buffer, metric, time, is_first);

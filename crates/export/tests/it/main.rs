@@ -16,6 +16,7 @@ mod otlp;
 mod otlp_allocations;
 mod otlp_ended;
 mod otlp_rotel;
+mod otlp_split;
 mod prometheus;
 mod protobuf;
 mod remote_write;
