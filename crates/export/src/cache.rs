@@ -29,74 +29,80 @@ struct Entry {
 }
 
 impl Entry {
-    /// Returns whether histogram `at` still has the version and exemplars that were last encoded.
-    fn is_current(&self, snapshot: &Snapshot, at: usize) -> bool {
-        let same_exemplars = match (&self.exemplars, &snapshot.columns().exemplars[at]) {
+    /// Returns whether histogram `index` still has the version and exemplars that were last
+    /// encoded.
+    fn is_current(&self, snapshot: &Snapshot, index: usize) -> bool {
+        let has_same_exemplars = match (&self.exemplars, &snapshot.columns().exemplars[index]) {
             (None, None) => true,
             (Some(cached), Some(current)) => Arc::ptr_eq(cached, current),
             _ => false,
         };
-        same_exemplars && self.version == Some(snapshot.columns().versions[at])
+        has_same_exemplars && self.version == Some(snapshot.columns().versions[index])
     }
 }
 
 impl HistogramCache {
-    /// Clears the cache and sizes it for a layout with `histograms` histograms.
-    pub(crate) fn reset(&mut self, histograms: usize) {
+    /// Clears the cache and sizes it for a layout with `histogram_count` histograms.
+    pub(crate) fn reset(&mut self, histogram_count: usize) {
         self.histograms.clear();
-        self.histograms.resize_with(histograms, Entry::default);
+        self.histograms.resize_with(histogram_count, Entry::default);
         self.reserved_bytes = 0;
     }
 
-    /// Appends the cached encoding of the snapshot's histogram with index `at`. Returns `false` if
+    /// Appends the cached encoding of the snapshot's histogram at `index`. Returns `false` if
     /// that encoding is stale or missing.
     #[inline]
-    pub(crate) fn append_cached(&self, snapshot: &Snapshot, at: usize, out: &mut Vec<u8>) -> bool {
-        let entry = &self.histograms[at];
-        let is_hit = !entry.bytes.is_empty() && entry.is_current(snapshot, at);
+    pub(crate) fn append_cached(
+        &self,
+        snapshot: &Snapshot,
+        index: usize,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let entry = &self.histograms[index];
+        let is_hit = !entry.bytes.is_empty() && entry.is_current(snapshot, index);
         if is_hit {
             out.extend_from_slice(&entry.bytes);
         }
         is_hit
     }
 
-    /// Records the encoding of histogram `at`.
+    /// Records the encoding of histogram `index`.
     ///
     /// The bytes are cached only when the same version is encoded a second time, so a histogram
     /// that always changes is never copied. Twice the encoded length is reserved the first time, so
     /// that later calls do not allocate even if the encoding grows.
-    pub(crate) fn insert(&mut self, snapshot: &Snapshot, at: usize, encoded: &[u8]) {
-        let entry = &mut self.histograms[at];
+    pub(crate) fn insert(&mut self, snapshot: &Snapshot, index: usize, encoded: &[u8]) {
+        let entry = &mut self.histograms[index];
         entry.bytes.clear();
         if entry.bytes.capacity() < encoded.len() {
-            let additional = 2 * encoded.len() - entry.bytes.capacity();
-            if self.reserved_bytes + additional > MAX_KEPT_BYTES {
+            let additional_bytes = 2 * encoded.len() - entry.bytes.capacity();
+            if self.reserved_bytes + additional_bytes > MAX_KEPT_BYTES {
                 return;
             }
             entry.bytes.reserve_exact(2 * encoded.len());
-            self.reserved_bytes += additional;
+            self.reserved_bytes += additional_bytes;
         }
-        if entry.is_current(snapshot, at) {
+        if entry.is_current(snapshot, index) {
             entry.bytes.extend_from_slice(encoded);
         } else {
-            entry.version = Some(snapshot.columns().versions[at]);
-            entry.exemplars.clone_from(&snapshot.columns().exemplars[at]);
+            entry.version = Some(snapshot.columns().versions[index]);
+            entry.exemplars.clone_from(&snapshot.columns().exemplars[index]);
         }
     }
 
-    /// Appends histogram `at` from the cache, or calls `encode` on a miss.
+    /// Appends histogram `index` from the cache, or calls `encode` on a miss.
     #[inline]
     pub(crate) fn append(
         &mut self,
         snapshot: &Snapshot,
-        at: usize,
+        index: usize,
         out: &mut Vec<u8>,
         encode: impl FnOnce(&mut Vec<u8>),
     ) {
-        if !self.append_cached(snapshot, at, out) {
-            let from = out.len();
+        if !self.append_cached(snapshot, index, out) {
+            let start = out.len();
             encode(out);
-            self.insert(snapshot, at, &out[from..]);
+            self.insert(snapshot, index, &out[start..]);
         }
     }
 }

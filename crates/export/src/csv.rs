@@ -40,8 +40,8 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// registry.metric("requests_total", "Requests.").label("path", "/a").counter()?.add(3);
 /// let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
 /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-/// let page = CsvEncoder::new().to_vec(&engine.refresh());
-/// let rows: Vec<_> = std::str::from_utf8(&page).unwrap().lines().collect();
+/// let body = CsvEncoder::new().to_vec(&engine.refresh());
+/// let rows: Vec<_> = std::str::from_utf8(&body).unwrap().lines().collect();
 /// assert_eq!(rows[0], "unix_time_ns,name,type,unit,labels,statistic,value");
 /// assert_eq!(rows[1], r#"1700000000000000000,requests_total,counter,,"path=""/a""",value,3"#);
 /// # Ok::<(), tachometer::Error>(())
@@ -87,18 +87,19 @@ impl Encoder for CsvEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
-        if self.rows.render_layout(layout, usize::MAX, write_identity) {
+        if self.rows.render_layout(layout, usize::MAX, write_series_name) {
             let name = |bound| format!("le_{bound}");
             self.bucket_names = bound_texts(layout, |kind| kind == Kind::FloatHistogram, name);
         }
+
         self.row_start.clear();
         number::write_decimal(&mut self.row_start, snapshot.unix_time().as_nanos(), 1);
         self.row_start.push(b',');
         sink.buffer.extend_from_slice(b"unix_time_ns,name,type,unit,labels,statistic,value\r\n");
-        for (identity, row) in self.rows.parts() {
+        for (series_name, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
             let begin_row = |out: &mut Vec<u8>, statistic: &str| {
-                for part in [&self.row_start[..], identity, statistic.as_bytes(), b","] {
+                for part in [&self.row_start[..], series_name, statistic.as_bytes(), b","] {
                     out.extend_from_slice(part);
                 }
             };
@@ -133,9 +134,10 @@ impl Encoder for CsvEncoder {
             }
             sink.pause()?;
         }
+
         for_each_rejected(snapshot, |series, _, count| {
             sink.buffer.extend_from_slice(&self.row_start);
-            write_identity(sink.buffer, series);
+            write_series_name(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value,");
             number::write_integer(sink.buffer, count);
             sink.buffer.extend_from_slice(b"\r\n");
@@ -145,7 +147,7 @@ impl Encoder for CsvEncoder {
 }
 
 /// Writes the columns that identify a series: `name,type,unit,labels,`.
-fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
+fn write_series_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
     let unit = Unit::suffix(series.unit).unwrap_or("");
     // CSV writes integers and floats alike, so `float_counter` becomes `counter`, and
     // `float_histogram` becomes `histogram`.
@@ -154,6 +156,7 @@ fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
         out.extend_from_slice(text.as_bytes());
         out.push(b',');
     }
+
     let mut labels = Vec::new();
     prometheus_labels(&mut labels, series.labels());
     if !labels.is_empty() {

@@ -4,8 +4,8 @@
 /// Passes `text` to `push` as a JSON string, including the quotes, in several pieces.
 pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
     push("\"");
-    let mut from = 0;
-    for (at, byte) in text.bytes().enumerate() {
+    let mut start = 0;
+    for (index, byte) in text.bytes().enumerate() {
         let code;
         let escaped = match byte {
             b'"' => "\\\"",
@@ -17,11 +17,11 @@ pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
             }
             _ => continue,
         };
-        push(&text[from..at]);
+        push(&text[start..index]);
         push(escaped);
-        from = at + 1;
+        start = index + 1;
     }
-    push(&text[from..]);
+    push(&text[start..]);
     push("\"");
 }
 
@@ -80,7 +80,7 @@ fn prometheus(out: &mut Vec<u8>, text: &str, escape_quotes: bool) {
 }
 
 /// Writes `bytes` as lower-case hexadecimal, two digits per byte.
-pub fn hex(out: &mut [u8], bytes: &[u8]) {
+pub(crate) fn hex(out: &mut [u8], bytes: &[u8]) {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     for (pair, byte) in out.chunks_exact_mut(2).zip(bytes) {
         pair[0] = DIGITS[usize::from(byte >> 4)];

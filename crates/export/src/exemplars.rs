@@ -9,18 +9,18 @@ pub(crate) const TRACE_ID: &str = "trace_id";
 /// The name of an exemplar's span ID label.
 pub(crate) const SPAN_ID: &str = "span_id";
 
-/// Returns the latest exemplar whose value is in `(bounds[at - 1], bounds[at]]`. An `at` past the
-/// last bound selects the `+Inf` bucket.
+/// Returns the latest exemplar whose value is in `(bounds[index - 1], bounds[index]]`. An `index`
+/// past the last bound selects the `+Inf` bucket.
 pub(crate) fn latest_in_bucket<'a>(
     exemplars: &'a [Exemplar],
     bounds: &[u64],
-    at: usize,
+    index: usize,
 ) -> Option<&'a Exemplar> {
     // Exemplars are sorted by value.
     let count_up_to = |bound: u64| exemplars.partition_point(|exemplar| exemplar.value <= bound);
-    let from = at.checked_sub(1).map_or(0, |before| count_up_to(bounds[before]));
-    let to = bounds.get(at).map_or(exemplars.len(), |&bound| count_up_to(bound));
-    exemplars[from..to].iter().max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
+    let start = if index == 0 { 0 } else { count_up_to(bounds[index - 1]) };
+    let end = bounds.get(index).map_or(exemplars.len(), |&bound| count_up_to(bound));
+    exemplars[start..end].iter().max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.

@@ -66,10 +66,10 @@ pub(crate) struct Cumulative<T> {
 
 impl<T: WrappingCount> Cumulative<T> {
     /// Returns a zero followed by the cumulative count of each bucket, excluding the zero bucket.
-    /// The last count is repeated to pad the number of buckets to a multiple of `block`.
-    pub(crate) fn padded(&mut self, block: usize) -> &[T] {
+    /// The last count is repeated to pad the number of buckets to a multiple of `block_len`.
+    pub(crate) fn padded(&mut self, block_len: usize) -> &[T] {
         let total = self.sums.get(self.bucket_count).copied().unwrap_or_default();
-        let len = self.bucket_count.next_multiple_of(block) + 1;
+        let len = self.bucket_count.next_multiple_of(block_len) + 1;
         self.reserve(len);
         self.sums[self.bucket_count + 1..len].fill(total);
         &self.sums[..len]
@@ -77,8 +77,8 @@ impl<T: WrappingCount> Cumulative<T> {
 
     /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
     pub(crate) fn coarsen(&mut self) {
-        let (first, last) =
-            ((self.first_index + 1) >> 1, (self.first_index + self.bucket_count as i32) >> 1);
+        let first = (self.first_index + 1) >> 1;
+        let last = (self.first_index + self.bucket_count as i32) >> 1;
         for (offset, index) in (1..).zip(first..=last) {
             let end = (2 * index - self.first_index + 1) as usize;
             self.sums[offset] = self.sums[end.min(self.bucket_count)];
@@ -106,41 +106,41 @@ impl<T: WrappingCount> Cumulative<T> {
         self.reserve(1);
         self.sums[0] = T::default();
         let mut total = T::default();
-        for (octave, cells) in histogram.bucket_counts().octaves() {
+        for (octave, hdr_counts) in histogram.bucket_counts().octaves() {
             let ordinal = shape_of(histogram.precision()).first_ordinal(octave);
-            total = match cells {
-                Cells::U8(cells) => self.fill_octave(table, ordinal, cells, total),
-                Cells::U16(cells) => self.fill_octave(table, ordinal, cells, total),
-                Cells::U32(cells) => self.fill_octave(table, ordinal, cells, total),
-                Cells::U64(cells) => self.fill_octave(table, ordinal, cells, total),
+            total = match hdr_counts {
+                Cells::U8(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
+                Cells::U16(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
+                Cells::U32(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
+                Cells::U64(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
             };
         }
     }
 
-    /// Adds the HDR buckets of one octave (power-of-two range), whose counts are `cells`. `ordinal`
-    /// is the position of the octave's first bucket among all HDR buckets. `total` is the
-    /// cumulative count before the octave. Returns the cumulative count after the octave.
+    /// Adds the HDR buckets of one octave (power-of-two range). `ordinal` is the position of the
+    /// octave's first bucket among all HDR buckets. `total` is the cumulative count before the
+    /// octave. Returns the cumulative count after the octave.
     fn fill_octave<C: Copy + Into<u64>>(
         &mut self,
         table: &Table,
         ordinal: usize,
-        cells: &[C],
+        hdr_counts: &[C],
         mut total: T,
     ) -> T {
         if ordinal == 0 {
-            self.zero_count = cells[0].into();
-            return self.fill_first_octave(&table.indexes, cells);
+            self.zero_count = hdr_counts[0].into();
+            return self.fill_first_octave(&table.indexes, hdr_counts);
         }
-        for (chunk, at) in cells.chunks(CHUNK_LEN).zip((ordinal..).step_by(CHUNK_LEN)) {
-            let first_index = table.indexes[at];
-            let last_index = table.indexes[at + chunk.len() - 1];
-            let further_buckets = (last_index - first_index) as usize;
-            let from = self.advance_to(first_index, total);
-            self.bucket_count = from + further_buckets;
+        for (chunk, position) in hdr_counts.chunks(CHUNK_LEN).zip((ordinal..).step_by(CHUNK_LEN)) {
+            let first_index = table.indexes[position];
+            let last_index = table.indexes[position + chunk.len() - 1];
+            let start = self.advance_to(first_index, total);
+            self.bucket_count = start + (last_index - first_index) as usize;
+
             // With 256 elements, a `u8` index needs no bounds check.
-            self.reserve(from + 256);
-            let Some(sums) = self.sums[from..].first_chunk_mut::<256>() else { return total };
-            let offsets = &table.offsets[at..at + chunk.len()];
+            self.reserve(start + 256);
+            let Some(sums) = self.sums[start..].first_chunk_mut::<256>() else { return total };
+            let offsets = &table.offsets[position..position + chunk.len()];
             // Unrolled by 16, which divides the length of every chunk.
             let offset_groups = offsets.as_chunks::<16>().0;
             for (counts, offsets) in chunk.as_chunks::<16>().0.iter().zip(offset_groups) {
@@ -159,26 +159,26 @@ impl<T: WrappingCount> Cumulative<T> {
         if self.bucket_count == 0 {
             self.first_index = index.into();
         }
-        let at = (i32::from(index) - self.first_index) as usize + 1;
-        if at > self.bucket_count + 1 {
-            self.reserve(at);
-            self.sums[self.bucket_count + 1..at].fill(total);
+        let position = (i32::from(index) - self.first_index) as usize + 1;
+        if position > self.bucket_count + 1 {
+            self.reserve(position);
+            self.sums[self.bucket_count + 1..position].fill(total);
         }
-        at
+        position
     }
 
     /// Adds the first octave. Its values are small integers, so consecutive ones can be several
     /// exponential buckets apart. Returns its total count, excluding zeros.
-    fn fill_first_octave<C: Copy + Into<u64>>(&mut self, indexes: &[i16], cells: &[C]) -> T {
+    fn fill_first_octave<C: Copy + Into<u64>>(&mut self, indexes: &[i16], hdr_counts: &[C]) -> T {
         let mut total = T::default();
-        let counts = cells.iter().map(|&count| count.into());
+        let counts = hdr_counts.iter().map(|&count| count.into());
         let non_empty = counts.zip(indexes).skip(1).filter(|(count, _)| *count > 0);
         for (count, &index) in non_empty {
-            let at = self.advance_to(index, total);
-            self.reserve(at + 1);
+            let position = self.advance_to(index, total);
+            self.reserve(position + 1);
             total = total.plus(count);
-            self.sums[at] = total;
-            self.bucket_count = at;
+            self.sums[position] = total;
+            self.bucket_count = position;
         }
         total
     }
@@ -193,8 +193,8 @@ const CHUNK_LEN: usize = 128;
 struct Table {
     /// The exponential index of each HDR bucket, in ascending order of value.
     indexes: Vec<i16>,
-    /// For each HDR bucket, its exponential index minus the first such index in its [`CHUNK_LEN`].
-    /// Every octave starts a new chunk. Offsets in the first octave are unused, and are zero.
+    /// For each HDR bucket, its exponential index minus the first such index in its chunk. Every
+    /// octave starts a new chunk. Offsets in the first octave are unused, and are zero.
     offsets: Vec<u8>,
 }
 

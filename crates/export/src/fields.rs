@@ -104,11 +104,10 @@ impl<'a> Value<'a> {
         }
         let (doubles, rest) = self.bytes()?.as_chunks::<8>();
         out.extend(doubles.iter().map(|double| f64::from_le_bytes(*double)));
-        if rest.is_empty() {
-            Ok(())
-        } else {
-            Err("the length of the packed doubles is not a multiple of 8".to_owned())
+        if !rest.is_empty() {
+            return Err("the length of the packed doubles is not a multiple of 8".to_owned());
         }
+        Ok(())
     }
 
     fn type_error(self, expected: &str) -> String {
@@ -134,7 +133,7 @@ impl<'a> Fields<'a> {
     }
 
     fn read_field(&mut self) -> Result<Field<'a>, String> {
-        let from_tag = self.rest;
+        let field_start = self.rest;
         let tag = varint(&mut self.rest)?;
         // The low three bits of a tag are the wire type, and the higher bits are the field number.
         let value = match tag & 7 {
@@ -149,7 +148,7 @@ impl<'a> Fields<'a> {
             // Deprecated groups and undefined wire types.
             other => return Err(format!("field {} has wire type {other}", tag >> 3)),
         };
-        let raw = &from_tag[..from_tag.len() - self.rest.len()];
+        let raw = &field_start[..field_start.len() - self.rest.len()];
         Ok(Field { number: tag >> 3, value, raw })
     }
 }
@@ -169,15 +168,15 @@ impl<'a> Iterator for Fields<'a> {
 pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
     let mut value = 0u64;
     // Each byte holds seven bits, so a `u64` takes at most ten bytes.
-    for (at, &byte) in bytes.iter().enumerate().take(10) {
-        let part = u64::from(byte & 0x7F);
+    for (index, &byte) in bytes.iter().enumerate().take(10) {
+        let bits = u64::from(byte & 0x7F);
         // The tenth byte can hold only one bit.
-        if at == 9 && part > 1 {
+        if index == 9 && bits > 1 {
             break;
         }
-        value |= part << (7 * at);
+        value |= bits << (7 * index);
         if byte < 0x80 {
-            *bytes = &bytes[at + 1..];
+            *bytes = &bytes[index + 1..];
             return Ok(value);
         }
     }
@@ -197,11 +196,8 @@ pub fn delimited<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], String> {
 
 /// Consumes `len` bytes from the start of `bytes`.
 fn consume<'a>(bytes: &mut &'a [u8], len: u64) -> Result<&'a [u8], String> {
-    let split = usize::try_from(len).ok().and_then(|len| bytes.split_at_checked(len));
-    let (taken, rest) = split
-        .ok_or_else(|| format!("a field declares {len} bytes, but only {} remain", bytes.len()))?;
-    *bytes = rest;
-    Ok(taken)
+    let prefix = usize::try_from(len).ok().and_then(|len| bytes.split_off(..len));
+    prefix.ok_or_else(|| format!("a field declares {len} bytes, but only {} remain", bytes.len()))
 }
 
 fn from_zigzag(value: u64) -> i64 {

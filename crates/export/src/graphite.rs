@@ -84,20 +84,22 @@ impl Encoder for GraphiteEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
-        if self.rows.render_layout(layout, MAX_GRAPHITE_PATH_BYTES, write_identity) {
+        if self.rows.render_layout(layout, MAX_GRAPHITE_PATH_BYTES, write_path) {
             let tag = |bound| format!(";le={}", number::canonical_bound(bound));
             self.bucket_tags = bound_texts(layout, |kind| kind == Kind::FloatHistogram, tag);
         }
+
         self.line_end.clear();
         self.line_end.push(b' ');
         number::write_integer(&mut self.line_end, snapshot.unix_time().as_secs());
         self.line_end.push(b'\n');
+
         let diff = self.previous_push.diff(snapshot);
-        for (identity, row) in self.rows.parts() {
+        for (path, row) in self.rows.parts() {
             // Split the path, because a suffix such as `.count` goes between the name and the
             // labels.
             let name_len = layout.families[row.family].definition.name.len();
-            let (name, labels) = identity.split_at(name_len);
+            let (name, labels) = path.split_at(name_len);
             let out = &mut *sink.buffer;
             let begin_line = |out: &mut Vec<u8>, suffix: &str, tag: &str| {
                 let dot = if suffix.is_empty() { "" } else { "." };
@@ -127,20 +129,21 @@ impl Encoder for GraphiteEncoder {
                     write("bucket", ";le=+Inf", Statistic::count(histogram.count()));
                 }
             } else {
-                let from = out.len();
+                let line_start = out.len();
                 begin_line(out, "", "");
                 let bits = snapshot.columns().scalars[row.value_index];
                 if number::write_if_finite(out, bits, row.kind, row.unit) {
                     out.extend_from_slice(&self.line_end);
                 } else {
-                    out.truncate(from);
+                    out.truncate(line_start);
                 }
             }
             sink.pause()?;
         }
         self.previous_push.advance(snapshot);
+
         for_each_rejected(snapshot, |series, _, count| {
-            write_identity(sink.buffer, series);
+            write_path(sink.buffer, series);
             sink.buffer.push(b' ');
             number::write_integer(sink.buffer, count);
             sink.buffer.extend_from_slice(&self.line_end);
@@ -150,15 +153,15 @@ impl Encoder for GraphiteEncoder {
 }
 
 /// Writes the path of a series: `name;label=value`.
-fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
+fn write_path(out: &mut Vec<u8>, series: SeriesName<'_>) {
     out.extend_from_slice(series.name.as_bytes());
     for (name, value) in series.non_empty_labels() {
         out.push(b';');
         out.extend_from_slice(series.unreserved_name(name, &["name"]).as_bytes());
         out.push(b'=');
-        for (at, byte) in value.bytes().enumerate() {
+        for (index, byte) in value.bytes().enumerate() {
             let is_plain = byte.is_ascii_alphanumeric() || b"_.-:/@+=,#!$".contains(&byte);
-            if is_plain || (byte == b'~' && at > 0) {
+            if is_plain || (byte == b'~' && index > 0) {
                 out.push(byte);
             } else {
                 // Writing to a `Vec` cannot fail.

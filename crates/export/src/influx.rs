@@ -76,7 +76,7 @@ pub struct InfluxEncoder {
 /// The tag names that InfluxDB reserves.
 const RESERVED_TAGS: [&str; 3] = ["time", "_field", "_measurement"];
 /// The latest timestamp that InfluxDB can store, in nanoseconds since the Unix epoch.
-const LATEST_NS: u128 = i64::MAX as u128 - 1;
+const MAX_TIMESTAMP_NS: u128 = i64::MAX as u128 - 1;
 
 impl InfluxEncoder {
     /// The `Content-Type` of the format.
@@ -109,22 +109,24 @@ impl Encoder for InfluxEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
-        if self.rows.render_layout(layout, MAX_INFLUX_KEY_BYTES, write_identity) {
+        if self.rows.render_layout(layout, MAX_INFLUX_KEY_BYTES, write_series_key) {
             let has_bucket_fields =
-                |kind| kind == Kind::FloatHistogram || self.writes_buckets && is_histogram(kind);
+                |kind| kind == Kind::FloatHistogram || (self.writes_buckets && is_histogram(kind));
             self.bucket_keys =
                 bound_texts(layout, has_bucket_fields, |bound| format!(",le_{bound}="));
         }
+
         self.line_end.clear();
         self.line_end.push(b' ');
-        let time = snapshot.unix_time().as_nanos().min(LATEST_NS);
-        number::write_integer(&mut self.line_end, time as u64);
+        let time_ns = snapshot.unix_time().as_nanos().min(MAX_TIMESTAMP_NS);
+        number::write_integer(&mut self.line_end, time_ns as u64);
         self.line_end.push(b'\n');
+
         let diff = self.previous_push.diff(snapshot);
-        for (identity, row) in self.rows.parts() {
+        for (series_key, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
-            let from = out.len();
-            out.extend_from_slice(identity);
+            let line_start = out.len();
+            out.extend_from_slice(series_key);
             if is_histogram(row.kind) {
                 let histogram = &*snapshot.columns().histograms[row.value_index];
                 out.extend_from_slice(b"count=");
@@ -139,15 +141,16 @@ impl Encoder for InfluxEncoder {
                     write_unsigned(out, count);
                 }
             } else if !write_scalar(out, snapshot.columns().scalars[row.value_index], &row) {
-                out.truncate(from);
+                out.truncate(line_start);
                 continue;
             }
             out.extend_from_slice(&self.line_end);
             sink.pause()?;
         }
         self.previous_push.advance(snapshot);
+
         for_each_rejected(snapshot, |series, _, count| {
-            write_identity(sink.buffer, series);
+            write_series_key(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value=");
             write_unsigned(sink.buffer, count);
             sink.buffer.extend_from_slice(&self.line_end);
@@ -157,7 +160,7 @@ impl Encoder for InfluxEncoder {
 }
 
 /// Writes the start of a line: `measurement,tag=value `.
-fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
+fn write_series_key(out: &mut Vec<u8>, series: SeriesName<'_>) {
     out.extend_from_slice(series.name.as_bytes());
     for (name, value) in series.non_empty_labels() {
         out.push(b',');
@@ -170,20 +173,20 @@ fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
 
 /// Writes a label value with the escapes and adjustments that [`InfluxEncoder`] describes.
 fn write_tag_value(out: &mut Vec<u8>, value: &str) {
-    let mut after_backslash = false;
+    let mut follows_backslash = false;
     for c in value.chars() {
         let needs_escape = matches!(c, ',' | ' ' | '=');
-        if needs_escape && after_backslash {
+        if needs_escape && follows_backslash {
             out.push(b'_');
         }
-        after_backslash = c == '\\';
+        follows_backslash = c == '\\';
         match c {
             _ if needs_escape => out.extend_from_slice(&[b'\\', c as u8]),
             _ if c.is_control() => out.extend(c.escape_default().map(|c| c as u8)),
             _ => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
-    if after_backslash {
+    if follows_backslash {
         out.push(b'_');
     }
 }

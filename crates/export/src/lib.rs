@@ -131,9 +131,9 @@ pub trait Encoder: Send + fmt::Debug {
     /// Returns an error only if the sink does.
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()>;
 
-    /// Encodes `snapshot` and appends the result to `page`.
-    fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
-        let mut sink = Sink::memory(page);
+    /// Encodes `snapshot` and appends the result to `out`.
+    fn encode(&mut self, snapshot: &Snapshot, out: &mut Vec<u8>) {
+        let mut sink = Sink::memory(out);
         self.encode_into(snapshot, &mut sink).expect("writing to memory cannot fail");
     }
 
@@ -156,9 +156,9 @@ pub trait Encoder: Send + fmt::Debug {
 
     /// Encodes `snapshot` into a new buffer.
     fn to_vec(&mut self, snapshot: &Snapshot) -> Vec<u8> {
-        let mut page = Vec::new();
-        self.encode(snapshot, &mut page);
-        page
+        let mut out = Vec::new();
+        self.encode(snapshot, &mut out);
+        out
     }
 
     /// Prepares the encoder for a push target, which encodes one snapshot per interval for one
@@ -199,8 +199,8 @@ impl Encoder for Box<dyn Encoder> {
         (**self).encode_into(snapshot, sink)
     }
 
-    fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
-        (**self).encode(snapshot, page);
+    fn encode(&mut self, snapshot: &Snapshot, out: &mut Vec<u8>) {
+        (**self).encode(snapshot, out);
     }
 
     fn write(

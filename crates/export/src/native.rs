@@ -26,7 +26,7 @@ const MAX_GAP: u32 = 5;
 const COARSEST_SCHEMA: i32 = -4;
 
 /// The number of buckets in a block: one per bit of a word.
-const BLOCK: usize = u64::BITS as usize;
+const BLOCK_LEN: usize = u64::BITS as usize;
 
 /// The protobuf field numbers of a native histogram.
 #[derive(Debug)]
@@ -69,24 +69,24 @@ struct Workspace {
     deltas: PaddedBuffer,
 }
 
-/// [`BLOCK`] adjacent buckets.
+/// [`BLOCK_LEN`] adjacent buckets.
 #[derive(Clone, Copy, Debug, Default)]
 struct Block {
     /// Whether all deltas have at most two bytes.
-    is_short: bool,
+    has_short_deltas: bool,
     /// A bitmap of the buckets to write.
     bitmap: u64,
 }
 
 impl NativeWriter {
     /// Writes the schema, the zero bucket, the spans of buckets and the deltas between their
-    /// counts. The bucket width is doubled until there are at most `limit` buckets.
+    /// counts. The bucket width is doubled until there are at most `max_buckets` buckets.
     pub(crate) fn write(
         &mut self,
         out: &mut Vec<u8>,
         histogram: &HistogramSnapshot,
         fields: &FieldNumbers,
-        limit: usize,
+        max_buckets: usize,
     ) {
         let NativeWriter { narrow, wide, workspace } = self;
         let schema = schema(histogram.precision());
@@ -94,31 +94,31 @@ impl NativeWriter {
         // arithmetic is exact.
         if histogram.count() <= i32::MAX as u64 {
             narrow.fill(histogram);
-            let schema = workspace.fill(narrow, schema, limit, Workspace::fill_narrow);
+            let schema = workspace.fill(narrow, schema, max_buckets, Workspace::fill_narrow);
             workspace.write(out, schema, fields, narrow);
         } else {
             wide.fill(histogram);
-            let schema = workspace.fill(wide, schema, limit, Workspace::fill_wide);
+            let schema = workspace.fill(wide, schema, max_buckets, Workspace::fill_wide);
             workspace.write(out, schema, fields, wide);
         }
     }
 }
 
 impl Workspace {
-    /// Computes the blocks at the finest schema that has at most `limit` buckets, and returns that
-    /// schema.
+    /// Computes the blocks at the finest schema that has at most `max_buckets` buckets, and returns
+    /// that schema.
     fn fill<T: WrappingCount>(
         &mut self,
         counts: &mut Cumulative<T>,
         mut schema: i32,
-        limit: usize,
+        max_buckets: usize,
         fill_blocks: impl Fn(&mut Workspace, &[T]),
     ) -> i32 {
         loop {
-            fill_blocks(self, counts.padded(BLOCK));
+            fill_blocks(self, counts.padded(BLOCK_LEN));
             close_gaps(&mut self.blocks);
             let buckets = self.blocks.iter().map(|block| block.bitmap.count_ones() as usize);
-            if buckets.sum::<usize>() <= limit || schema == COARSEST_SCHEMA {
+            if buckets.sum::<usize>() <= max_buckets || schema == COARSEST_SCHEMA {
                 return schema;
             }
             counts.coarsen();
@@ -134,25 +134,27 @@ impl Workspace {
         }
         self.blocks.clear();
         let mut last_count = 0;
-        for (at, short) in (0..buckets).step_by(BLOCK).zip(self.short_varints.chunks_mut(BLOCK)) {
+        for (index, varints) in
+            (0..buckets).step_by(BLOCK_LEN).zip(self.short_varints.chunks_mut(BLOCK_LEN))
+        {
             // `counts[0]` keeps the last count of the previous block, for the first delta.
-            let mut counts = [last_count; BLOCK + 1];
-            let block = &cumulative[at..=at + BLOCK];
-            subtract(&mut counts[1..], &block[1..], &block[..BLOCK]);
-            last_count = counts[BLOCK];
-            let is_short = encode_short_deltas(short, &counts[1..], &counts[..BLOCK]);
-            self.blocks.push(Block { is_short, bitmap: nonzero_bitmap(&counts[1..]) });
+            let mut counts = [last_count; BLOCK_LEN + 1];
+            let block = &cumulative[index..=index + BLOCK_LEN];
+            subtract(&mut counts[1..], &block[1..], &block[..BLOCK_LEN]);
+            last_count = counts[BLOCK_LEN];
+            let has_short_deltas = encode_short_deltas(varints, &counts[1..], &counts[..BLOCK_LEN]);
+            self.blocks.push(Block { has_short_deltas, bitmap: nonzero_bitmap(&counts[1..]) });
         }
     }
 
     /// Like [`Workspace::fill_narrow`], but for 64-bit counts.
     fn fill_wide(&mut self, cumulative: &[u64]) {
         self.blocks.clear();
-        for at in (0..cumulative.len() - 1).step_by(BLOCK) {
-            let counts = cumulative[at..at + BLOCK + 1].windows(2).enumerate();
+        for index in (0..cumulative.len() - 1).step_by(BLOCK_LEN) {
+            let counts = cumulative[index..index + BLOCK_LEN + 1].windows(2).enumerate();
             let bitmap =
                 counts.fold(0, |bits, (bit, pair)| bits | u64::from(pair[0] != pair[1]) << bit);
-            self.blocks.push(Block { is_short: false, bitmap });
+            self.blocks.push(Block { has_short_deltas: false, bitmap });
         }
     }
 
@@ -168,7 +170,7 @@ impl Workspace {
         out.double(fields.zero_threshold, ZERO_THRESHOLD);
         out.uint_always(fields.zero_count, counts.zero_count);
         let first_index = counts.first_index;
-        self.write_runs(out, fields, first_index, counts.padded(BLOCK));
+        self.write_runs(out, fields, first_index, counts.padded(BLOCK_LEN));
         out.bytes(fields.deltas, self.deltas.as_slice());
     }
 
@@ -183,33 +185,37 @@ impl Workspace {
     ) {
         let Workspace { short_varints, blocks, deltas } = self;
         deltas.clear();
-        let count = |at: usize| cumulative[at + 1].minus(cumulative[at]);
-        let (mut previous_end, mut at, mut previous_count) = (0, 0, 0);
-        while let Some(from) = find_bucket(blocks, at, |bitmap| bitmap) {
-            let to = find_bucket(blocks, from, |bitmap| !bitmap).unwrap_or(cumulative.len() - 1);
-            let run_start = first_index + from as i32;
+        let count = |index: usize| cumulative[index + 1].minus(cumulative[index]);
+        // The first span's offset and the first delta are relative to zero.
+        let mut previous_end_index = 0;
+        let mut previous_count = 0;
+        let mut end = 0;
+        while let Some(start) = find_bucket(blocks, end, |bitmap| bitmap) {
+            end = find_bucket(blocks, start, |bitmap| !bitmap).unwrap_or(cumulative.len() - 1);
             // Field 1 of a span is its offset from the end of the previous span, and field 2 is its
             // length.
             out.message(fields.spans, |out| {
-                out.sint(1, (run_start - previous_end).into());
-                out.uint(2, (to - from) as u64);
+                out.sint(1, (first_index + start as i32 - previous_end_index).into());
+                out.uint(2, (end - start) as u64);
             });
-            previous_end = first_index + to as i32;
-            at = to;
+            previous_end_index = first_index + end as i32;
+
             // The first delta is relative to the last bucket of the previous run, not to the gap.
-            deltas.varint(zigzag(count(from).wrapping_sub(previous_count) as i64));
-            previous_count = count(to - 1);
-            let mut from = from + 1;
-            while from < to {
-                let end = to.min(from - from % BLOCK + BLOCK);
-                if blocks[from / BLOCK].is_short {
-                    deltas.short_varints(&short_varints[from..end]);
+            deltas.varint(zigzag(count(start).wrapping_sub(previous_count) as i64));
+            previous_count = count(end - 1);
+
+            // Write the remaining deltas one block at a time.
+            let mut position = start + 1;
+            while position < end {
+                let block_end = end.min(position - position % BLOCK_LEN + BLOCK_LEN);
+                if blocks[position / BLOCK_LEN].has_short_deltas {
+                    deltas.short_varints(&short_varints[position..block_end]);
                 } else {
-                    for at in from..end {
-                        deltas.varint(zigzag(count(at).wrapping_sub(count(at - 1)) as i64));
+                    for index in position..block_end {
+                        deltas.varint(zigzag(count(index).wrapping_sub(count(index - 1)) as i64));
                     }
                 }
-                from = end;
+                position = block_end;
             }
         }
     }
@@ -226,12 +232,12 @@ fn subtract(counts: &mut [u32], cumulative: &[u32], below: &[u32]) {
     }
 }
 
-/// Sets each `short[i]` to the zigzag varint of `counts[i] - previous[i]`. Returns whether every
+/// Sets each `varints[i]` to the zigzag varint of `counts[i] - previous[i]`. Returns whether every
 /// varint fits into two bytes.
 #[inline(never)]
-fn encode_short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
+fn encode_short_deltas(varints: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
     let mut all_bits = 0;
-    for ((short, count), previous) in short.iter_mut().zip(counts).zip(previous) {
+    for ((varint, count), previous) in varints.iter_mut().zip(counts).zip(previous) {
         let delta = count.wrapping_sub(*previous) as i32;
         let delta = delta.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
         let zigzag = (delta << 1 ^ delta >> 15) as u16;
@@ -240,7 +246,7 @@ fn encode_short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> b
         // set the continuation bit if the upper group is needed. The signed comparison is valid
         // because a delta that fits into two bytes has at most 14 bits, so its sign bit is clear.
         let groups = zigzag.wrapping_add(zigzag & 0x3F80);
-        *short = groups | u16::from(zigzag as i16 > 0x7F) << 7;
+        *varint = groups | u16::from(zigzag as i16 > 0x7F) << 7;
     }
     all_bits < 1 << 14
 }
@@ -248,15 +254,15 @@ fn encode_short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> b
 /// Returns a bitmap of the non-zero counts.
 #[inline(never)]
 fn nonzero_bitmap(counts: &[u32]) -> u64 {
-    let mut flags = [0u8; BLOCK];
+    let mut flags = [0u8; BLOCK_LEN];
     for (flag, count) in flags.iter_mut().zip(counts) {
         *flag = u8::from(*count != 0);
     }
     let mut bits = 0;
-    for (at, group) in flags.as_chunks::<8>().0.iter().enumerate() {
+    for (index, group) in flags.as_chunks::<8>().0.iter().enumerate() {
         // Gather the lowest bit of each byte into the highest byte.
         let group = u64::from_le_bytes(*group).wrapping_mul(0x0102_0408_1020_4080) >> 56;
-        bits |= group << (8 * at);
+        bits |= group << (8 * index);
     }
     bits
 }
@@ -266,34 +272,36 @@ fn nonzero_bitmap(counts: &[u32]) -> u64 {
 fn close_gaps(blocks: &mut [Block]) {
     let mut previous = 0;
     for block in &mut *blocks {
-        let both = u128::from(block.bitmap) << 64 | u128::from(previous);
+        let adjacent_bitmaps = u128::from(block.bitmap) << 64 | u128::from(previous);
         previous = block.bitmap;
-        block.bitmap = (combine_shifted(both, |bits, by| bits | bits << by) >> 64) as u64;
+        block.bitmap =
+            (combine_shifted(adjacent_bitmaps, |bits, shift| bits | bits << shift) >> 64) as u64;
     }
     // Shrinking the last block needs the bits that were extended past its end.
-    let mut next = (combine_shifted(previous.into(), |bits, by| bits | bits << by) >> 64) as u64;
+    let mut next =
+        (combine_shifted(previous.into(), |bits, shift| bits | bits << shift) >> 64) as u64;
     for block in blocks.iter_mut().rev() {
-        let both = u128::from(next) << 64 | u128::from(block.bitmap);
+        let adjacent_bitmaps = u128::from(next) << 64 | u128::from(block.bitmap);
         next = block.bitmap;
-        block.bitmap = combine_shifted(both, |bits, by| bits & bits >> by) as u64;
+        block.bitmap = combine_shifted(adjacent_bitmaps, |bits, shift| bits & bits >> shift) as u64;
     }
 }
 
 /// Combines `bits` with copies of itself that are shifted by 1 to [`MAX_GAP`] bits.
-/// `step(bits, by)` combines `bits` with one copy that is shifted by `by`.
+/// `step(bits, shift)` combines `bits` with one copy that is shifted by `shift`.
 fn combine_shifted(bits: u128, step: impl Fn(u128, u32) -> u128) -> u128 {
     const { assert!(MAX_GAP == 5) };
     // The steps cover the distances 0 to 1, 0 to 3 and 0 to 5.
     step(step(step(bits, 1), 2), 2)
 }
 
-/// Returns the first bucket at or after `at` whose bit is set in `select(block.bitmap)`.
-fn find_bucket(blocks: &[Block], at: usize, select: impl Fn(u64) -> u64) -> Option<usize> {
-    let mut mask = u64::MAX << (at % BLOCK);
-    for (number, block) in blocks.iter().enumerate().skip(at / BLOCK) {
+/// Returns the first bucket at or after `index` whose bit is set in `select(block.bitmap)`.
+fn find_bucket(blocks: &[Block], index: usize, select: impl Fn(u64) -> u64) -> Option<usize> {
+    let mut mask = u64::MAX << (index % BLOCK_LEN);
+    for (block_index, block) in blocks.iter().enumerate().skip(index / BLOCK_LEN) {
         let bits = select(block.bitmap) & mask;
         if bits != 0 {
-            return Some(number * BLOCK + bits.trailing_zeros() as usize);
+            return Some(block_index * BLOCK_LEN + bits.trailing_zeros() as usize);
         }
         mask = u64::MAX;
     }
@@ -307,7 +315,7 @@ mod tests {
     /// A bit-by-bit reference implementation of `close_gaps`.
     fn close_gaps_reference(bits: &[bool]) -> Vec<bool> {
         let mut closed = bits.to_vec();
-        let set: Vec<usize> = (0..bits.len()).filter(|&at| bits[at]).collect();
+        let set: Vec<usize> = (0..bits.len()).filter(|&index| bits[index]).collect();
         for pair in set.windows(2).filter(|pair| pair[1] - pair[0] <= MAX_GAP as usize + 1) {
             closed[pair[0]..pair[1]].fill(true);
         }
@@ -315,11 +323,14 @@ mod tests {
     }
 
     fn assert_gaps_closed(bits: &[bool]) {
-        let word =
-            |bits: &[bool]| (0..).zip(bits).fold(0, |word, (at, bit)| word | u64::from(*bit) << at);
-        let words = |bits: &[bool]| -> Vec<u64> { bits.chunks(BLOCK).map(word).collect() };
-        let mut blocks: Vec<Block> =
-            words(bits).into_iter().map(|bitmap| Block { is_short: true, bitmap }).collect();
+        let word = |bits: &[bool]| {
+            (0..).zip(bits).fold(0, |word, (index, bit)| word | u64::from(*bit) << index)
+        };
+        let words = |bits: &[bool]| -> Vec<u64> { bits.chunks(BLOCK_LEN).map(word).collect() };
+        let mut blocks: Vec<Block> = words(bits)
+            .into_iter()
+            .map(|bitmap| Block { has_short_deltas: true, bitmap })
+            .collect();
         close_gaps(&mut blocks);
         let bitmaps: Vec<u64> = blocks.iter().map(|block| block.bitmap).collect();
         assert_eq!(bitmaps, words(&close_gaps_reference(bits)));
@@ -327,11 +338,13 @@ mod tests {
 
     #[test]
     fn short_gaps_are_closed_at_every_position() {
-        for len in [BLOCK, 3 * BLOCK] {
+        for len in [BLOCK_LEN, 3 * BLOCK_LEN] {
             for first in 0..len {
                 for second in first..len.min(first + 9) {
                     assert_gaps_closed(
-                        &(0..len).map(|at| at == first || at == second).collect::<Vec<_>>(),
+                        &(0..len)
+                            .map(|index| index == first || index == second)
+                            .collect::<Vec<_>>(),
                     );
                 }
             }
@@ -345,7 +358,7 @@ mod tests {
                 state ^= state << 17;
                 state.is_multiple_of(2 + round % 9)
             };
-            assert_gaps_closed(&(0..4 * BLOCK).map(bit).collect::<Vec<_>>());
+            assert_gaps_closed(&(0..4 * BLOCK_LEN).map(bit).collect::<Vec<_>>());
         }
     }
 }

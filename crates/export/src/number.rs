@@ -1,8 +1,8 @@
 //! Converts values to the exported unit, as decimal text or as floats.
 //!
 //! Counts and sums are exact: nanoseconds are written as seconds with every digit. Gauges are
-//! already floats. A *scalar* is a series with a single number, such as a counter or a gauge. Its
-//! value is passed as raw `bits`, which are a `u64`, an `i64` or an `f64`, depending on its `kind`.
+//! already floats. The value of a scalar, such as a counter or a gauge, is passed as raw `bits`,
+//! which are a `u64`, an `i64` or an `f64`, depending on its `kind`.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -47,9 +47,8 @@ pub(crate) fn write_decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
             write_fraction(out, value % divisor, divisor);
         }
         Err(_) => {
-            let (whole, remainder) = (value / u128::from(divisor), value % u128::from(divisor));
-            write_integer(out, whole);
-            write_fraction(out, remainder as u64, divisor);
+            write_integer(out, value / u128::from(divisor));
+            write_fraction(out, (value % u128::from(divisor)) as u64, divisor);
         }
     }
 }
@@ -93,10 +92,9 @@ fn write_count(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
 /// not finite.
 #[inline]
 pub(crate) fn write_prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) {
-    if write_count(out, bits, kind, unit) {
-        return;
+    if !write_count(out, bits, kind, unit) {
+        write_without_exponent(out, f64::from_bits(bits) / unit.divisor() as f64);
     }
-    write_without_exponent(out, f64::from_bits(bits) / unit.divisor() as f64);
 }
 
 /// Writes a float without an exponent, or as `NaN`, `+Inf` or `-Inf`.

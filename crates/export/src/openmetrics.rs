@@ -3,8 +3,8 @@
 //! It extends the Prometheus text format ([`super::text`]) with units, start times and exemplars.
 //! Numbers are formatted identically.
 
-mod allowed;
 mod names;
+mod validity;
 
 use super::escape::{hex, prometheus_value};
 use super::exemplars::latest_in_bucket;
@@ -48,9 +48,9 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 /// registry.counter("requests_total", "Requests.")?.add(3);
 /// let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
 /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-/// let page = OpenMetricsEncoder::new().to_vec(&engine.refresh());
+/// let body = OpenMetricsEncoder::new().to_vec(&engine.refresh());
 /// assert_eq!(
-///     String::from_utf8_lossy(&page),
+///     String::from_utf8_lossy(&body),
 ///     "# TYPE requests counter\n# HELP requests Requests.\nrequests_total 3\n\
 ///      requests_created 1700000000\n# EOF\n"
 /// );
@@ -134,23 +134,23 @@ impl Encoder for OpenMetricsEncoder {
         }
         // A family's type depends on its values, so render the template again if the set of
         // families with invalid values has changed.
-        if !allowed::invalid_families(snapshot, &self.summaries)
-            .eq(self.invalid_families.iter().copied())
-        {
-            self.invalid_families = allowed::invalid_families(snapshot, &self.summaries).collect();
+        let find_invalid = || validity::invalid_families(snapshot, &self.summaries);
+        if !find_invalid().eq(self.invalid_families.iter().copied()) {
+            self.invalid_families = find_invalid().collect();
             self.template.invalidate();
         }
         if self.template.clear_if_stale(layout) {
             self.render(layout);
         }
+
         self.template.write(snapshot, sink, |out, number| {
-            if let Number::Bucket(at, bucket) = number
-                && let Some(exemplars) = &snapshot.columns().exemplars[at]
-                && let Some(family) = self.histogram_families[at]
+            if let Number::Bucket(index, bucket) = number
+                && let Some(exemplars) = &snapshot.columns().exemplars[index]
+                && let Some(family) = self.histogram_families[index]
             {
                 let bounds = &layout.families[family].bounds;
                 if let Some(exemplar) = latest_in_bucket(exemplars, bounds, bucket) {
-                    write_exemplar(out, exemplar, snapshot.columns().histograms[at].unit());
+                    write_exemplar(out, exemplar, snapshot.columns().histograms[index].unit());
                 }
             }
         })?;
@@ -173,20 +173,20 @@ impl OpenMetricsEncoder {
         self.rejected_header = headers.rejected;
         let mut renderer =
             Renderer { template: &mut self.template, writes_created: self.writes_created };
-        for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
+        for (index, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
             if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
                 renderer.render_histograms_as_unknown(family);
                 continue;
             }
-            write_header(&mut renderer.template.fixed, &family.definition, &header);
-            match (header.kind, self.summaries.role(at)) {
+            write_header(&mut renderer.template.bytes, &family.definition, &header);
+            match (header.kind, self.summaries.role(index)) {
                 ("summary", Role::Quantiles(summary)) => {
                     renderer.render_summary(&header.name, &self.summaries.all[summary]);
                 }
                 ("histogram", _) => {
                     for series in &family.series {
-                        self.histogram_families[series.value_index] = Some(at);
+                        self.histogram_families[series.value_index] = Some(index);
                         let definition = &family.definition;
                         for suffix in HISTOGRAM_SUFFIXES {
                             renderer.template.push_histogram_lines(definition, series, suffix);
@@ -218,7 +218,7 @@ impl Renderer<'_> {
             _ => "",
         };
         let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
-        self.template.push_line((&header.name, suffix), series, None, value);
+        self.template.push_line(&header.name, suffix, series, None, value);
         if header.kind == "counter" {
             self.render_created_line(&header.name, series);
         }
@@ -227,12 +227,11 @@ impl Renderer<'_> {
     fn render_summary(&mut self, name: &str, summary: &Summary) {
         for point in &summary.points {
             let quantiles = point.quantiles.iter().map(|(_, quantile)| ("", quantile));
-            for (suffix, sample) in
-                quantiles.chain([("_count", &point.count), ("_sum", &point.sum)])
-            {
+            let totals = [("_count", &point.count), ("_sum", &point.sum)];
+            for (suffix, sample) in quantiles.chain(totals) {
                 let Scalar { series, kind, unit } = sample;
                 let value = Number::Scalar(series.value_index, *kind, *unit);
-                self.template.push_line((name, suffix), series, None, value);
+                self.template.push_line(name, suffix, series, None, value);
             }
             self.render_created_line(name, &point.count.series);
         }
@@ -243,7 +242,7 @@ impl Renderer<'_> {
         let FamilyLayout { definition, series, .. } = family;
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
-            write_header(&mut self.template.fixed, definition, &header);
+            write_header(&mut self.template.bytes, definition, &header);
             for series in series {
                 self.template.push_histogram_lines(definition, series, suffix);
             }
@@ -253,9 +252,9 @@ impl Renderer<'_> {
     /// Renders the `_created` line of a series, if such lines are enabled.
     fn render_created_line(&mut self, name: &str, series: &SeriesLayout) {
         if self.writes_created {
-            self.template.push_series((name, "_created"), series, None);
-            write_seconds(&mut self.template.fixed, series.created());
-            self.template.fixed.push(b'\n');
+            self.template.push_series(name, "_created", series, None);
+            write_seconds(&mut self.template.bytes, series.created());
+            self.template.bytes.push(b'\n');
         }
     }
 }
@@ -278,15 +277,15 @@ fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind 
 /// Returns the series of a family in output order. OpenMetrics requires the states of each state
 /// set to be adjacent, so such series are sorted by their labels other than the state.
 fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
-    let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
+    let mut series: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
-        all.sort_by_cached_key(|series| {
-            let other_labels =
-                series.labels.iter().filter(|label| label.0 != family.definition.name);
+        let state_label = &family.definition.name;
+        series.sort_by_cached_key(|series| {
+            let other_labels = series.labels.iter().filter(|(name, _)| name != state_label);
             other_labels.cloned().collect::<Vec<_>>()
         });
     }
-    all
+    series
 }
 
 fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {

@@ -3,7 +3,7 @@
 //! (<https://github.com/prometheus/client_model/blob/master/io/prometheus/client/metrics.proto>).
 //!
 //! Each HDR histogram is encoded both with its `le` buckets and as a native histogram, whose
-//! buckets are about as fine as the HDR buckets. The value of a *scalar* (a counter or gauge)
+//! buckets are about as fine as the HDR buckets. The value of a scalar (a counter or gauge)
 //! always takes eight bytes, so a scalar family has a fixed length and can be streamed series by
 //! series. A histogram or summary family is buffered whole, because its length must be written
 //! first and is not known in advance.
@@ -56,15 +56,15 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 /// registry.counter("requests_total", "Requests.")?.add(3);
 /// let clock = ManualClock::at(Duration::ZERO);
 /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-/// let page = ProtobufEncoder::new().to_vec(&engine.refresh());
-/// assert_eq!(usize::from(page[0]), page.len() - 1, "the first byte is the family's length");
-/// assert_eq!(&page[1..17], b"\x0a\x0erequests_total");
-/// assert_eq!(page[page.len() - 8..], 3f64.to_le_bytes());
+/// let body = ProtobufEncoder::new().to_vec(&engine.refresh());
+/// assert_eq!(usize::from(body[0]), body.len() - 1, "the first byte is the family's length");
+/// assert_eq!(&body[1..17], b"\x0a\x0erequests_total");
+/// assert_eq!(body[body.len() - 8..], 3f64.to_le_bytes());
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Debug, Default)]
 pub struct ProtobufEncoder {
-    template: Template<Mark>,
+    template: Template<Placeholder>,
     summaries: Summaries,
     /// The length of each histogram or summary family in the previous output. It is used to
     /// estimate how many bytes to reserve for the family's next length prefix.
@@ -73,18 +73,18 @@ pub struct ProtobufEncoder {
     writer: Writer,
 }
 
-/// A position in the template. The template holds the bytes that are the same for every snapshot. A
-/// mark describes either the bytes that precede it, or the value to insert at its position.
+/// The data to insert at a position in the template, which holds the bytes that are the same for
+/// every snapshot.
 #[derive(Clone, Copy, Debug)]
-enum Mark {
-    /// The eight-byte value of the scalar with this index is inserted here.
+enum Placeholder {
+    /// The eight-byte value of the scalar with this index.
     Scalar(usize, Kind, Unit),
-    /// The preceding bytes are the header of the histogram family with this index. Two
-    /// [`Mark::Histogram`] marks follow for each series.
-    Family(usize),
-    /// The preceding bytes are a histogram's labels or its creation time field.
-    Histogram,
-    /// The preceding bytes are the header of the summary with this index.
+    /// The series of the histogram family with this index. The preceding bytes are its header.
+    Histograms(usize),
+    /// Nothing. In a histogram family, a separator ends the labels of each series, and another ends
+    /// its creation time.
+    Separator,
+    /// The points of the summary with this index. The preceding bytes are its header.
     Summary(usize),
 }
 
@@ -135,16 +135,16 @@ impl Encoder for ProtobufEncoder {
         let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
         if template.clear_if_stale(layout) {
             *summaries = Summaries::from_layout(layout);
-            for (at, family) in layout.families.iter().enumerate() {
-                match summaries.role(at) {
+            for (index, family) in layout.families.iter().enumerate() {
+                match summaries.role(index) {
                     Role::Quantiles(summary) => {
                         let header = family_header(&family.definition, metric_type::SUMMARY);
-                        template.fixed.extend(header);
-                        template.push_mark(Mark::Summary(summary));
+                        template.bytes.extend(header);
+                        template.push_placeholder(Placeholder::Summary(summary));
                     }
                     Role::SumOrCount(_) => {}
                     Role::Independent if is_histogram(family.definition.kind) => {
-                        render_histogram_family(template, at, family);
+                        render_histogram_family(template, index, family);
                     }
                     Role::Independent => render_scalar_family(template, family),
                 }
@@ -153,45 +153,41 @@ impl Encoder for ProtobufEncoder {
             family_lengths.clear();
             family_lengths.resize(layout.families.len(), 0);
         }
+
         let mut parts = template.parts();
-        while let Some((fixed, mark)) = parts.next() {
-            match mark {
-                Mark::Scalar(at, kind, unit) => {
-                    sink.buffer.extend_from_slice(fixed);
-                    let value = number::exported_value(snapshot.columns().scalars[at], kind, unit);
+        while let Some((bytes, placeholder)) = parts.next() {
+            match placeholder {
+                Placeholder::Scalar(index, kind, unit) => {
+                    sink.buffer.extend_from_slice(bytes);
+                    let value =
+                        number::exported_value(snapshot.columns().scalars[index], kind, unit);
                     sink.buffer.extend_from_slice(&value.to_le_bytes());
                 }
-                Mark::Family(at) => {
-                    let family = &layout.families[at];
-                    let length = &mut family_lengths[at];
+                Placeholder::Histograms(index) => {
+                    let family = &layout.families[index];
+                    let length = &mut family_lengths[index];
                     *length = sink.buffer.delimited_with_hint(*length, |out| {
-                        out.extend_from_slice(fixed);
+                        out.extend_from_slice(bytes);
                         for &SeriesLayout { value_index, .. } in &family.series {
-                            let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
-                            let labels_and_created = [part(), part()];
+                            let (labels, _) = parts.next().expect("a series has labels");
+                            let (created, _) = parts.next().expect("a series has a creation time");
                             cache.append(snapshot, value_index, out, |out| {
-                                writer.write(
-                                    out,
-                                    labels_and_created,
-                                    family,
-                                    value_index,
-                                    snapshot,
-                                );
+                                writer.write(out, labels, created, family, value_index, snapshot);
                             });
                         }
                     });
                 }
-                Mark::Summary(summary) => {
+                Placeholder::Summary(summary) => {
                     let summary = &summaries.all[summary];
                     let length = &mut family_lengths[summary.family];
                     *length = sink.buffer.delimited_with_hint(*length, |out| {
-                        out.extend_from_slice(fixed);
+                        out.extend_from_slice(bytes);
                         for point in &summary.points {
                             write_summary(out, point, snapshot);
                         }
                     });
                 }
-                Mark::Histogram => unreachable!("histogram marks are consumed with their family"),
+                Placeholder::Separator => unreachable!("separators are consumed with their family"),
             }
             sink.pause()?;
         }
@@ -201,7 +197,7 @@ impl Encoder for ProtobufEncoder {
 }
 
 /// Renders a scalar family with its length prefix.
-fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
+fn render_scalar_family(template: &mut Template<Placeholder>, family: &FamilyLayout) {
     let Definition { kind, unit, .. } = *family.definition;
     let metric_type = if is_counter(kind) { metric_type::COUNTER } else { metric_type::GAUGE };
     let mut encoded = family_header(&family.definition, metric_type);
@@ -210,25 +206,29 @@ fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
         write_scalar(&mut encoded, &series.labels, kind, series.created(), 0.0);
         ends.push(encoded.len());
     }
-    template.fixed.varint(encoded.len() as u64);
-    let mut from = 0;
+    template.bytes.varint(encoded.len() as u64);
+    let mut start = 0;
     for (series, end) in family.series.iter().zip(ends) {
         // Leave out the value, which comes last.
-        template.fixed.extend_from_slice(&encoded[from..end - size_of::<f64>()]);
-        template.push_mark(Mark::Scalar(series.value_index, kind, unit));
-        from = end;
+        template.bytes.extend_from_slice(&encoded[start..end - size_of::<f64>()]);
+        template.push_placeholder(Placeholder::Scalar(series.value_index, kind, unit));
+        start = end;
     }
 }
 
 /// Renders the header of a histogram family and the constant fields of each series.
-fn render_histogram_family(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
-    template.fixed.extend_from_slice(&family_header(&family.definition, metric_type::HISTOGRAM));
-    template.push_mark(Mark::Family(at));
+fn render_histogram_family(
+    template: &mut Template<Placeholder>,
+    index: usize,
+    family: &FamilyLayout,
+) {
+    template.bytes.extend_from_slice(&family_header(&family.definition, metric_type::HISTOGRAM));
+    template.push_placeholder(Placeholder::Histograms(index));
     for series in &family.series {
-        write_labels(&mut template.fixed, &series.labels);
-        template.push_mark(Mark::Histogram);
-        template.fixed.message(histogram::CREATED, |out| write_timestamp(out, series.created()));
-        template.push_mark(Mark::Histogram);
+        write_labels(&mut template.bytes, &series.labels);
+        template.push_placeholder(Placeholder::Separator);
+        template.bytes.message(histogram::CREATED, |out| write_timestamp(out, series.created()));
+        template.push_placeholder(Placeholder::Separator);
     }
 }
 
@@ -257,12 +257,13 @@ fn write_scalar(out: &mut Vec<u8>, labels: &Labels, kind: Kind, created: Duratio
     const CREATED: u32 = 3;
     out.message(family::METRIC, |out| {
         write_labels(out, labels);
-        match kind {
-            kind if is_counter(kind) => out.message(metric::COUNTER, |out| {
+        if is_counter(kind) {
+            out.message(metric::COUNTER, |out| {
                 out.message(CREATED, |out| write_timestamp(out, created));
                 out.double(1, value);
-            }),
-            _ => out.message(metric::GAUGE, |out| out.double(1, value)),
+            });
+        } else {
+            out.message(metric::GAUGE, |out| out.double(1, value));
         }
     });
 }

@@ -53,18 +53,19 @@ impl Quantiles {
                 list.len()
             ));
         }
-        let mut all = Quantiles(Vec::with_capacity(list.len()));
+
+        let mut quantiles = Vec::with_capacity(list.len());
         for &q in list {
             if !(0.0..=1.0).contains(&q) {
                 return invalid(format!("{q} is outside the range 0 to 1; the median is 0.5"));
             }
             let name = quantile_name(q);
-            if all.0.iter().any(|(_, other)| *other == name) {
+            if quantiles.iter().any(|(_, other)| *other == name) {
                 return invalid(format!("{q} is listed twice"));
             }
-            all.0.push((q, name));
+            quantiles.push((q, name));
         }
-        Ok(all)
+        Ok(Quantiles(quantiles))
     }
 
     /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes
@@ -81,12 +82,13 @@ impl Quantiles {
             Some(explicit) => write("sum", Statistic::Float(explicit.sum())),
             None => write("sum", Statistic::Fraction(histogram.sum(), divisor)),
         }
+
         // Snapshots share a histogram only if it is unchanged, so it has no new values to describe.
         if earlier.is_some_and(|earlier| std::ptr::eq(earlier, histogram)) {
             return;
         }
-        let recent = earlier.and_then(|earlier| histogram.since(earlier).ok());
-        let histogram = recent.as_ref().unwrap_or(histogram);
+        let delta = earlier.and_then(|earlier| histogram.since(earlier).ok());
+        let histogram = delta.as_ref().unwrap_or(histogram);
         if !histogram.is_detail_complete() {
             return;
         }
@@ -154,13 +156,11 @@ impl PreviousPush {
 /// Returns the name of a quantile, such as `p50`, `p05` or `p999`. The extremes are `p0` and
 /// `p100`.
 fn quantile_name(q: f64) -> String {
-    if q == 0.0 {
-        return "p0".to_owned();
+    match q {
+        0.0 => "p0".to_owned(),
+        1.0 => "p100".to_owned(),
+        _ => format!("p{:0<2}", q.to_string().trim_start_matches("0.")),
     }
-    if q == 1.0 {
-        return "p100".to_owned();
-    }
-    format!("p{:0<2}", format!("{q}").trim_start_matches("0."))
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
-//! The counter of updates through *rejected* handles: `static` handles that could not be
-//! registered. A snapshot does not list this counter among its metrics, so each encoder writes the
-//! counter separately, after those metrics.
+//! The counter of updates through `static` handles whose registration was rejected. A snapshot does
+//! not list this counter among its metrics, so each encoder writes it after those metrics.
 
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Snapshot, Unit};
@@ -13,7 +12,10 @@ pub(crate) const HELP: &str = "Updates of static handles that could not be regis
 
 /// Returns the counter's definition, or `None` if no handle was rejected.
 pub(crate) fn definition(snapshot: &Snapshot) -> Option<Definition> {
-    (!snapshot.rejected_records().is_empty()).then(|| Definition {
+    if snapshot.rejected_records().is_empty() {
+        return None;
+    }
+    Some(Definition {
         name: NAME.to_owned(),
         help: HELP.to_owned(),
         kind: Kind::Counter,

@@ -94,43 +94,49 @@ impl Rows {
         if !self.clear_if_stale(layout) {
             return false;
         }
+
         let hasher = foldhash::fast::FixedState::default();
         let mut rendered_hashes = HashSet::with_capacity(layout.len());
         let no_labels = Labels::default();
         for (index, family) in layout.families.iter().enumerate() {
             let definition = &*family.definition;
             for series in &family.series {
-                let from = self.fixed.len();
+                let start = self.bytes.len();
                 let mut series_name = SeriesName::new(definition, &series.labels);
-                render(&mut self.fixed, series_name);
-                let too_long = self.fixed.len() - from > max_bytes;
+                render(&mut self.bytes, series_name);
+                let is_too_long = self.bytes.len() - start > max_bytes;
                 // Comparing hashes is enough, because a false match only adds a label.
-                if too_long || !rendered_hashes.insert(hasher.hash_one(&self.fixed[from..])) {
-                    self.fixed.truncate(from);
+                if is_too_long || !rendered_hashes.insert(hasher.hash_one(&self.bytes[start..])) {
+                    self.bytes.truncate(start);
                     let hash = series_name.hash();
                     series_name.collision = Some(&hash);
-                    if too_long {
+                    if is_too_long {
                         series_name.labels = &no_labels;
                     }
-                    render(&mut self.fixed, series_name);
+                    render(&mut self.bytes, series_name);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                self.push_mark(Row { kind, unit, value_index: series.value_index, family: index });
+                self.push_placeholder(Row {
+                    kind,
+                    unit,
+                    value_index: series.value_index,
+                    family: index,
+                });
             }
         }
         true
     }
 }
 
-/// Renders the bounds of each histogram family whose kind satisfies `is_wanted`, indexed by family.
-/// `+Inf` is not included.
+/// Renders the bounds of each histogram family whose kind satisfies `has_buckets`, indexed by
+/// family. `+Inf` is not included.
 pub(super) fn bound_texts(
     layout: &Layout,
-    is_wanted: impl Fn(Kind) -> bool,
+    has_buckets: impl Fn(Kind) -> bool,
     render: impl Fn(f64) -> String,
 ) -> Vec<Vec<String>> {
     let texts = |Definition { kind, buckets, unit, .. }: &Definition| {
-        let bounds = if is_wanted(*kind) { buckets.bounds(*unit) } else { &[] };
+        let bounds = if has_buckets(*kind) { buckets.bounds(*unit) } else { &[] };
         bounds.iter().map(|bound| render(*bound)).collect()
     };
     layout.families.iter().map(|family| texts(&family.definition)).collect()

@@ -66,15 +66,15 @@ impl Summaries {
     pub(crate) fn from_layout(layout: &Layout) -> Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
-        for (at, family) in families.iter().enumerate() {
+        for (index, family) in families.iter().enumerate() {
             let [Some(sums), Some(counts)] = find_sum_and_count(families, family) else { continue };
             let Some(points) = group_points(family, &families[sums], &families[counts]) else {
                 continue;
             };
-            for member in [at, sums, counts] {
+            for member in [index, sums, counts] {
                 summaries.members.insert(member, summaries.all.len());
             }
-            summaries.all.push(Summary { family: at, count_family: counts, points });
+            summaries.all.push(Summary { family: index, count_family: counts, points });
         }
         summaries
     }
@@ -100,9 +100,9 @@ pub(crate) fn find_sum_and_count(
     }
     ["_sum", "_count"].map(|suffix| {
         let name = format!("{}{suffix}", family.definition.name);
-        let at = families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
-        let total = &families[at].definition;
-        (!is_histogram(total.kind) && !is_summary(total)).then_some(at)
+        let index = families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
+        let definition = &families[index].definition;
+        (!is_histogram(definition.kind) && !is_summary(definition)).then_some(index)
     })
 }
 
@@ -119,6 +119,7 @@ fn group_points(
     {
         return None;
     }
+
     let point = |(sum, count)| SummaryPoint {
         quantiles: Vec::new(),
         sum: Scalar::new(sums, sum),
@@ -130,9 +131,10 @@ fn group_points(
         if !(0.0..=1.0).contains(&quantile) {
             return None;
         }
-        let other_labels = || series.labels.iter().filter(|label| label.0 != QUANTILE);
-        let at = points.binary_search_by(|point| point.labels().iter().cmp(other_labels())).ok()?;
-        points[at].quantiles.push((quantile, Scalar::new(quantiles, series)));
+        let other_labels = || series.labels.iter().filter(|(name, _)| name != QUANTILE);
+        let index =
+            points.binary_search_by(|point| point.labels().iter().cmp(other_labels())).ok()?;
+        points[index].quantiles.push((quantile, Scalar::new(quantiles, series)));
     }
     for point in &mut points {
         point.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
@@ -156,8 +158,11 @@ impl SummaryPoint {
 
 impl Scalar {
     fn new(family: &FamilyLayout, series: &SeriesLayout) -> Scalar {
-        let (kind, unit) = (family.definition.kind, family.definition.unit);
-        Scalar { series: series.clone(), kind, unit }
+        Scalar {
+            series: series.clone(),
+            kind: family.definition.kind,
+            unit: family.definition.unit,
+        }
     }
 
     /// The value, in the exported unit.

@@ -2,8 +2,8 @@
 //! cached.
 //!
 //! Names, escaped labels and bounds do not change between snapshots. Encoders keep them in one
-//! buffer of fixed bytes, with a mark wherever a value belongs. Encoding a snapshot then only
-//! copies bytes and formats numbers.
+//! buffer, with a placeholder wherever a value belongs. Encoding a snapshot then only copies
+//! bytes and formats numbers.
 
 use super::escape::{prometheus_labels, prometheus_value};
 use super::{Sink, number, rejected};
@@ -11,31 +11,31 @@ use std::io::{self, Write as _};
 use tachometer_engine::columns::{Layout, SeriesLayout, SnapshotExt as _};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
-/// Fixed bytes, with a mark of type `M` wherever a value belongs.
+/// Constant bytes, with a placeholder of type `P` wherever a value belongs.
 #[derive(Debug)]
-pub(crate) struct Template<M> {
+pub(crate) struct Template<P> {
     /// The ID of the layout that this was rendered for, or zero before the first rendering.
     layout_id: u64,
-    pub(crate) fixed: Vec<u8>,
-    /// Each mark, with its offset in `fixed`.
-    marks: Vec<(usize, M)>,
+    pub(crate) bytes: Vec<u8>,
+    /// Each placeholder, with its offset in `bytes`.
+    placeholders: Vec<(usize, P)>,
 }
 
-impl<M> Default for Template<M> {
+impl<P> Default for Template<P> {
     fn default() -> Self {
-        Template { layout_id: 0, fixed: Vec::new(), marks: Vec::new() }
+        Template { layout_id: 0, bytes: Vec::new(), placeholders: Vec::new() }
     }
 }
 
-impl<M: Copy> Template<M> {
+impl<P: Copy> Template<P> {
     /// Empties the template unless it was rendered for `layout`. Returns `true` if it was emptied,
     /// in which case the caller must render it.
     pub(crate) fn clear_if_stale(&mut self, layout: &Layout) -> bool {
         let is_stale = self.layout_id != layout.id;
         if is_stale {
             self.layout_id = layout.id;
-            self.fixed.clear();
-            self.marks.clear();
+            self.bytes.clear();
+            self.placeholders.clear();
         }
         is_stale
     }
@@ -46,30 +46,30 @@ impl<M: Copy> Template<M> {
         self.layout_id = u64::MAX;
     }
 
-    /// Adds a mark after the current fixed bytes.
-    pub(crate) fn push_mark(&mut self, mark: M) {
-        self.marks.push((self.fixed.len(), mark));
+    /// Adds a placeholder at the end of the template.
+    pub(crate) fn push_placeholder(&mut self, placeholder: P) {
+        self.placeholders.push((self.bytes.len(), placeholder));
     }
 
-    /// Returns each mark with the fixed bytes that precede it.
+    /// Returns each placeholder with the bytes that precede it.
     #[inline]
-    pub(crate) fn parts(&self) -> impl Iterator<Item = (&[u8], M)> {
-        let mut from = 0;
-        self.marks.iter().map(move |&(end, mark)| {
-            let fixed = &self.fixed[from..end];
-            from = end;
-            (fixed, mark)
+    pub(crate) fn parts(&self) -> impl Iterator<Item = (&[u8], P)> {
+        let mut start = 0;
+        self.placeholders.iter().map(move |&(end, placeholder)| {
+            let bytes = &self.bytes[start..end];
+            start = end;
+            (bytes, placeholder)
         })
     }
 
-    /// Returns the fixed bytes after the last mark.
+    /// Returns the bytes after the last placeholder.
     pub(crate) fn tail(&self) -> &[u8] {
-        &self.fixed[self.marks.last().map_or(0, |last| last.0)..]
+        &self.bytes[self.placeholders.last().map_or(0, |(offset, _)| *offset)..]
     }
 }
 
 /// A number in Prometheus text or OpenMetrics output. The first field of each variant is an index
-/// in the snapshot's list of histograms or of scalars (all other series).
+/// among the snapshot's histograms or scalars.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Number {
     Scalar(usize, Kind, Unit),
@@ -83,18 +83,18 @@ pub(crate) enum Number {
 impl Number {
     #[inline]
     pub(crate) fn write(self, out: &mut Vec<u8>, snapshot: &Snapshot) {
-        let count = |at: usize| snapshot.columns().histograms[at].count();
+        let count = |index: usize| snapshot.columns().histograms[index].count();
         match self {
-            Number::Scalar(at, kind, unit) => {
-                number::write_prometheus(out, snapshot.columns().scalars[at], kind, unit);
+            Number::Scalar(index, kind, unit) => {
+                number::write_prometheus(out, snapshot.columns().scalars[index], kind, unit);
             }
-            Number::Bucket(at, bound) => {
-                let cumulative_count = snapshot.columns().cumulative(at).get(bound).copied();
-                number::write_integer(out, cumulative_count.unwrap_or_else(|| count(at)));
+            Number::Bucket(index, bound) => {
+                let cumulative_count = snapshot.columns().cumulative(index).get(bound).copied();
+                number::write_integer(out, cumulative_count.unwrap_or_else(|| count(index)));
             }
-            Number::Count(at) => number::write_integer(out, count(at)),
-            Number::Sum(at) => {
-                let histogram = &snapshot.columns().histograms[at];
+            Number::Count(index) => number::write_integer(out, count(index)),
+            Number::Sum(index) => {
+                let histogram = &snapshot.columns().histograms[index];
                 match histogram.explicit() {
                     Some(explicit) => number::write_without_exponent(out, explicit.sum()),
                     None => number::write_decimal(out, histogram.sum(), histogram.unit().divisor()),
@@ -105,18 +105,18 @@ impl Number {
 }
 
 impl Template<Number> {
-    /// Adds the line `name{labels,le="…"} number`. `name` is the metric name and a suffix, such as
-    /// `("wait", "_sum")`.
+    /// Adds the line `name{labels,le="…"} number`. `suffix` is appended to the name.
     pub(crate) fn push_line(
         &mut self,
-        name: (&str, &str),
+        name: &str,
+        suffix: &str,
         series: &SeriesLayout,
         le: Option<&str>,
         number: Number,
     ) {
-        self.push_series(name, series, le);
-        self.push_mark(number);
-        self.fixed.push(b'\n');
+        self.push_series(name, suffix, series, le);
+        self.push_placeholder(number);
+        self.bytes.push(b'\n');
     }
 
     /// Adds the lines of a histogram whose names end in `suffix`: `_bucket`, `_count` or `_sum`.
@@ -126,16 +126,16 @@ impl Template<Number> {
         series: &SeriesLayout,
         suffix: &str,
     ) {
-        let name = (definition.name.as_str(), suffix);
-        let at = series.value_index;
+        let name = &definition.name;
+        let index = series.value_index;
         match suffix {
-            "_count" => self.push_line(name, series, None, Number::Count(at)),
-            "_sum" => self.push_line(name, series, None, Number::Sum(at)),
+            "_count" => self.push_line(name, suffix, series, None, Number::Count(index)),
+            "_sum" => self.push_line(name, suffix, series, None, Number::Sum(index)),
             _ => {
                 let bounds = definition.buckets.bounds(definition.unit).iter().copied();
-                for (index, bound) in bounds.chain([f64::INFINITY]).enumerate() {
+                for (bucket, bound) in bounds.chain([f64::INFINITY]).enumerate() {
                     let le = number::canonical_bound(bound);
-                    self.push_line(name, series, Some(&le), Number::Bucket(at, index));
+                    self.push_line(name, suffix, series, Some(&le), Number::Bucket(index, bucket));
                 }
             }
         }
@@ -144,20 +144,21 @@ impl Template<Number> {
     /// Adds the part of a line that precedes its number, such as `wait_bucket{le="1.0"} `.
     pub(crate) fn push_series(
         &mut self,
-        (name, suffix): (&str, &str),
+        name: &str,
+        suffix: &str,
         series: &SeriesLayout,
         le: Option<&str>,
     ) {
-        self.fixed.extend_from_slice(name.as_bytes());
-        self.fixed.extend_from_slice(suffix.as_bytes());
+        self.bytes.extend_from_slice(name.as_bytes());
+        self.bytes.extend_from_slice(suffix.as_bytes());
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
         let mut labels = labels.chain(le.map(|bound| ("le", bound))).peekable();
         if labels.peek().is_some() {
-            self.fixed.push(b'{');
-            prometheus_labels(&mut self.fixed, labels);
-            self.fixed.push(b'}');
+            self.bytes.push(b'{');
+            prometheus_labels(&mut self.bytes, labels);
+            self.bytes.push(b'}');
         }
-        self.fixed.push(b' ');
+        self.bytes.push(b' ');
     }
 
     /// Writes the output for `snapshot`, calling `after_number` after each number.
@@ -168,8 +169,8 @@ impl Template<Number> {
         sink: &mut Sink<'_>,
         after_number: impl Fn(&mut Vec<u8>, Number),
     ) -> io::Result<()> {
-        for (fixed, number) in self.parts() {
-            sink.buffer.extend_from_slice(fixed);
+        for (bytes, number) in self.parts() {
+            sink.buffer.extend_from_slice(bytes);
             number.write(sink.buffer, snapshot);
             after_number(sink.buffer, number);
             sink.pause()?;

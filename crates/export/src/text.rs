@@ -24,9 +24,9 @@ use tachometer_engine::{Definition, Snapshot};
 /// registry.counter("requests_total", "Requests.")?.add(3);
 /// let clock = ManualClock::at(Duration::ZERO);
 /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-/// let mut page = Vec::new();
-/// TextEncoder::new().encode(&engine.refresh(), &mut page);
-/// assert_eq!(page, b"# HELP requests_total Requests.\n# TYPE requests_total counter\nrequests_total 3\n");
+/// let mut body = Vec::new();
+/// TextEncoder::new().encode(&engine.refresh(), &mut body);
+/// assert_eq!(body, b"# HELP requests_total Requests.\n# TYPE requests_total counter\nrequests_total 3\n");
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Debug, Default)]
@@ -44,12 +44,12 @@ impl TextEncoder {
         TextEncoder::default()
     }
 
-    /// Encodes `snapshot` and appends the result to `page`.
+    /// Encodes `snapshot` and appends the result to `out`.
     ///
-    /// This takes about 12 ns per counter and per histogram line. It does not allocate if `page`
+    /// This takes about 12 ns per counter and per histogram line. It does not allocate if `out`
     /// has enough capacity and the set of series is the same as in the previous call.
-    pub fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
-        Encoder::encode(self, snapshot, page);
+    pub fn encode(&mut self, snapshot: &Snapshot, out: &mut Vec<u8>) {
+        Encoder::encode(self, snapshot, out);
     }
 }
 
@@ -78,8 +78,8 @@ impl Encoder for TextEncoder {
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
     let sum_and_count_of = |family| find_sum_and_count(families, family).into_iter().flatten();
     let sums_and_counts: HashSet<usize> = families.iter().flat_map(sum_and_count_of).collect();
-    for (at, family) in families.iter().enumerate() {
-        if sums_and_counts.contains(&at) {
+    for (index, family) in families.iter().enumerate() {
+        if sums_and_counts.contains(&index) {
             continue;
         }
         render_header(template, &family.definition);
@@ -97,10 +97,10 @@ fn render_header(template: &mut Template<Number>, definition: &Definition) {
         kind if is_histogram(kind) => "histogram",
         _ => "gauge",
     };
-    let fixed = &mut template.fixed;
-    fixed.extend_from_slice(format!("# HELP {} ", definition.name).as_bytes());
-    prometheus_help(fixed, &definition.help);
-    fixed.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
+    let bytes = &mut template.bytes;
+    bytes.extend_from_slice(format!("# HELP {} ", definition.name).as_bytes());
+    prometheus_help(bytes, &definition.help);
+    bytes.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
 }
 
 fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
@@ -112,7 +112,7 @@ fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
             }
         } else {
             let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
-            template.push_line((&definition.name, ""), series, None, value);
+            template.push_line(&definition.name, "", series, None, value);
         }
     }
 }

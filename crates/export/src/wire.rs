@@ -102,17 +102,18 @@ pub trait Wire {
     #[inline]
     fn delimited_with_hint(&mut self, len_hint: usize, write: impl FnOnce(&mut Vec<u8>)) -> usize {
         let out = self.buffer();
-        let (at, reserved) = (out.len(), varint_len(len_hint as u64));
-        match reserved {
+        let offset = out.len();
+        let reserved_len = varint_len(len_hint as u64);
+        match reserved_len {
             1 => out.push(0),
-            reserved => out.extend_from_slice(&[0; 10][..reserved]),
+            reserved_len => out.extend_from_slice(&[0; 10][..reserved_len]),
         }
         write(out);
-        let len = out.len() - at - reserved;
-        if reserved == 1 && len < 0x80 {
-            out[at] = len as u8;
+        let len = out.len() - offset - reserved_len;
+        if reserved_len == 1 && len < 0x80 {
+            out[offset] = len as u8;
         } else {
-            put_length(out, at, reserved, len);
+            put_length(out, offset, reserved_len, len);
         }
         len
     }
@@ -140,9 +141,9 @@ pub(crate) const fn varint_len(value: u64) -> usize {
 /// Appends varints. Most take one or two bytes, in no predictable pattern, so the loop does not
 /// branch on the length.
 pub(crate) fn write_varints(out: &mut Vec<u8>, values: &[u64]) {
-    const BLOCK: usize = 128;
-    let mut block = [0u8; 2 * BLOCK + 1];
-    for values in values.chunks(BLOCK) {
+    const BLOCK_LEN: usize = 128;
+    let mut block = [0u8; 2 * BLOCK_LEN + 1];
+    for values in values.chunks(BLOCK_LEN) {
         // A value of more than 14 bits needs more than two bytes, so its block takes the slow path.
         if values.iter().fold(0, |all, value| all | value) >= 1 << 14 {
             for &value in values.iter() {
@@ -155,27 +156,27 @@ pub(crate) fn write_varints(out: &mut Vec<u8>, values: &[u64]) {
             let is_long = value >= 0x80;
             // Each value takes at most two bytes, so the mask never changes `len`. It lets the
             // compiler omit a bounds check.
-            let at = len & (2 * BLOCK - 1);
-            block[at] = value as u8 | u8::from(is_long) << 7;
-            block[at + 1] = (value >> 7) as u8;
+            let offset = len & (2 * BLOCK_LEN - 1);
+            block[offset] = value as u8 | u8::from(is_long) << 7;
+            block[offset + 1] = (value >> 7) as u8;
             len += 1 + usize::from(is_long);
         }
         out.extend_from_slice(&block[..len]);
     }
 }
 
-/// Writes `len` as a varint into the `reserved` bytes at `at`. If the varint has a different size,
-/// this moves the payload that follows.
+/// Writes `len` as a varint into the `reserved_len` bytes at `offset`. If the varint has a
+/// different size, this moves the payload that follows.
 #[inline(never)]
-fn put_length(buffer: &mut Vec<u8>, at: usize, reserved: usize, len: usize) {
-    let needed = varint_len(len as u64);
-    if needed != reserved {
+fn put_length(buffer: &mut Vec<u8>, offset: usize, reserved_len: usize, len: usize) {
+    let needed_len = varint_len(len as u64);
+    if needed_len != reserved_len {
         let end = buffer.len();
-        buffer.resize(end + needed, 0);
-        buffer.copy_within(at + reserved..end, at + needed);
-        buffer.truncate(end + needed - reserved);
+        buffer.resize(end + needed_len, 0);
+        buffer.copy_within(offset + reserved_len..end, offset + needed_len);
+        buffer.truncate(end + needed_len - reserved_len);
     }
-    fill_with_varint(&mut buffer[at..at + needed], len);
+    fill_with_varint(&mut buffer[offset..offset + needed_len], len);
 }
 
 /// Writes `value` as a varint of exactly `bytes.len()` bytes. Decoders accept the padding.
@@ -227,8 +228,8 @@ impl PaddedBuffer {
     }
 
     #[cold]
-    fn grow(&mut self, by: usize) {
-        self.bytes.resize((self.bytes.len() * 2).max(self.len + by), 0);
+    fn grow(&mut self, additional: usize) {
+        self.bytes.resize((self.bytes.len() * 2).max(self.len + additional), 0);
     }
 
     /// Writes a varint, without branching on its length if it fits in 32 bits.
@@ -236,8 +237,7 @@ impl PaddedBuffer {
     pub(crate) fn varint(&mut self, value: u64) {
         let Ok(small) = u32::try_from(value) else { return self.long_varint(value) };
         let (bytes, len) = varint_as_word(small);
-        *self.spare() = bytes.to_le_bytes();
-        self.len += len;
+        self.put(&bytes.to_le_bytes(), len);
     }
 
     #[cold]
@@ -258,9 +258,9 @@ impl PaddedBuffer {
         let mut len = 0;
         for &varint in varints {
             let [first, second] = varint.to_le_bytes();
-            let at = len & 0xFF;
-            spare[at] = first;
-            spare[at + 1] = second;
+            let offset = len & 0xFF;
+            spare[offset] = first;
+            spare[offset + 1] = second;
             len += 1 + usize::from(first >> 7);
         }
         self.len += len;
@@ -289,8 +289,6 @@ mod tests {
         let (mut single, mut padded) = (Vec::new(), PaddedBuffer::default());
         for value in values() {
             single.varint(value);
-        }
-        for value in values() {
             padded.varint(value);
         }
         assert!(single.len() > 500);

@@ -58,7 +58,8 @@ impl Callback {
             if is_timed {
                 blocked_condition.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, &message);
             }
-            // Clear the condition even after a panic. The panic then resumes, so that it is counted.
+            // Clear the condition even after a panic. The panic then resumes, so that it is
+            // counted.
             let result = catch_unwind(AssertUnwindSafe(|| (self.function)(notice)));
             blocked_condition.clear();
             result.unwrap_or_else(|panic| resume_unwind(panic));

@@ -86,9 +86,9 @@ impl Notifier {
 
     /// Delivers the queued notifications and stops the handlers' threads.
     ///
-    /// Blocks until delivery finishes or `timeout` expires. An attempt or callback that hangs is left
-    /// running in the background. A backoff in progress is cut short, but a delay that the server
-    /// requested is not.
+    /// Blocks until delivery finishes or `timeout` expires. An attempt or callback that hangs is
+    /// left running in the background. A backoff in progress is cut short, but a delay that the
+    /// server requested is not.
     ///
     /// Notifications that are still queued at the end are dropped, as are any that arrive later.
     /// Calling this method again returns the final status.

@@ -82,7 +82,7 @@ impl Protocol for RemoteWrite {
         let first_payload = payloads.len();
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| new_payload(version, body.to_vec())));
-        let sent_once = SentOnce::of(&self.encoder);
+        let sent_once = SentOnce::from_encoder(&self.encoder);
         let queued_requests = payloads.len() - first_payload;
         if !sent_once.is_empty() && queued_requests > 0 {
             let generation = snapshot.generation();

@@ -12,7 +12,7 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().unwrap();
-    let (mut cache, mut misses) = (HistogramCache::default(), Vec::new());
+    let mut cache = HistogramCache::default();
     cache.reset(2);
     // Records a value in `wait` if `record` is set, with an exemplar unless `trace` is 0. Then
     // encodes a snapshot, and returns the output and the indexes of the histograms that missed the
@@ -24,16 +24,16 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
             (true, 0) => wait.record(5),
             (true, trace) => wait.record_with_exemplar(5, [trace; 16], [1; 8]),
         }
-        let now = engine.refresh();
+        let snapshot = engine.refresh();
         let mut out = vec![7];
-        misses.clear();
-        for at in 0..2 {
-            cache.append(&now, at, &mut out, |out| {
-                misses.push(at);
-                out.extend([at as u8, now.columns().histograms[at].count() as u8]);
+        let mut misses = Vec::new();
+        for index in 0..2 {
+            cache.append(&snapshot, index, &mut out, |out| {
+                misses.push(index);
+                out.extend([index as u8, snapshot.columns().histograms[index].count() as u8]);
             });
         }
-        (out, misses.clone())
+        (out, misses)
     };
     assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 1], vec![0, 1]));
     assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 2], vec![0, 1]));
@@ -51,7 +51,7 @@ fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     registry.histogram("idle", "Never recorded.").unwrap();
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
-    let now = engine.start().unwrap().refresh();
+    let snapshot = engine.start().unwrap().refresh();
     // The cache reserves twice the encoded length, so half its size is the most that fits.
     for (len, expected_encodings) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
         let mut cache = HistogramCache::default();
@@ -59,7 +59,7 @@ fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
         let mut encodings = 0;
         for _ in 0..5 {
             let mut out = Vec::new();
-            cache.append(&now, 0, &mut out, |out| {
+            cache.append(&snapshot, 0, &mut out, |out| {
                 encodings += 1;
                 out.resize(len, 1);
             });

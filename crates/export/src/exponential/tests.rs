@@ -22,9 +22,9 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 }
 
 /// Returns the index and count of each non-empty bucket, in ascending order.
-fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
+fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block_len: usize) -> Vec<(i32, u64)> {
     let first = cumulative.first_index;
-    let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]));
+    let counts = cumulative.padded(block_len).windows(2).map(|pair| pair[1].minus(pair[0]));
     (first..).zip(counts).filter(|(_, count)| *count > 0).collect()
 }
 
@@ -43,7 +43,7 @@ fn powers_of_two_are_upper_bounds() {
 fn fill_maps_each_hdr_bucket_to_an_exponential_one_and_discards_earlier_counts() {
     let (mut narrow, mut wide) = (Cumulative::<u32>::default(), Cumulative::<u64>::default());
     let sparse = [0, 1, 1, 3, 250, 1 << 40, (1 << 40) + (1 << 39), u64::MAX];
-    let dense: Vec<u64> = (0..3_000).map(|at| 90 + at * at).collect();
+    let dense: Vec<u64> = (0..3_000).map(|index| 90 + index * index).collect();
     for values in [&sparse[..], &dense, &[], &[0], &[5], &[u64::MAX; 3], &dense[1_000..]] {
         for precision in PRECISIONS {
             for unit in [Unit::None, Unit::Nanoseconds] {

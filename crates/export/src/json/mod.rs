@@ -57,16 +57,16 @@ use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 /// registry.histogram("size", "Sizes.")?.record(12);
 /// let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO)).start()?;
 /// let now = engine.refresh();
-/// let page = JsonEncoder::new().to_vec(&now);
-/// let again = JsonSnapshot::parse(&page)?;
+/// let body = JsonEncoder::new().to_vec(&now);
+/// let again = JsonSnapshot::parse(&body)?;
 /// let JsonValue::Histogram(sizes) = &again.families[0].series[0].value else { unreachable!() };
 /// assert_eq!(sizes, &*now.histogram("size")?);
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Debug, Default)]
 pub struct JsonEncoder {
-    /// The constant text, with a placeholder (a *mark*) for each value. A mark holds the value's
-    /// kind and its index in the snapshot's list of histograms or of scalars (all other series).
+    /// The constant text, with a placeholder for each value. A placeholder holds the value's kind
+    /// and its index among the snapshot's histograms or scalars.
     template: Template<(Kind, usize)>,
     /// Compresses the buckets of histograms, reusing its buffers.
     hdr: HdrV2,
@@ -94,10 +94,11 @@ impl Encoder for JsonEncoder {
         snapshot.columns().request_hdr_buckets();
         if self.template.clear_if_stale(&snapshot.columns().layout) {
             for (index, family) in snapshot.columns().layout.families.iter().enumerate() {
-                self.template.fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
+                self.template.bytes.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
                 render_family(&mut self.template, family);
             }
         }
+
         write!(
             sink.buffer,
             "{{\"format\":\"tachometer\",\"version\":{},\"generation\":{},\"unix_time_ns\":\"{}\",\
@@ -108,19 +109,16 @@ impl Encoder for JsonEncoder {
             snapshot.is_complete(),
             snapshot.moving_shards(),
         )?;
-        for (fixed, (kind, at)) in self.template.parts() {
+        for (bytes, (kind, index)) in self.template.parts() {
             let out = &mut *sink.buffer;
-            out.extend_from_slice(fixed);
+            out.extend_from_slice(bytes);
             match kind {
-                Kind::Counter => write_unsigned(out, snapshot.columns().scalars[at]),
-                Kind::UpDownCounter => {
-                    let value = snapshot.columns().scalars[at] as i64;
-                    write_integer(out, value < 0, value.unsigned_abs());
-                }
+                Kind::Counter => write_integer(out, snapshot.columns().scalars[index]),
+                Kind::UpDownCounter => write_integer(out, snapshot.columns().scalars[index] as i64),
                 kind if is_histogram(kind) => {
-                    write_histogram(out, &snapshot.columns().histograms[at], &mut self.hdr);
+                    write_histogram(out, &snapshot.columns().histograms[index], &mut self.hdr);
                 }
-                _ => write_float(out, f64::from_bits(snapshot.columns().scalars[at])),
+                _ => write_float(out, f64::from_bits(snapshot.columns().scalars[index])),
             }
             sink.pause()?;
         }
@@ -130,7 +128,7 @@ impl Encoder for JsonEncoder {
             out.extend_from_slice(b"{\"metric\":");
             write_string(out, metric);
             out.extend_from_slice(b",\"records\":");
-            write_unsigned(out, *count);
+            write_integer(out, *count);
             out.push(b'}');
         });
         sink.buffer.extend_from_slice(b"]}\n");
@@ -150,11 +148,9 @@ pub fn version_of(snapshot: &Snapshot) -> u64 {
     if kinds.any(needs_version_2) { 2 } else { 1 }
 }
 
-/// Appends the constant text of a metric to `template`, with a mark for the value of each series.
-fn render_family(
-    template: &mut Template<(Kind, usize)>,
-    FamilyLayout { definition, series, .. }: &FamilyLayout,
-) {
+/// Appends the constant text of a metric to `template`, with a placeholder for each value.
+fn render_family(template: &mut Template<(Kind, usize)>, family: &FamilyLayout) {
+    let FamilyLayout { definition, series, .. } = family;
     let fields = [
         ("{\"name\":", definition.name.as_str()),
         (",\"type\":", name_of(&KIND_NAMES, definition.kind)),
@@ -162,33 +158,34 @@ fn render_family(
         (",\"help\":", definition.help.as_str()),
     ];
     for (key, value) in fields {
-        template.fixed.extend_from_slice(key.as_bytes());
-        write_string(&mut template.fixed, value);
+        template.bytes.extend_from_slice(key.as_bytes());
+        write_string(&mut template.bytes, value);
     }
     if let (Kind::Histogram, Buckets::Fixed(_)) | (Kind::FloatHistogram, _) =
         (definition.kind, definition.buckets)
     {
         let bounds = definition.buckets.bounds(definition.unit);
-        template.fixed.extend_from_slice(b",\"bounds\":[");
-        comma_separated(&mut template.fixed, bounds.iter().copied(), number::write_float);
-        template.fixed.push(b']');
+        template.bytes.extend_from_slice(b",\"bounds\":[");
+        comma_separated(&mut template.bytes, bounds.iter().copied(), number::write_float);
+        template.bytes.push(b']');
     }
-    template.fixed.extend_from_slice(b",\"series\":[");
+
+    template.bytes.extend_from_slice(b",\"series\":[");
     for (index, entry) in series.iter().enumerate() {
-        let fixed = &mut template.fixed;
-        fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
-        fixed.extend_from_slice(b"{\"labels\":{");
-        comma_separated(fixed, entry.labels.iter(), |out, (name, value)| {
+        let bytes = &mut template.bytes;
+        bytes.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
+        bytes.extend_from_slice(b"{\"labels\":{");
+        comma_separated(bytes, entry.labels.iter(), |out, (name, value)| {
             write_string(out, name);
             out.push(b':');
             write_string(out, value);
         });
         // Writing to a `Vec` cannot fail.
-        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", entry.created().as_nanos());
-        template.push_mark((definition.kind, entry.value_index));
-        template.fixed.push(b'}');
+        let _ = write!(bytes, "}},\"created_ns\":\"{}\",\"value\":", entry.created().as_nanos());
+        template.push_placeholder((definition.kind, entry.value_index));
+        template.bytes.push(b'}');
     }
-    template.fixed.extend_from_slice(b"]}");
+    template.bytes.extend_from_slice(b"]}");
 }
 
 /// The names of units in JSON.
@@ -201,23 +198,14 @@ const UNIT_NAMES: [(&str, Unit); 6] = [
     ("billionths", Unit::Billionths),
 ];
 
-fn write_unsigned(out: &mut Vec<u8>, value: u64) {
-    write_integer(out, false, value);
-}
-
 /// Writes an integer, in quotes if its magnitude exceeds [`MAX_EXACT_INTEGER`].
-fn write_integer(out: &mut Vec<u8>, is_negative: bool, magnitude: u64) {
-    let needs_quotes = magnitude > MAX_EXACT_INTEGER;
-    if needs_quotes {
-        out.push(b'"');
+fn write_integer(out: &mut Vec<u8>, value: impl itoa::Integer + Into<i128>) {
+    if value.into().unsigned_abs() <= u128::from(MAX_EXACT_INTEGER) {
+        return number::write_integer(out, value);
     }
-    if is_negative {
-        out.push(b'-');
-    }
-    number::write_integer(out, magnitude);
-    if needs_quotes {
-        out.push(b'"');
-    }
+    out.push(b'"');
+    number::write_integer(out, value);
+    out.push(b'"');
 }
 
 fn write_float(out: &mut Vec<u8>, value: f64) {
@@ -234,11 +222,11 @@ fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut H
         return write_hdr_histogram(out, histogram, hdr);
     };
     out.extend_from_slice(b"{\"count\":");
-    write_unsigned(out, buckets.count());
+    write_integer(out, buckets.count());
     out.extend_from_slice(b",\"sum\":");
     write_float(out, buckets.sum());
     out.extend_from_slice(b",\"cumulative\":[");
-    comma_separated(out, buckets.cumulative(), |out, count| write_unsigned(out, *count));
+    comma_separated(out, buckets.cumulative(), |out, count| write_integer(out, *count));
     out.extend_from_slice(b"],\"detail\":");
     write_hdr_histogram(out, &histogram.detail(), hdr);
     out.push(b'}');
@@ -246,11 +234,11 @@ fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut H
 
 fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
     let write_optional = |out: &mut Vec<u8>, value: Option<u64>| match value {
-        Some(value) => write_unsigned(out, value),
+        Some(value) => write_integer(out, value),
         None => out.extend_from_slice(b"null"),
     };
     out.extend_from_slice(b"{\"count\":");
-    write_unsigned(out, histogram.count());
+    write_integer(out, histogram.count());
     out.extend_from_slice(b",\"sum\":\"");
     number::write_decimal(out, histogram.sum(), 1);
     out.extend_from_slice(b"\",\"min\":");

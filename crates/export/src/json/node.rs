@@ -84,9 +84,9 @@ impl Node<'_> {
 
     /// Creates an error reporting that `what` was expected here.
     pub fn expected(&self, what: &str) -> Error {
-        let mut found = Excerpt(String::new());
-        let ellipsis = if write!(found, "{}", self.value).is_err() { "…" } else { "" };
-        self.error(format!("{what} was expected, not {}{ellipsis}", escape(&found.0)))
+        let mut excerpt = Excerpt(String::new());
+        let ellipsis = if write!(excerpt, "{}", self.value).is_err() { "…" } else { "" };
+        self.error(format!("{what} was expected, not {}{ellipsis}", escape(&excerpt.0)))
     }
 
     /// Returns a required member of an object.

@@ -12,7 +12,7 @@ use super::{LATEST_VERSION, UNIT_NAMES};
 use crate::KIND_NAMES;
 use std::time::Duration;
 use tachometer_engine::columns::{
-    HistogramExt as _, Parts, SnapshotExt as _, Sums, hdr_v2, is_histogram, octaves_of,
+    HistogramExt as _, Parts, SnapshotExt as _, Sums, hdr_v2, octaves_of,
 };
 use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_JSON_COUNT};
 use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
@@ -97,8 +97,8 @@ impl JsonSnapshot {
     /// - a histogram has more than [`MAX_JSON_COUNT`](tachometer_engine::limits::MAX_JSON_COUNT)
     ///   observations;
     /// - the result would need more than [`MAX_DECODED_BYTES`] of memory.
-    pub fn parse(page: &[u8]) -> Result<JsonSnapshot, Error> {
-        let value = node::parse(page, DOCUMENT_KIND)?;
+    pub fn parse(input: &[u8]) -> Result<JsonSnapshot, Error> {
+        let value = node::parse(input, DOCUMENT_KIND)?;
         read_snapshot(&Node::root(&value, DOCUMENT_KIND))
     }
 }
@@ -115,7 +115,7 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     // bucket is therefore at least as large as either.
     let histograms = columns.histograms.iter().map(|histogram| histogram.bucket_counts());
     let histograms =
-        histograms.map(|cells| cells.heap_bytes_at_full_width() + cells.stored_buckets());
+        histograms.map(|counts| counts.heap_bytes_at_full_width() + counts.stored_buckets());
     let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
     series.chain(histograms).chain(explicit.map(|buckets| explicit_bytes(buckets.bounds()))).sum()
 }
@@ -131,9 +131,8 @@ pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
     if root.field("format")?.text()? != "tachometer"
         || !(1..=LATEST_VERSION).contains(&root.field("version")?.unsigned()?)
     {
-        return Err(
-            root.error(format!("expected format \"tachometer\" and version 1 to {LATEST_VERSION}"))
-        );
+        let reason = format!("expected format \"tachometer\" and version 1 to {LATEST_VERSION}");
+        return Err(root.error(reason));
     }
     Ok(JsonSnapshot {
         generation: root.field("generation")?.unsigned()?,
@@ -153,10 +152,10 @@ const DOCUMENT_KIND: &str = "JSON snapshot";
 /// Reads all families, in the one or two passes that the module documentation describes.
 fn read_families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
     // Runs one pass. The result is `None` if some series were measured but not kept.
-    let read = |keep_bytes| {
+    let read = |max_retained_bytes| {
         let allowance = Allowance::new(MAX_DECODED_BYTES);
-        let families = list.each(|node| read_family(&node, &allowance, keep_bytes))?;
-        Ok::<_, Error>((allowance.used() <= keep_bytes).then_some(families))
+        let families = list.each(|node| read_family(&node, &allowance, max_retained_bytes))?;
+        Ok::<_, Error>((allowance.used() <= max_retained_bytes).then_some(families))
     };
     match read(FIRST_PASS_BYTES)? {
         Some(families) => Ok(families),
@@ -181,38 +180,22 @@ fn charge(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Er
     })
 }
 
-/// Reads a family. Once more than `keep_bytes` of the allowance is used, further series are
-/// measured but not kept.
+/// Reads a family. Once more than `max_retained_bytes` of the allowance is used, further series
+/// are measured but not kept.
 fn read_family(
     node: &Node<'_>,
     allowance: &Allowance,
-    keep_bytes: usize,
+    max_retained_bytes: usize,
 ) -> Result<JsonFamily, Error> {
     let kind = read_enum(&node.field("type")?, &KIND_NAMES)?;
     let unit = read_enum(&node.field("unit")?, &UNIT_NAMES)?;
     let name = node.field("name")?.text()?.to_owned();
     let help = node.field("help")?.text()?.to_owned();
-    let bounds = match kind {
-        Kind::FloatHistogram => Some(node.field("bounds")?),
-        _ => node.optional("bounds").filter(|_| is_histogram(kind)),
-    };
-    // Reading one bound past the limit is enough to detect that there are too many.
-    let limit = if kind == Kind::FloatHistogram { MAX_ADAPTER_BUCKETS } else { MAX_BUCKETS };
-    let read_bounds =
-        |list: Node<'_>| list.items()?.take(limit + 1).map(|item| item.float()).collect();
-    let bounds: Option<Vec<f64>> = bounds.map(read_bounds).transpose()?;
-    let explicit_bounds =
-        bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
-    let is_ascending = explicit_bounds.is_sorted_by(|a, b| a < b);
-    if explicit_bounds.len() > limit
-        || !is_ascending
-        || !explicit_bounds.iter().all(|bound| bound.is_finite())
-    {
-        let expected = format!("a list of at most {limit} finite numbers in ascending order");
-        return Err(node.field("bounds")?.expected(&expected));
-    }
-    let mut kept = Vec::new();
+    let bounds = read_bounds(node, kind)?;
+
+    let mut retained_series = Vec::new();
     for node in node.field("series")?.items()? {
+        let explicit_bounds = bounds.as_deref().unwrap_or_default();
         let mut series = read_series(&node, kind, unit, explicit_bounds, allowance)?;
         if let JsonValue::Histogram(histogram) = &mut series.value {
             histogram.set_time_unit(&name);
@@ -221,19 +204,40 @@ fn read_family(
             }
         }
         charge(allowance, series_bytes(&name, &series.labels), &node)?;
-        if allowance.used() <= keep_bytes {
-            kept.push(series);
+        if allowance.used() <= max_retained_bytes {
+            retained_series.push(series);
         }
     }
-    kept.shrink_to_fit();
-    Ok(JsonFamily { name, kind, unit, help, series: kept })
+    retained_series.shrink_to_fit();
+    Ok(JsonFamily { name, kind, unit, help, series: retained_series })
+}
+
+/// Reads the bucket bounds of a family. Only a float histogram must have them.
+fn read_bounds(family: &Node<'_>, kind: Kind) -> Result<Option<Vec<f64>>, Error> {
+    let (list, limit) = match (kind, family.optional("bounds")) {
+        (Kind::FloatHistogram, _) => (family.field("bounds")?, MAX_ADAPTER_BUCKETS),
+        (Kind::Histogram, Some(list)) => (list, MAX_BUCKETS),
+        _ => return Ok(None),
+    };
+    // Reading one bound past the limit is enough to detect that there are too many.
+    let bounds = list.items()?.take(limit + 1).map(|item| item.float());
+    let bounds: Vec<f64> = bounds.collect::<Result<_, _>>()?;
+
+    let is_valid = bounds.len() <= limit
+        && bounds.is_sorted_by(|a, b| a < b)
+        && bounds.iter().all(|bound| bound.is_finite());
+    if kind == Kind::FloatHistogram && !is_valid {
+        let expected = format!("a list of at most {limit} finite numbers in ascending order");
+        return Err(list.expected(&expected));
+    }
+    Ok(Some(bounds))
 }
 
 /// Returns the value that `names` lists for the string at `node`.
 fn read_enum<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> {
     let text = node.text()?;
-    let found = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
-    found.ok_or_else(|| {
+    let value = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
+    value.ok_or_else(|| {
         let names: Vec<&str> = names.iter().map(|(name, _)| *name).collect();
         let (last, all_but_last) = names.split_last().expect("`names` is not empty");
         node.error(format!("{} or {last} was expected", all_but_last.join(", ")))
@@ -274,6 +278,7 @@ fn read_float_histogram(
     if count > MAX_JSON_COUNT {
         return Err(count_node.error(format!("the value exceeds {MAX_JSON_COUNT}")));
     }
+
     let list = node.field("cumulative")?;
     let cumulative = list.items()?.take(bounds.len() + 1).map(|item| item.unsigned());
     let cumulative: Vec<u64> = cumulative.collect::<Result<_, _>>()?;
@@ -281,9 +286,10 @@ fn read_float_histogram(
         return Err(list.error(format!("expected {} counts, one for each bound", bounds.len())));
     }
     if !cumulative.iter().chain([&count]).is_sorted() {
-        return Err(list
-            .error(format!("the counts must not decrease or exceed the total count of {count}")));
+        let reason = format!("the counts must not decrease or exceed the total count of {count}");
+        return Err(list.error(reason));
     }
+
     let detail = read_histogram(&node.field("detail")?, unit, allowance)?;
     charge(allowance, explicit_bytes(bounds), node)?;
     let sum = node.field("sum")?.float()?;
@@ -303,33 +309,18 @@ fn read_histogram(
     let count = node.field("count")?;
     let bucket_total: u64 = buckets.iter().map(|(_, count)| count).sum();
     if count.unsigned()? != bucket_total {
-        return Err(count.error(format!(
-            "the count differs from the {bucket_total} values in the buckets of hdr"
-        )));
+        let reason =
+            format!("the count differs from the {bucket_total} values in the buckets of hdr");
+        return Err(count.error(reason));
     }
+
     let sum_node = node.field("sum")?;
     let total = sum_node.histogram_sum()?;
     let octave_sums = match node.optional("octave_sums") {
+        Some(list) => Some(read_octave_sums(&list, octaves_of(precision, &buckets), total)?),
         None => None,
-        Some(sums) => {
-            let expected = octaves_of(precision, &buckets);
-            if sums.items()?.count() != expected {
-                return Err(sums.error(format!(
-                    "expected {expected} sums, one for each power-of-two range that hdr uses"
-                )));
-            }
-            let partial_sums = sums.each(|node| node.histogram_sum())?;
-            // This cannot overflow: there are at most 60 sums, and `histogram_sum` limits each.
-            if partial_sums.iter().sum::<u128>() != total {
-                return Err(
-                    sums.error(format!("the partial sums do not add up to the sum, {total}"))
-                );
-            }
-            Some(partial_sums)
-        }
     };
-    let (min, max) = (node.optional("min"), node.optional("max"));
-    let extremes = match (min, max) {
+    let extremes = match (node.optional("min"), node.optional("max")) {
         _ if bucket_total == 0 => None,
         (Some(min), Some(max)) => {
             let (lowest, highest) = (min.unsigned()?, max.unsigned()?);
@@ -344,14 +335,27 @@ fn read_histogram(
     if bucket_total == 0 && total != 0 {
         return Err(sum_node.error("the sum of an empty histogram must be 0"));
     }
+
     let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
     // Charge for buckets as if they had 64-bit counts, because merging can widen them. Charge at
     // least the decompressed size, because runs of empty buckets take time to decompress although
     // they use no memory.
-    charge(
-        allowance,
-        histogram.bucket_counts().heap_bytes_at_full_width().max(inflated_bytes),
-        node,
-    )?;
+    let heap_bytes = histogram.bucket_counts().heap_bytes_at_full_width();
+    charge(allowance, heap_bytes.max(inflated_bytes), node)?;
     Ok(histogram)
+}
+
+/// Reads the sums of `count` power-of-two ranges, which must add up to `total`.
+fn read_octave_sums(list: &Node<'_>, count: usize, total: u128) -> Result<Vec<u128>, Error> {
+    if list.items()?.count() != count {
+        let reason =
+            format!("expected {count} sums, one for each power-of-two range that hdr uses");
+        return Err(list.error(reason));
+    }
+    let sums = list.each(|node| node.histogram_sum())?;
+    // This cannot overflow: there are at most 60 sums, and `histogram_sum` limits each.
+    if sums.iter().sum::<u128>() != total {
+        return Err(list.error(format!("the partial sums do not add up to the sum, {total}")));
+    }
+    Ok(sums)
 }

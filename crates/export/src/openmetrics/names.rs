@@ -34,23 +34,22 @@ impl Header {
     /// Returns the header of a family that is not part of a summary, ignoring name conflicts.
     fn preferred(definition: &Definition) -> Header {
         let name = definition.name.as_str();
-        let strip_suffix_from_name =
-            |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
+        let name_without = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
         match definition.kind {
-            kind if is_counter(kind) => match strip_suffix_from_name("_total") {
+            kind if is_counter(kind) => match name_without("_total") {
                 Some(stem) => Header::new(stem, "counter"),
                 None => Header::new(name, UNKNOWN),
             },
             kind if is_histogram(kind) => Header::new(name, "histogram"),
-            Kind::Info => Header::new(strip_suffix_from_name("_info").unwrap_or(name), "info"),
+            Kind::Info => Header::new(name_without("_info").unwrap_or(name), "info"),
             Kind::StateSet => Header::new(name, "stateset"),
             _ => Header::new(name, "gauge"),
         }
     }
 
     /// Reserves the names that the type needs in addition to the sample names. Returns `false` if
-    /// any of those names is already in `taken`.
-    fn try_reserve_names(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
+    /// any of those names is already in `used_names`.
+    fn try_reserve_names(&self, definition_name: &str, used_names: &mut HashSet<String>) -> bool {
         let suffixes: &[&str] = match self.kind {
             "counter" | "histogram" => &["", "_created"],
             "summary" => &["_created"],
@@ -59,9 +58,9 @@ impl Header {
             _ => &[],
         };
         let names = || suffixes.iter().map(|suffix| format!("{}{suffix}", self.name));
-        let is_free = names().all(|name| !taken.contains(&name));
+        let is_free = names().all(|name| !used_names.contains(&name));
         if is_free {
-            taken.extend(names());
+            used_names.extend(names());
         }
         is_free
     }
@@ -85,16 +84,17 @@ impl Headers {
         summaries: &Summaries,
         invalid_families: &[usize],
     ) -> Headers {
-        let definition = |at: usize| &*layout.families[at].definition;
-        let mut taken = HashSet::new();
+        let definition = |index: usize| &*layout.families[index].definition;
+        let mut used_names = HashSet::new();
         for Definition { name, kind, .. } in (0..layout.families.len()).map(definition) {
             let suffixes: &[&str] = if is_histogram(*kind) { &HISTOGRAM_SUFFIXES } else { &[""] };
-            taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
+            used_names.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
         }
-        let is_rejected_name_free = taken.insert(rejected::NAME.to_owned());
-        // Returns `candidate` if the values are allowed and its names are free, or else `unknown`.
-        let mut choose = |candidate: Header, name: &str, is_allowed: bool| {
-            let is_typed = is_allowed && candidate.try_reserve_names(name, &mut taken);
+        let is_rejected_name_free = used_names.insert(rejected::NAME.to_owned());
+
+        // Returns `candidate` if the values are valid and its names are free, or else `unknown`.
+        let mut choose = |candidate: Header, name: &str, is_valid: bool| {
+            let is_typed = is_valid && candidate.try_reserve_names(name, &mut used_names);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
         let rejected = Header::new(rejected::FAMILY, "counter");
@@ -104,26 +104,26 @@ impl Headers {
         // most information as `unknown`. A summary's quantiles are handled before its sum and
         // count, because the sum and count get their own headers only if the summary is written as
         // `unknown`.
-        let rank = |at: usize| match definition(at).kind {
+        let rank = |index: usize| match definition(index).kind {
             kind if is_histogram(kind) => 0,
             kind if is_counter(kind) => 2,
             _ => 1,
         };
         let mut order: Vec<usize> = (0..layout.families.len()).collect();
-        order.sort_by_key(|&at| rank(at));
+        order.sort_by_key(|&index| rank(index));
         let mut families: Vec<Option<Header>> = vec![None; order.len()];
-        for at in order {
-            let name = &definition(at).name;
-            let candidate = match summaries.role(at) {
+        for index in order {
+            let name = &definition(index).name;
+            let candidate = match summaries.role(index) {
                 Role::Quantiles(_) => Header::new(name, "summary"),
                 Role::SumOrCount(summary) => match &families[summaries.all[summary].family] {
                     Some(header) if header.kind == "summary" => continue,
-                    _ => Header::preferred(definition(at)),
+                    _ => Header::preferred(definition(index)),
                 },
-                Role::Independent => Header::preferred(definition(at)),
+                Role::Independent => Header::preferred(definition(index)),
             };
-            families[at] =
-                Some(choose(candidate, name, invalid_families.binary_search(&at).is_err()));
+            let is_valid = invalid_families.binary_search(&index).is_err();
+            families[index] = Some(choose(candidate, name, is_valid));
         }
         Headers { families, rejected }
     }

@@ -5,12 +5,12 @@
 //! number of buckets can be halved without splitting a count. A point uses the finest scale at
 //! which the buckets from its first to its last non-empty one fit within the limit.
 //!
-//! In this module, a bucket of the HDR histogram is called a *cell*, and its *ordinal* is its
-//! position among all cells. The count of each OTLP bucket is the sum of a range of cells, and a
-//! table for the scale gives that range.
+//! The count of each OTLP bucket is the sum of a range of HDR buckets, which a table for the scale
+//! gives. Tables are indexed by ordinal: an HDR bucket's position among all HDR buckets.
 
 use crate::exponential::{self, TABLE_COUNT, table_index};
 use once_cell::race::OnceBox;
+use std::ops::Range;
 use tachometer_engine::columns::{Extremes, bucket_bounds, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
@@ -24,46 +24,46 @@ pub(super) struct Buckets {
     pub(super) counts: Vec<u64>,
 }
 
-/// The position of an HDR cell: its octave (power-of-two range) and its index in that octave.
-type Cell = (usize, usize);
+/// The position of an HDR bucket: its octave (power-of-two range) and its index in that octave.
+type HdrBucket = (usize, usize);
 
 impl Buckets {
-    /// Fills at most `limit` buckets from `octaves`, which yields the index and the cell counts of
-    /// each power-of-two range, in ascending order. Returns the first and last non-empty cells.
+    /// Fills at most `limit` buckets from `octaves`, which yields the index and the counts of each
+    /// power-of-two range, in ascending order. Returns the first and last non-empty HDR buckets.
     pub(super) fn fill<'a>(
         &mut self,
-        (precision, unit): (Precision, Unit),
+        precision: Precision,
+        unit: Unit,
         octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
         limit: usize,
-    ) -> Option<(Cell, Cell)> {
+    ) -> Option<(HdrBucket, HdrBucket)> {
         self.scale = exponential::schema(precision);
         self.offset = 0;
         self.zero_count = 0;
         self.counts.clear();
         let (first, last) = occupied_ends(octaves.clone())?;
-        // The cell `(0, 0)` counts the values that are zero.
+
+        // The first HDR bucket counts the values that are zero.
+        let mut first_positive = Some(first);
         if first == (0, 0) {
-            self.zero_count = octaves.clone().next().map_or(0, |(_, cells)| cells[0]);
+            self.zero_count = octaves.clone().next().map_or(0, |(_, hdr_counts)| hdr_counts[0]);
+            first_positive = octaves.clone().find_map(|(octave, hdr_counts)| {
+                let start = usize::from(octave == 0);
+                Some((octave, start + hdr_counts[start..].iter().position(is_occupied)?))
+            });
         }
-        // The first non-empty cell above zero.
-        let first_positive = match first {
-            (0, 0) => octaves.clone().find_map(|(octave, cells)| {
-                let from = usize::from(octave == 0);
-                Some((octave, from + cells[from..].iter().position(is_occupied)?))
-            }),
-            other => Some(other),
-        };
         let Some(first_positive) = first_positive else { return Some((first, last)) };
-        let ordinal = |cell: Cell| shape_of(precision).first_ordinal(cell.0) + cell.1;
-        let (from, to) = (ordinal(first_positive), ordinal(last));
+
+        let ordinal =
+            |(octave, index): HdrBucket| shape_of(precision).first_ordinal(octave) + index;
+        let (low, high) = (ordinal(first_positive), ordinal(last));
         let table =
-            Table::finest_fitting(precision, unit, |table| table.bucket_count(from, to) <= limit);
+            Table::finest_fitting(precision, unit, |table| table.bucket_count(low, high) <= limit);
         self.scale -= table.shift;
-        self.offset = table.indexes[from];
-        self.counts.resize(table.bucket_count(from, to), 0);
-        for (octave, cells) in octaves {
-            let base = shape_of(precision).first_ordinal(octave);
-            table.add(&mut self.counts, self.offset, (base, cells), (from, to + 1));
+        self.offset = table.indexes[low];
+        self.counts.resize(table.bucket_count(low, high), 0);
+        for (octave, hdr_counts) in octaves {
+            table.add(self, hdr_counts, ordinal((octave, 0)), low..high + 1);
         }
         Some((first, last))
     }
@@ -73,30 +73,31 @@ fn is_occupied(count: &u64) -> bool {
     *count > 0
 }
 
-/// Returns the first and last non-empty cells.
+/// Returns the first and last non-empty HDR buckets.
 pub(super) fn occupied_ends<'a>(
     mut octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
-) -> Option<(Cell, Cell)> {
-    let last =
-        |(octave, cells): (usize, &[u64])| Some((octave, cells.iter().rposition(is_occupied)?));
-    let first =
-        |(octave, cells): (usize, &[u64])| Some((octave, cells.iter().position(is_occupied)?));
-    let last = octaves.clone().rev().find_map(last)?;
-    Some((octaves.find_map(first)?, last))
+) -> Option<(HdrBucket, HdrBucket)> {
+    let last = octaves
+        .clone()
+        .rev()
+        .find_map(|(octave, counts)| Some((octave, counts.iter().rposition(is_occupied)?)))?;
+    let first = octaves
+        .find_map(|(octave, counts)| Some((octave, counts.iter().position(is_occupied)?)))?;
+    Some((first, last))
 }
 
-/// Returns the minimum and maximum of a delta whose first and last non-empty cells are `ends`.
+/// Returns the minimum and maximum of a delta whose first and last non-empty buckets are `ends`.
 ///
 /// `interval_extremes` holds the exact minimum and maximum since the engine's previous snapshot.
-/// Each is used if it lies in the corresponding end cell. Otherwise, the result is that cell's
+/// Each is used if it lies in the corresponding end bucket. Otherwise, the result is that bucket's
 /// outer bound, clamped to the all-time minimum or maximum of `current`, the cumulative histogram.
 pub(super) fn delta_extremes(
-    ends: Option<(Cell, Cell)>,
+    ends: Option<(HdrBucket, HdrBucket)>,
     current: &HistogramSnapshot,
     interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
     let bounds =
-        |(octave, index): Cell| bucket_bounds(shape_of(current.precision()), octave, index);
+        |(octave, index): HdrBucket| bucket_bounds(shape_of(current.precision()), octave, index);
     let (first, last) = ends?;
     let (first_low, first_high) = bounds(first);
     let (last_low, last_high) = bounds(last);
@@ -117,15 +118,15 @@ pub(super) fn delta_extremes(
     Some((min, max))
 }
 
-/// Maps HDR cells to buckets at one scale.
+/// Maps HDR buckets to OTLP buckets at one scale.
 #[derive(Debug)]
 struct Table {
     /// How many steps coarser this scale is than the finest one for the precision.
     shift: i32,
-    /// The OTLP index of each cell, by ordinal. Cell 0 counts zeros and has no index, so its entry
-    /// repeats that of cell 1.
+    /// The OTLP index of each HDR bucket, by ordinal. Ordinal 0 counts zeros and has no index, so
+    /// its entry repeats that of ordinal 1.
     indexes: Vec<i32>,
-    /// For each bucket, the ordinal just past its last cell. The first bucket is that of cell 1.
+    /// For each OTLP bucket from `indexes[0]` upwards, the ordinal just past its last HDR bucket.
     ends: Vec<usize>,
 }
 
@@ -159,54 +160,47 @@ impl Table {
         indexes[0] = indexes[1];
         let mut ends = Vec::new();
         for (ordinal, &index) in indexes.iter().enumerate() {
-            ends.resize((index - indexes[0]) as usize + 1, ordinal);
-            if let Some(end) = ends.last_mut() {
-                *end = ordinal + 1;
-            }
+            let bucket = (index - indexes[0]) as usize;
+            ends.resize(bucket + 1, ordinal);
+            ends[bucket] = ordinal + 1;
         }
         Table { shift, indexes, ends }
     }
 
-    /// Returns the number of buckets that the ordinals `from..=to` span.
-    fn bucket_count(&self, from: usize, to: usize) -> usize {
-        (self.indexes[to] - self.indexes[from]) as usize + 1
+    /// Returns the number of buckets that the ordinals `low..=high` span.
+    fn bucket_count(&self, low: usize, high: usize) -> usize {
+        (self.indexes[high] - self.indexes[low]) as usize + 1
     }
 
-    /// Adds the cells with ordinals in `from..to` to `counts`. `base` is the ordinal of `cells[0]`,
-    /// and `offset` is the index of `counts[0]`.
-    fn add(
-        &self,
-        counts: &mut [u64],
-        offset: i32,
-        (base, cells): (usize, &[u64]),
-        (from, to): (usize, usize),
-    ) {
-        let mut at = from.max(base);
-        let end = to.min(base + cells.len());
-        if at >= end {
+    /// Adds the HDR buckets within `ordinals` to `buckets`. `base` is the ordinal of
+    /// `hdr_counts[0]`.
+    fn add(&self, buckets: &mut Buckets, hdr_counts: &[u64], base: usize, ordinals: Range<usize>) {
+        let mut start = ordinals.start.max(base);
+        let end = ordinals.end.min(base + hdr_counts.len());
+        if start >= end {
             return;
         }
-        let mut cells = &cells[at - base..end - base];
-        let bucket = (self.indexes[at] - self.indexes[0]) as usize;
-        let counts = &mut counts[(self.indexes[at] - offset) as usize..];
+        let mut hdr_counts = &hdr_counts[start - base..end - base];
+        let bucket = (self.indexes[start] - self.indexes[0]) as usize;
+        let counts = &mut buckets.counts[(self.indexes[start] - buckets.offset) as usize..];
         for (count, &bucket_end) in counts.iter_mut().zip(&self.ends[bucket..]) {
             if bucket_end >= end {
-                *count += sum(cells);
+                *count += sum(hdr_counts);
                 break;
             }
-            let (in_bucket, remaining) = cells.split_at(bucket_end - at);
+            let (in_bucket, remaining) = hdr_counts.split_at(bucket_end - start);
             *count += sum(in_bucket);
-            at = bucket_end;
-            cells = remaining;
+            start = bucket_end;
+            hdr_counts = remaining;
         }
     }
 }
 
-/// Sums a short slice. The loop is unrolled manually, because a bucket has at most a few dozen
-/// cells, whereas the compiler optimizes a plain loop for hundreds of elements.
+/// Sums a short slice. The loop is unrolled manually, because a slice has at most a few dozen
+/// counts, whereas the compiler optimizes a plain loop for hundreds of elements.
 #[inline(always)]
-fn sum(cells: &[u64]) -> u64 {
-    let (eights, rest) = cells.as_chunks::<8>();
+fn sum(hdr_counts: &[u64]) -> u64 {
+    let (eights, rest) = hdr_counts.as_chunks::<8>();
     let mut sum = 0;
     for [a, b, c, d, e, f, g, h] in eights {
         sum += ((a + b) + (c + d)) + ((e + f) + (g + h));
@@ -228,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cell_is_within_the_range_of_its_bucket() {
+    fn every_hdr_bucket_is_within_the_range_of_its_otlp_bucket() {
         for precision in [Precision::One, Precision::Two, Precision::Three] {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 for shift in 0..SCALE_COUNT as i32 {

@@ -1,7 +1,7 @@
 //! Metrics that a request has in addition to the snapshot's series: markers for series that have
-//! ended, and the update counts of *rejected* handles (`static` handles that failed to register).
+//! ended, and the update counts of `static` handles whose registration was rejected.
 //!
-//! A series that has ended gets an *end marker*: a final point that is flagged as having no value.
+//! A series that has ended gets an end marker: a final point that is flagged as having no value.
 //! Otherwise a receiver that keeps the last value of each series would keep showing that value for
 //! minutes. A delta stream needs no marker, because it ends when its points stop.
 
@@ -29,7 +29,7 @@ pub(super) struct ExtraMetric {
 pub(super) struct ExtraPoint {
     pub(super) labels: Labels,
     /// The start time of the series, in nanoseconds since the Unix epoch.
-    pub(super) created: Option<u64>,
+    pub(super) created_ns: Option<u64>,
     /// The update count of a rejected handle, or `None` for an end marker.
     pub(super) count: Option<u64>,
 }
@@ -52,6 +52,7 @@ impl EndMarkers {
         if ended.is_empty() {
             return markers;
         }
+
         let summaries = Summaries::from_layout(layout);
         for positions in ended.chunk_by(|a, b| a.family == b.family) {
             let index = positions[0].family;
@@ -60,8 +61,8 @@ impl EndMarkers {
             match summaries.role(index) {
                 Role::Independent => {}
                 // A summary's data point has ended if its `_count` series has.
-                Role::SumOrCount(at) if summaries.all[at].count_family == index => {
-                    let summary = &summaries.all[at];
+                Role::SumOrCount(summary) if summaries.all[summary].count_family == index => {
+                    let summary = &summaries.all[summary];
                     let points: Vec<_> =
                         positions.iter().map(|ended| summary.points[ended.at].clone()).collect();
                     let definition = &layout.families[summary.family].definition;
@@ -74,16 +75,22 @@ impl EndMarkers {
             if temporality == Temporality::Delta && !is_gauge(definition.kind) {
                 continue;
             }
+
+            let has_start_time = !is_gauge(definition.kind);
             let series =
                 Vec::from_iter(positions.iter().map(|position| &family.series[position.at]));
             for chunk in split_into_metrics(definition, &series, settings) {
                 let points = chunk.iter().map(|series| ExtraPoint {
                     labels: series.labels.clone(),
-                    created: (!is_gauge(definition.kind)).then(|| nanoseconds(series.created())),
+                    created_ns: has_start_time.then(|| nanoseconds(series.created())),
                     count: None,
                 });
-                let (definition, points) = (definition.clone(), points.collect());
-                markers.metrics.push(ExtraMetric { definition, temporality, points });
+                let definition = definition.clone();
+                markers.metrics.push(ExtraMetric {
+                    definition,
+                    temporality,
+                    points: points.collect(),
+                });
             }
         }
         markers
@@ -92,7 +99,7 @@ impl EndMarkers {
 
 /// Returns the metric that counts updates through rejected `static` handles, if there are any.
 pub(super) fn rejected_handles(snapshot: &Snapshot) -> Option<ExtraMetric> {
-    let point = |(labels, count)| ExtraPoint { labels, created: None, count: Some(count) };
+    let point = |(labels, count)| ExtraPoint { labels, created_ns: None, count: Some(count) };
     Some(ExtraMetric {
         definition: Arc::new(rejected::definition(snapshot)?),
         temporality: Temporality::Cumulative,

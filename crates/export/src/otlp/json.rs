@@ -7,7 +7,7 @@
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
 use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number, ucum_unit};
-use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
+use super::writer::{ExplicitBuckets, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::escape::comma_separated;
 use crate::exemplars::hex_ids;
@@ -22,8 +22,8 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 /// Writes requests as JSON. Holds the text that stays the same until the set of series changes.
 #[derive(Debug, Default)]
 pub(super) struct Json {
-    /// The prefix of a part (a `ResourceMetrics`), up to its first metric.
-    part_prefix: Vec<u8>,
+    /// The prefix of a `ResourceMetrics`, up to its first metric.
+    resource_prefix: Vec<u8>,
     /// The constant start of each metric (before its first point) and of each point (up to and
     /// including its attributes).
     metrics: Vec<u8>,
@@ -35,19 +35,19 @@ impl Format for Json {
 
     fn begin_layout(&mut self, settings: &Settings, _: &Layout) {
         self.metrics.clear();
-        let part = &mut self.part_prefix;
-        part.clear();
-        part.extend_from_slice(b"{\"resource\":{");
-        write_attributes(part, &settings.resource);
-        part.extend_from_slice(b"},\"scopeMetrics\":[{\"scope\":{");
-        write_string_field(part, b"name", SCOPE_NAME);
-        part.push(b',');
-        write_string_field(part, b"version", env!("CARGO_PKG_VERSION"));
+        let out = &mut self.resource_prefix;
+        out.clear();
+        out.extend_from_slice(b"{\"resource\":{");
+        write_attributes(out, &settings.resource);
+        out.extend_from_slice(b"},\"scopeMetrics\":[{\"scope\":{");
+        write_string_field(out, b"name", SCOPE_NAME);
+        out.push(b',');
+        write_string_field(out, b"version", env!("CARGO_PKG_VERSION"));
         if !settings.scope.is_empty() {
-            part.push(b',');
-            write_attributes(part, &settings.scope);
+            out.push(b',');
+            write_attributes(out, &settings.scope);
         }
-        part.extend_from_slice(b"},\"metrics\":[");
+        out.extend_from_slice(b"},\"metrics\":[");
     }
 
     fn render_metric(
@@ -57,23 +57,23 @@ impl Format for Json {
         series: &[&SeriesLayout],
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
-        let from = self.metrics.len();
+        let start = self.metrics.len();
         write_metric_prefix(&mut self.metrics, definition, temporality);
-        let prefix = from..self.metrics.len();
+        let prefix = start..self.metrics.len();
         for series in series {
-            let from = self.metrics.len();
+            let start = self.metrics.len();
             open_point(&mut self.metrics, &series.labels);
-            points.push(from..self.metrics.len());
+            points.push(start..self.metrics.len());
         }
         prefix
     }
 
-    fn open_part(&self, out: &mut Vec<u8>, is_first: bool) {
+    fn open_resource(&self, out: &mut Vec<u8>, is_first: bool) {
         write_separator(out, is_first);
-        out.extend_from_slice(&self.part_prefix);
+        out.extend_from_slice(&self.resource_prefix);
     }
 
-    fn close_part(&self, out: &mut Vec<u8>, _: usize) {
+    fn close_resource(&self, out: &mut Vec<u8>, _: usize) {
         out.extend_from_slice(b"]}]}");
     }
 
@@ -86,17 +86,16 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
-    fn write_number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>) {
-        let (_, is_first) = place;
+    fn write_number(&self, out: &mut Vec<u8>, _: usize, is_first: bool, point: NumberPoint<'_>) {
         write_separator(out, is_first);
         out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
-        end_point(out, point.start, point.time, Some(point.number));
+        end_point(out, point.start_ns, point.time_ns, Some(point.number));
     }
 
     fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>) {
         write_separator(out, is_first);
         out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
-        write_times(out, Some(point.start), point.time);
+        write_times(out, Some(point.start_ns), point.time_ns);
         write_quoted_integer(out, b",\"count\":\"", point.count);
         write_float(out, b",\"sum\":", point.sum);
         match point.buckets {
@@ -105,8 +104,8 @@ impl Format for Json {
         }
         if let Some(exemplars) = point.exemplars() {
             out.extend_from_slice(b",\"exemplars\":[");
-            comma_separated(out, exemplars, |out, (time, value, exemplar)| {
-                write_exemplar(out, time, value, exemplar);
+            comma_separated(out, exemplars, |out, (time_ns, value, exemplar)| {
+                write_exemplar(out, time_ns, value, exemplar);
             });
             out.push(b']');
         }
@@ -121,7 +120,7 @@ impl Format for Json {
         &self,
         out: &mut Vec<u8>,
         is_first: bool,
-        time: u64,
+        time_ns: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     ) {
@@ -131,7 +130,7 @@ impl Format for Json {
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         comma_separated(out, &metric.points, |out, point| {
             open_point(out, point.labels());
-            write_times(out, Some(nanoseconds(point.count.series.created()).min(time)), time);
+            write_times(out, Some(nanoseconds(point.count.series.created()).min(time_ns)), time_ns);
             let count = snapshot.map_or(0, |snapshot| point.count(snapshot));
             write_quoted_integer(out, b",\"count\":\"", count);
             write_float(out, b",\"sum\":", value(&point.sum));
@@ -150,7 +149,7 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
-    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time: u64, metric: &ExtraMetric) {
+    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time_ns: u64, metric: &ExtraMetric) {
         write_separator(out, is_first);
         write_metric_prefix(out, &metric.definition, metric.temporality);
         comma_separated(out, &metric.points, |out, point| {
@@ -158,11 +157,11 @@ impl Format for Json {
             // List the buckets of an ended histogram, so that Prometheus marks each one as stale.
             if metric.definition.kind == Kind::FloatHistogram {
                 out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
-                write_explicit(out, Explicit::for_end_marker(&metric.definition));
+                write_explicit(out, ExplicitBuckets::for_end_marker(&metric.definition));
                 out.push(b',');
             }
-            let start = point.created.map(|created| created.min(time));
-            end_point(out, start, time, point.count.map(Number::from));
+            let start_ns = point.created_ns.map(|created| created.min(time_ns));
+            end_point(out, start_ns, time_ns, point.count.map(Number::from));
         });
         out.extend_from_slice(b"]}}");
     }
@@ -177,7 +176,7 @@ fn write_exponential(out: &mut Vec<u8>, buckets: &Buckets) {
     out.extend_from_slice(b"]}");
 }
 
-fn write_explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
+fn write_explicit(out: &mut Vec<u8>, buckets: ExplicitBuckets<'_>) {
     out.extend_from_slice(b",\"bucketCounts\":[");
     comma_separated(out, buckets.counts(), |out, count| write_quoted_integer(out, b"\"", count));
     out.extend_from_slice(b"],\"explicitBounds\":[");
@@ -227,18 +226,18 @@ fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     }
 }
 
-fn write_times(out: &mut Vec<u8>, start: Option<u64>, time: u64) {
-    if let Some(start) = start {
-        write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
+fn write_times(out: &mut Vec<u8>, start_ns: Option<u64>, time_ns: u64) {
+    if let Some(start_ns) = start_ns {
+        write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start_ns);
         out.push(b',');
     }
-    write_quoted_integer(out, b"\"timeUnixNano\":\"", time);
+    write_quoted_integer(out, b"\"timeUnixNano\":\"", time_ns);
 }
 
 /// Writes a point's timestamps and its value, and closes the point. If `number` is `None`, the
 /// point is flagged as having no value, which marks its series as ended.
-fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
-    write_times(out, start, time);
+fn end_point(out: &mut Vec<u8>, start_ns: Option<u64>, time_ns: u64, number: Option<Number>) {
+    write_times(out, start_ns, time_ns);
     match number {
         Some(number) => write_value(out, number),
         None => write_int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
@@ -246,8 +245,8 @@ fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Nu
     out.push(b'}');
 }
 
-fn write_exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
-    write_quoted_integer(out, b"{\"timeUnixNano\":\"", time);
+fn write_exemplar(out: &mut Vec<u8>, time_ns: u64, number: Number, exemplar: &Exemplar) {
+    write_quoted_integer(out, b"{\"timeUnixNano\":\"", time_ns);
     write_value(out, number);
     let (trace, span) = hex_ids(exemplar);
     // A span ID of all zeros means that there is no span.

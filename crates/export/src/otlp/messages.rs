@@ -3,7 +3,7 @@
 use super::Temporality;
 use super::buckets::Buckets;
 use super::plan::{temporality_number, ucum_unit};
-use super::walk::{Explicit, Number};
+use super::writer::{ExplicitBuckets, Number};
 use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::{Definition, Exemplar, Kind};
@@ -100,7 +100,7 @@ pub(super) fn attributes_field(kind: Kind) -> u32 {
 }
 
 /// Writes the bucket counts and bounds of a `HistogramDataPoint`.
-pub(super) fn write_explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>) {
+pub(super) fn write_explicit_buckets(out: &mut Vec<u8>, buckets: ExplicitBuckets<'_>) {
     // There is an eight-byte count for each bound, and one more for values above the last bound.
     out.length(field::EXPLICIT_COUNTS, size_of::<u64>() + size_of_val(buckets.bounds));
     out.extend(buckets.counts().flat_map(u64::to_le_bytes));
@@ -166,9 +166,9 @@ pub(super) fn write_exponential_buckets(
     }
 }
 
-pub(super) fn write_exemplar(out: &mut Vec<u8>, time: u64, value: Number, exemplar: &Exemplar) {
+pub(super) fn write_exemplar(out: &mut Vec<u8>, time_ns: u64, value: Number, exemplar: &Exemplar) {
     out.message(field::EXEMPLARS, |out| {
-        out.fixed64(field::EXEMPLAR_TIME, time);
+        out.fixed64(field::EXEMPLAR_TIME, time_ns);
         match value {
             Number::Int(value) => out.fixed64(field::EXEMPLAR_AS_INT, value as u64),
             Number::Double(value) => out.double(field::EXEMPLAR_AS_DOUBLE, value),

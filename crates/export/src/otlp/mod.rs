@@ -3,16 +3,16 @@
 //! <https://opentelemetry.io/docs/specs/otlp/>,
 //! <https://opentelemetry.io/docs/specs/otel/metrics/data-model/>).
 //!
-//! [`walk`] computes the data points of a snapshot, and [`protobuf`] and [`json`] write them. The
-//! bytes that are the same in every snapshot ([`plan`]) are rendered once per *layout* (set of
-//! series). A [`Cursor`] remembers the last acknowledged snapshot, and [`buckets`] converts
+//! [`writer`] computes the data points of a snapshot, and [`protobuf`] and [`json`] write them. The
+//! bytes that are the same in every snapshot ([`plan`]) are rendered whenever the set of series
+//! changes. A [`Cursor`] remembers the last acknowledged snapshot, and [`buckets`] converts
 //! histogram observations to exponential buckets.
 //!
-//! A request is a sequence of *parts*. Each is a `ResourceMetrics` of at most about [`Sink::FULL`]
-//! bytes plus one metric. A protobuf message is length-prefixed, so only complete parts can be
-//! flushed. All parts have the same resource and scope. The series of a large family may be spread
-//! over several parts, which is safe because receivers identify a series by resource, scope, name
-//! and attributes, not by position.
+//! A protobuf message is length-prefixed, so it can be flushed only once it is complete. A request
+//! therefore consists of several `ResourceMetrics` messages with the same resource and scope, each
+//! of at most about [`Sink::FULL`] bytes plus one metric. The series of a large family may be
+//! spread over several of these messages, which is safe because receivers identify a series by
+//! resource, scope, name and attributes, not by position.
 
 mod buckets;
 mod extra;
@@ -21,7 +21,7 @@ mod messages;
 mod plan;
 mod protobuf;
 mod requests;
-mod walk;
+mod writer;
 
 pub use requests::OtlpRequests;
 
@@ -36,7 +36,7 @@ use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked};
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer_engine::{Error, Kind, Snapshot};
 use tachometer_support::input::text::truncate;
-use walk::{Scratch, Walk};
+use writer::{RequestWriter, Scratch};
 
 /// The aggregation temporality of OTLP counters and histograms: the time span that each value
 /// covers.
@@ -327,6 +327,7 @@ impl Encoder for OtlpEncoder {
         } else {
             self.cursor.commit();
         }
+
         let layout = &snapshot.columns().layout;
         if self.layout_id != layout.id {
             self.plan = match &mut self.encoding {
@@ -335,14 +336,15 @@ impl Encoder for OtlpEncoder {
             };
             self.layout_id = layout.id;
         }
+
         let OtlpEncoder { settings, plan, cursor, scratch, .. } = self;
         let diff = cursor.diff(snapshot);
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
-                Walk { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
+                RequestWriter { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
             }
             Encoding::Json(format) => {
-                Walk { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
+                RequestWriter { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
             }
         }
         self.cursor.stage(snapshot);
@@ -365,17 +367,15 @@ fn set_attribute(
         return Err(Error::InvalidName { name: key.to_owned(), reason });
     }
     if value.len() > MAX_LABEL_VALUE_BYTES {
+        let len = value.len();
         return Err(Error::TooMany {
-            what: format!(
-                "bytes in the value of attribute {key:?} of the {owner} ({})",
-                value.len()
-            ),
+            what: format!("bytes in the value of attribute {key:?} of the {owner} ({len})"),
             limit: MAX_LABEL_VALUE_BYTES,
             advice: "shorten the value",
         });
     }
-    if let Some(attribute) = attributes.iter_mut().find(|attribute| attribute.0 == key) {
-        value.clone_into(&mut attribute.1);
+    if let Some((_, old_value)) = attributes.iter_mut().find(|(other, _)| other == key) {
+        value.clone_into(old_value);
         return Ok(());
     }
     if attributes.len() == MAX_OTLP_ATTRIBUTES {

@@ -1,11 +1,8 @@
-//! The contents of a request that depend only on the *layout* (the set of series): which OTLP
-//! metric each series belongs to, and the pre-rendered bytes of the metrics and their points.
-//!
-//! A *family* is a metric of the snapshot, with all of its series. A *scalar* is a series with a
-//! single number, such as a counter or a gauge.
+//! The contents of a request that depend only on the set of series: which OTLP metric each series
+//! belongs to, and the pre-rendered bytes of the metrics and their points.
 
 use super::extra::ExtraMetric;
-use super::walk::{HistogramPoint, NumberPoint};
+use super::writer::{HistogramPoint, NumberPoint};
 use super::{Settings, Sink, Temporality};
 use crate::summaries::{Role, Summaries, SummaryPoint};
 use std::ops::Range;
@@ -63,14 +60,14 @@ pub(super) struct Point {
     /// The index of the point's value among the snapshot's scalars, or among its histograms.
     pub(super) value_index: usize,
     /// The start time of the series, in nanoseconds since the Unix epoch.
-    pub(super) created: u64,
+    pub(super) created_ns: u64,
 }
 
 /// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
 /// written for each snapshot. An `is_first` argument is `true` for the first element of a list,
 /// which JSON writes without a comma.
 pub(super) trait Format {
-    /// The prefix and suffix that enclose the parts (`ResourceMetrics`) of a request.
+    /// The prefix and suffix that enclose the `ResourceMetrics` messages of a request.
     const OPEN: &'static [u8] = b"";
     const CLOSE: &'static [u8] = b"";
 
@@ -86,22 +83,29 @@ pub(super) trait Format {
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize>;
 
-    /// Opens a `ResourceMetrics` with one `ScopeMetrics`. Pass the offset at which the part starts
-    /// to `close_part`.
-    fn open_part(&self, out: &mut Vec<u8>, is_first: bool);
-    fn close_part(&self, out: &mut Vec<u8>, at: usize);
+    /// Opens a `ResourceMetrics` with one `ScopeMetrics`.
+    fn open_resource(&self, out: &mut Vec<u8>, is_first: bool);
 
-    /// Opens a metric. Pass the offset at which the metric starts to `close_metric`.
+    /// Closes the `ResourceMetrics` that starts at `offset` in `out`.
+    fn close_resource(&self, out: &mut Vec<u8>, offset: usize);
+
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, is_first: bool);
-    fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize);
 
-    /// Writes a scalar point. `place` holds the metric's start offset and whether this is its first
-    /// point.
-    fn write_number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>);
+    /// Closes the metric that starts at `offset` in `out`.
+    fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, offset: usize);
 
-    /// Copies the cached point of an unchanged histogram and sets its timestamps to `_times`, which
-    /// holds the start time and the current time. Returns `false` on a cache miss.
-    fn copy_unchanged(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _times: [u64; 2]) -> bool {
+    /// Writes a scalar point of the metric that starts at `offset` in `out`.
+    fn write_number(
+        &self,
+        out: &mut Vec<u8>,
+        offset: usize,
+        is_first: bool,
+        point: NumberPoint<'_>,
+    );
+
+    /// Copies the cached point of an unchanged histogram and updates its timestamps. Returns
+    /// `false` on a cache miss.
+    fn copy_unchanged(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _time_ns: u64) -> bool {
         false
     }
 
@@ -109,18 +113,18 @@ pub(super) trait Format {
     fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>);
 
     /// Writes a summary metric with its values in `snapshot`. If `snapshot` is `None`, the points
-    /// instead mark their series as ended. `time` is in nanoseconds since the Unix epoch.
+    /// instead mark their series as ended.
     fn write_summary(
         &self,
         out: &mut Vec<u8>,
         is_first: bool,
-        time: u64,
+        time_ns: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     );
 
     /// Writes a metric that is not among the series of the snapshot. See [`ExtraMetric`].
-    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time: u64, metric: &ExtraMetric);
+    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time_ns: u64, metric: &ExtraMetric);
 }
 
 /// Returns the UCUM name of the exported unit. A unitless metric gets an empty name, because `1`
@@ -154,11 +158,7 @@ const COUNT_BYTES: usize = 3;
 const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {
-    pub(super) fn new<F: Format>(
-        layout: &Layout,
-        settings: &Settings,
-        format: &mut F,
-    ) -> RequestPlan {
+    pub(super) fn new(layout: &Layout, settings: &Settings, format: &mut impl Format) -> Self {
         format.begin_layout(settings, layout);
         let RequestPlan { mut metrics, mut points, mut summaries } = RequestPlan::default();
         let layout_summaries = Summaries::from_layout(layout);
@@ -166,30 +166,27 @@ impl RequestPlan {
             let definition = &layout.families[summary.family].definition;
             summaries.extend(SummaryMetric::split(definition, &summary.points));
         }
+
         for (index, family) in layout.families.iter().enumerate() {
             if !matches!(layout_summaries.role(index), Role::Independent) {
                 continue;
             }
-            let Definition { kind, unit, .. } = *family.definition;
+            let definition = &*family.definition;
+            let Definition { kind, unit, .. } = *definition;
             let temporality = settings.temporality_of(kind);
-            let all = Vec::from_iter(&family.series);
-            for series in split_into_metrics(&family.definition, &all, settings) {
-                let from = points.len();
+            let all_series = Vec::from_iter(&family.series);
+            for series in split_into_metrics(definition, &all_series, settings) {
+                let start = points.len();
                 let mut point_ranges = Vec::with_capacity(series.len());
-                let rendered_range = format.render_metric(
-                    &family.definition,
-                    temporality,
-                    series,
-                    &mut point_ranges,
-                );
-                points.extend(series.iter().zip(point_ranges).map(|(series, rendered_range)| {
-                    Point {
-                        rendered_range,
-                        value_index: series.value_index,
-                        created: nanoseconds(series.created()),
-                    }
-                }));
-                metrics.push(Metric { kind, unit, rendered_range, points: from..points.len() });
+                let rendered_range =
+                    format.render_metric(definition, temporality, series, &mut point_ranges);
+                points.reserve(series.len());
+                for (series, rendered_range) in series.iter().zip(point_ranges) {
+                    let value_index = series.value_index;
+                    let created_ns = nanoseconds(series.created());
+                    points.push(Point { rendered_range, value_index, created_ns });
+                }
+                metrics.push(Metric { kind, unit, rendered_range, points: start..points.len() });
             }
         }
         RequestPlan { metrics, points, summaries }
@@ -216,7 +213,7 @@ fn point_bytes(labels: &Labels) -> usize {
 }
 
 /// Splits points into non-empty chunks, one per metric. Each chunk fills at most about half of a
-/// part (a `ResourceMetrics`), unless it is a single larger point.
+/// `ResourceMetrics`, unless it is a single larger point.
 fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;
@@ -224,9 +221,8 @@ fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterat
             bytes = bytes.saturating_add(estimate_bytes(item));
             bytes <= Sink::FULL / 2
         };
-        let (chunk, tail) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;
-        rest = tail;
-        Some(chunk)
+        let len = rest.iter().take_while(fits).count().max(1);
+        rest.split_off(..len)
     })
 }
 

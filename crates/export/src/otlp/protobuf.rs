@@ -1,11 +1,11 @@
 //! OTLP metrics as protobuf
 //! (<https://github.com/open-telemetry/opentelemetry-proto/blob/main/opentelemetry/proto/metrics/v1/metrics.proto>).
 //!
-//! A point of a *scalar* (a counter, up-down counter or gauge) has a fixed length, because
+//! A point of a scalar (a counter, up-down counter or gauge) has a fixed length, because
 //! timestamps and values have a fixed width. A scalar metric is therefore rendered once, including
 //! its lengths, and then copied and patched for each snapshot.
 //!
-//! Histogram metrics and parts (`ResourceMetrics`) reserve four bytes for their length and fill
+//! Histogram metrics and `ResourceMetrics` reserve four bytes for their length and fill
 //! them in when they are closed, which works because decoders accept zero-padded varints.
 
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
@@ -14,7 +14,7 @@ use super::messages::{
     write_explicit_buckets, write_exponential_buckets, write_metadata, write_metric,
 };
 use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, temporality_number};
-use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
+use super::writer::{ExplicitBuckets, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::cache::HistogramCache;
 use crate::summaries::{Scalar, SummaryPoint};
@@ -69,24 +69,25 @@ impl Format for Protobuf {
         series: &[&SeriesLayout],
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
-        let from = self.metrics.len();
+        let start = self.metrics.len();
         if is_histogram(definition.kind) {
             write_metadata(&mut self.metrics, definition);
             open_padded(&mut self.metrics, data_field(definition.kind));
             self.metrics.uint(field::TEMPORALITY, temporality_number(temporality));
-            let prefix = from..self.metrics.len();
+            let prefix = start..self.metrics.len();
             let field_number = attributes_field(definition.kind);
-            for item in series {
-                let from = self.metrics.len();
-                write_attributes(&mut self.metrics, field_number, &item.labels);
-                points.push(from..self.metrics.len());
+            for series in series {
+                let start = self.metrics.len();
+                write_attributes(&mut self.metrics, field_number, &series.labels);
+                points.push(start..self.metrics.len());
             }
             return prefix;
         }
+
         let mut rendered = Vec::new();
-        for item in series {
+        for series in series {
             rendered.message(field::POINTS, |out| {
-                write_attributes(out, field::NUMBER_ATTRIBUTES, &item.labels);
+                write_attributes(out, field::NUMBER_ATTRIBUTES, &series.labels);
                 if !is_gauge(definition.kind) {
                     out.fixed64(field::START, 0);
                 }
@@ -98,25 +99,25 @@ impl Format for Protobuf {
         write_metric(&mut self.metrics, definition, temporality, &rendered);
         // The end of each point is an offset in `rendered`, which now forms the last bytes of the
         // metric. Make these offsets relative to the start of the metric.
-        let points_offset = self.metrics.len() - rendered.len() - from;
+        let points_offset = self.metrics.len() - rendered.len() - start;
         for point in points.iter_mut() {
             point.end += points_offset;
         }
-        from..self.metrics.len()
+        start..self.metrics.len()
     }
 
-    fn open_part(&self, out: &mut Vec<u8>, _: bool) {
+    fn open_resource(&self, out: &mut Vec<u8>, _: bool) {
         open_padded(out, field::REQUEST_RESOURCE_METRICS);
         out.extend_from_slice(&self.resource);
         open_padded(out, field::SCOPE_METRICS);
         out.extend_from_slice(&self.scope);
     }
 
-    fn close_part(&self, out: &mut Vec<u8>, at: usize) {
+    fn close_resource(&self, out: &mut Vec<u8>, offset: usize) {
         // Each length follows a one-byte tag.
-        set_length(out, at + 1);
+        set_length(out, offset + 1);
         // The second length is that of the `ScopeMetrics`, which follows the resource.
-        set_length(out, at + 1 + PADDED_LEN + self.resource.len() + 1);
+        set_length(out, offset + 1 + PADDED_LEN + self.resource.len() + 1);
     }
 
     #[inline]
@@ -128,26 +129,26 @@ impl Format for Protobuf {
     }
 
     #[inline]
-    fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize) {
+    fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, offset: usize) {
         if is_histogram(metric.kind) {
             // The metric's length follows a one-byte tag.
-            set_length(out, at + 1);
+            set_length(out, offset + 1);
             // The pre-rendered prefix follows that length. The prefix ends with the length of the
             // histogram message and a two-byte temporality field.
-            set_length(out, at + 1 + PADDED_LEN + metric.rendered_range.len() - 2 - PADDED_LEN);
+            set_length(out, offset + 1 + PADDED_LEN + metric.rendered_range.len() - 2 - PADDED_LEN);
         }
     }
 
     #[inline]
-    fn write_number(&self, out: &mut Vec<u8>, (at, _): (usize, bool), point: NumberPoint<'_>) {
+    fn write_number(&self, out: &mut Vec<u8>, offset: usize, _: bool, point: NumberPoint<'_>) {
         // `open_metric` has copied the whole metric. Overwrite the placeholders at the end of this
         // point: the start time (if any), the time and the value.
-        let end = at + point.rendered_range.end;
+        let end = offset + point.rendered_range.end;
         let fields = &mut out[end - 3 * FIXED64_LEN..end];
-        if let Some(start) = point.start {
-            fields[1..FIXED64_LEN].copy_from_slice(&start.to_le_bytes());
+        if let Some(start_ns) = point.start_ns {
+            fields[1..FIXED64_LEN].copy_from_slice(&start_ns.to_le_bytes());
         }
-        fields[FIXED64_LEN + 1..2 * FIXED64_LEN].copy_from_slice(&point.time.to_le_bytes());
+        fields[FIXED64_LEN + 1..2 * FIXED64_LEN].copy_from_slice(&point.time_ns.to_le_bytes());
         let (tag, bits) = match point.number {
             Number::Int(value) => (tag64(field::NUMBER_AS_INT), value as u64),
             Number::Double(value) => (tag64(field::NUMBER_AS_DOUBLE), value.to_bits()),
@@ -161,24 +162,25 @@ impl Format for Protobuf {
         out: &mut Vec<u8>,
         snapshot: &Snapshot,
         point: &Point,
-        times: [u64; 2],
+        time_ns: u64,
     ) -> bool {
-        let begin = out.len();
+        let start = out.len();
         if !self.cache.append_cached(snapshot, point.value_index, out) {
             return false;
         }
         // The two timestamps follow the tag, the length and the attributes.
         let has_continuation_bit = |byte: &&u8| **byte >= 0x80;
-        let length_bytes = 1 + out[begin + 1..].iter().take_while(has_continuation_bit).count();
-        let at = begin + 1 + length_bytes + point.rendered_range.len();
-        for (field, time) in out[at..].chunks_exact_mut(FIXED64_LEN).zip(times) {
-            field[1..].copy_from_slice(&time.to_le_bytes());
+        let length_bytes = 1 + out[start + 1..].iter().take_while(has_continuation_bit).count();
+        let offset = start + 1 + length_bytes + point.rendered_range.len();
+        let times = [point.created_ns.min(time_ns), time_ns];
+        for (field, time_ns) in out[offset..].chunks_exact_mut(FIXED64_LEN).zip(times) {
+            field[1..].copy_from_slice(&time_ns.to_le_bytes());
         }
         true
     }
 
     fn write_histogram(&mut self, out: &mut Vec<u8>, _: bool, point: &HistogramPoint<'_>) {
-        let begin = out.len();
+        let start = out.len();
         let bucket_bytes = match point.buckets {
             PointBuckets::Exponential(buckets) => {
                 self.packed_counts.clear();
@@ -191,15 +193,15 @@ impl Format for Protobuf {
         let estimated_len = point.rendered_range.len() + bucket_bytes + 7 * FIXED64_LEN;
         out.message_with_hint(field::POINTS, estimated_len, |out| {
             out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
-            out.fixed64(field::START, point.start);
-            out.fixed64(field::TIME, point.time);
+            out.fixed64(field::START, point.start_ns);
+            out.fixed64(field::TIME, point.time_ns);
             out.fixed64(field::COUNT, point.count);
             out.double(field::HISTOGRAM_SUM, point.sum);
             let (min_field, max_field) = match point.buckets {
                 PointBuckets::Exponential(buckets) => {
                     write_exponential_buckets(out, buckets, &self.packed_counts);
-                    for (time, value, item) in point.exemplars().into_iter().flatten() {
-                        write_exemplar(out, time, value, item);
+                    for (time_ns, value, exemplar) in point.exemplars().into_iter().flatten() {
+                        write_exemplar(out, time_ns, value, exemplar);
                     }
                     (field::MIN, field::MAX)
                 }
@@ -214,7 +216,7 @@ impl Format for Protobuf {
             }
         });
         if point.is_cumulative {
-            self.cache.insert(point.snapshot, point.value_index, &out[begin..]);
+            self.cache.insert(point.snapshot, point.value_index, &out[start..]);
         }
     }
 
@@ -222,15 +224,15 @@ impl Format for Protobuf {
         &self,
         out: &mut Vec<u8>,
         _: bool,
-        time: u64,
+        time_ns: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     ) {
         let write_point = |out: &mut Vec<u8>, point: &SummaryPoint| {
             let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
             write_attributes(out, field::SUMMARY_ATTRIBUTES, point.labels());
-            out.fixed64(field::START, nanoseconds(point.count.series.created()).min(time));
-            out.fixed64(field::TIME, time);
+            out.fixed64(field::START, nanoseconds(point.count.series.created()).min(time_ns));
+            out.fixed64(field::TIME, time_ns);
             out.fixed64(field::COUNT, snapshot.map_or(0, |snapshot| point.count(snapshot)));
             out.double(field::HISTOGRAM_SUM, value(&point.sum));
             for (quantile, series) in &point.quantiles {
@@ -239,38 +241,39 @@ impl Format for Protobuf {
                     out.double(field::QUANTILE_VALUE, value(series));
                 });
             }
-            out.uint(field::SUMMARY_FLAGS, snapshot.map_or(NO_RECORDED_VALUE, |_| 0));
+            out.uint(field::SUMMARY_FLAGS, if snapshot.is_none() { NO_RECORDED_VALUE } else { 0 });
         };
         out.message(field::METRICS, |out| {
             write_metadata(out, &metric.definition);
             out.message(field::SUMMARY, |out| {
-                for item in &metric.points {
-                    out.message(field::POINTS, |out| write_point(out, item));
+                for point in &metric.points {
+                    out.message(field::POINTS, |out| write_point(out, point));
                 }
             });
         });
     }
 
-    fn write_extra(&self, out: &mut Vec<u8>, _: bool, time: u64, extra: &ExtraMetric) {
+    fn write_extra(&self, out: &mut Vec<u8>, _: bool, time_ns: u64, extra: &ExtraMetric) {
         let kind = extra.definition.kind;
-        let flags = if is_histogram(kind) { field::HISTOGRAM_FLAGS } else { field::NUMBER_FLAGS };
+        let flags_field =
+            if is_histogram(kind) { field::HISTOGRAM_FLAGS } else { field::NUMBER_FLAGS };
         let mut points = Vec::new();
         for point in &extra.points {
             points.message(field::POINTS, |out| {
                 write_attributes(out, attributes_field(kind), &point.labels);
-                if let Some(created) = point.created {
-                    out.fixed64(field::START, created.min(time));
+                if let Some(created) = point.created_ns {
+                    out.fixed64(field::START, created.min(time_ns));
                 }
-                out.fixed64(field::TIME, time);
+                out.fixed64(field::TIME, time_ns);
                 if kind == Kind::FloatHistogram {
                     out.fixed64(field::COUNT, 0);
                     out.double(field::HISTOGRAM_SUM, 0.0);
-                    write_explicit_buckets(out, Explicit::for_end_marker(&extra.definition));
+                    write_explicit_buckets(out, ExplicitBuckets::for_end_marker(&extra.definition));
                 }
                 match point.count.map(Number::from) {
                     Some(Number::Int(count)) => out.fixed64(field::NUMBER_AS_INT, count as u64),
                     Some(Number::Double(count)) => out.double(field::NUMBER_AS_DOUBLE, count),
-                    None => out.uint(flags, NO_RECORDED_VALUE),
+                    None => out.uint(flags_field, NO_RECORDED_VALUE),
                 }
             });
         }
@@ -285,15 +288,16 @@ fn open_padded(out: &mut Vec<u8>, field: u32) {
     out.extend_from_slice(&[0; PADDED_LEN]);
 }
 
-/// Fills in the four-byte length at `at` with the number of bytes that follow it.
+/// Fills in the four-byte length at `offset` with the number of bytes that follow it.
 ///
-/// Four bytes can express 256 MiB, which is enough. A part holds at most [`super::Sink::FULL`]
-/// bytes plus one metric, and a metric holds either at most half of `FULL` bytes or a single point.
-/// The largest point has a megabyte of buckets, plus attributes within [`crate::limits`].
+/// Four bytes can express 256 MiB, which is enough. A `ResourceMetrics` holds at most
+/// [`super::Sink::FULL`] bytes plus one metric, and a metric holds either at most half of `FULL`
+/// bytes or a single point. The largest point has a megabyte of buckets, plus attributes within
+/// [`crate::limits`].
 #[inline]
-fn set_length(out: &mut [u8], at: usize) {
-    let len = out.len() - at - PADDED_LEN;
-    fill_with_varint(&mut out[at..at + PADDED_LEN], len);
+fn set_length(out: &mut [u8], offset: usize) {
+    let len = out.len() - offset - PADDED_LEN;
+    fill_with_varint(&mut out[offset..offset + PADDED_LEN], len);
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Splits a snapshot into requests of a limited size, and tracks which of them were delivered.
 
 use super::plan::Format as _;
-use super::walk::PartEnd;
+use super::writer::SplitPoint;
 use super::{Encoding, Json, OtlpEncoder, Protobuf};
 use crate::Encoder as _;
 use std::ops::Range;
@@ -15,7 +15,7 @@ pub struct OtlpRequests {
     requests: Vec<SentRequest>,
     /// The number of those requests whose outcome has not been [reported](Self::report_outcome)
     /// yet.
-    unreported: usize,
+    unreported_count: usize,
 }
 
 #[derive(Debug)]
@@ -28,7 +28,7 @@ struct SentRequest {
 impl OtlpRequests {
     /// Wraps an encoder that has not been used for another receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpRequests {
-        OtlpRequests { encoder, requests: Vec::new(), unreported: 0 }
+        OtlpRequests { encoder, requests: Vec::new(), unreported_count: 0 }
     }
 
     /// Returns the `Content-Type` of the requests.
@@ -61,41 +61,41 @@ impl OtlpRequests {
             Encoding::Protobuf(_) => (Protobuf::OPEN, Protobuf::CLOSE),
             Encoding::Json(_) => (Json::OPEN, Json::CLOSE),
         };
-        // The output consists of parts, each a `ResourceMetrics`. A body gets as many consecutive
-        // parts as fit.
-        let parts = &self.encoder.scratch.parts;
+        // Each body gets as many consecutive `ResourceMetrics` messages as fit.
+        let split_points = &self.encoder.scratch.split_points;
         let mut bodies = Vec::new();
-        let mut from = PartEnd { offset: open.len(), metrics: 0 };
+        let mut start = SplitPoint { offset: open.len(), metric_count: 0 };
         self.requests.clear();
-        for (at, &end) in parts.iter().enumerate() {
-            let fits =
-                |next: &PartEnd| open.len() + next.offset - from.offset + close.len() <= max_bytes;
-            if parts.get(at + 1).is_some_and(fits) {
+        for (index, &end) in split_points.iter().enumerate() {
+            let fits = |next: &SplitPoint| {
+                open.len() + next.offset - start.offset + close.len() <= max_bytes
+            };
+            if split_points.get(index + 1).is_some_and(fits) {
                 continue;
             }
-            let body = &encoded[from.offset..end.offset];
-            // In JSON, remove the comma that separated these parts from the previous ones.
+            let body = &encoded[start.offset..end.offset];
+            // In JSON, remove the comma that separated these messages from the previous ones.
             bodies.push([open, body.strip_prefix(b",").unwrap_or(body), close].concat());
-            self.requests
-                .push(SentRequest { metrics: from.metrics..end.metrics, is_delivered: false });
-            from = end;
+            let metrics = start.metric_count..end.metric_count;
+            self.requests.push(SentRequest { metrics, is_delivered: false });
+            start = end;
         }
-        self.unreported = bodies.len();
+        self.unreported_count = bodies.len();
         bodies
     }
 
     /// Reports whether the request at `index` was delivered or lost. With delta temporality, the
     /// next requests include the lost data. With cumulative temporality, they repeat only the
     /// markers for ended series.
-    pub fn report_outcome(&mut self, index: usize, delivered: bool) {
+    pub fn report_outcome(&mut self, index: usize, is_delivered: bool) {
         if !self.is_delta() {
-            return self.report_cumulative_outcome(index, delivered);
+            return self.report_cumulative_outcome(index, is_delivered);
         }
         if let Some(request) = self.requests.get_mut(index) {
-            request.is_delivered = delivered;
+            request.is_delivered = is_delivered;
         }
-        self.unreported = self.unreported.saturating_sub(1);
-        if self.unreported == 0 {
+        self.unreported_count = self.unreported_count.saturating_sub(1);
+        if self.unreported_count == 0 {
             self.commit_delivered();
         }
     }
@@ -119,8 +119,8 @@ impl OtlpRequests {
         if !self.requests.iter().any(|request| request.is_delivered) {
             return cursor.rollback();
         }
-        for lost in self.requests.iter().filter(|request| !request.is_delivered) {
-            for metric in &plan.metrics[lost.metrics.clone()] {
+        for lost_request in self.requests.iter().filter(|request| !request.is_delivered) {
+            for metric in &plan.metrics[lost_request.metrics.clone()] {
                 for point in &plan.points[metric.points.clone()] {
                     cursor.rollback_series(metric.kind, point.value_index);
                 }

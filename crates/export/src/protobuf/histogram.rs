@@ -4,7 +4,7 @@ use super::{family, metric, write_timestamp};
 use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
-use crate::wire::{PaddedBuffer, Wire, varint_as_word};
+use crate::wire::{PaddedBuffer, Wire, varint_as_word, varint_len};
 use tachometer_engine::columns::{FamilyLayout, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
@@ -29,25 +29,27 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Writes the histogram at index `at` as a `Metric`. `labels` and `created` (the creation time)
-    /// are already encoded as fields.
+    /// Writes the histogram at `value_index` as a `Metric`. `labels` and `created` (the creation
+    /// time) are already encoded as fields.
     pub(super) fn write(
         &mut self,
         out: &mut Vec<u8>,
-        [labels, created]: [&[u8]; 2],
+        labels: &[u8],
+        created: &[u8],
         family: &FamilyLayout,
-        at: usize,
+        value_index: usize,
         snapshot: &Snapshot,
     ) {
         let Writer { native, classic, body } = self;
-        let values = &*snapshot.columns().histograms[at];
-        let exemplars = snapshot.columns().exemplars[at].as_deref().unwrap_or_default();
+        let histogram = &*snapshot.columns().histograms[value_index];
+        let exemplars = snapshot.columns().exemplars[value_index].as_deref().unwrap_or_default();
         body.clear();
-        let count = values.count();
+        let count = histogram.count();
         body.uint_always(COUNT, count);
-        body.double(SUM, normalize_nan(values.sum_exported()));
+        body.double(SUM, normalize_nan(histogram.sum_exported()));
+
         let bounds = family.definition.buckets.bounds(family.definition.unit);
-        let counts = bounds.iter().zip(snapshot.columns().cumulative(at));
+        let counts = bounds.iter().zip(snapshot.columns().cumulative(value_index));
         if exemplars.is_empty() {
             classic.clear();
             for (&bound, &count) in counts {
@@ -56,8 +58,8 @@ impl Writer {
             body.extend_from_slice(classic.as_slice());
         } else {
             // The `+Inf` bucket equals the count, so it is written only if it has an exemplar.
-            let all = counts.chain([(&f64::INFINITY, &count)]);
-            for (index, (&bound, &count)) in all.enumerate() {
+            let buckets = counts.chain([(&f64::INFINITY, &count)]);
+            for (index, (&bound, &count)) in buckets.enumerate() {
                 let exemplar = latest_in_bucket(exemplars, &family.bounds, index);
                 if bound.is_finite() || exemplar.is_some() {
                     // A `Bucket` has a count (1), an upper bound (2) and an exemplar (3).
@@ -65,21 +67,23 @@ impl Writer {
                         out.uint_always(1, count);
                         out.double(2, bound);
                         if let Some(exemplar) = exemplar {
-                            write_exemplar(out, 3, exemplar, values.unit());
+                            write_exemplar(out, 3, exemplar, histogram.unit());
                         }
                     });
                 }
             }
         }
+
         // A float histogram has only `le` buckets. Other histograms also get native buckets, with
         // no limit on their number.
         if family.definition.kind == Kind::Histogram {
-            native.write(body, values, &FieldNumbers::EXPOSITION, usize::MAX);
+            native.write(body, histogram, &FieldNumbers::EXPOSITION, usize::MAX);
             for exemplar in exemplars {
-                write_exemplar(body, EXEMPLARS, exemplar, values.unit());
+                write_exemplar(body, EXEMPLARS, exemplar, histogram.unit());
             }
         }
         body.extend_from_slice(created);
+
         let size_hint = labels.len() + body.len();
         out.message_with_hint(family::METRIC, size_hint, |out| {
             out.extend_from_slice(labels);
@@ -108,14 +112,10 @@ fn write_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
 /// Like [`write_bucket`], for a count that does not fit in 32 bits.
 #[cold]
 fn write_large_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
-    let mut bytes = Vec::with_capacity(24);
-    bytes.message(BUCKET, |out| {
-        out.uint_always(1, count);
-        out.double(2, bound);
-    });
-    let mut padded = [0; 24];
-    padded[..bytes.len()].copy_from_slice(&bytes);
-    out.put(&padded, bytes.len());
+    out.put(&[BUCKET_TAG, (1 + varint_len(count) + DOUBLE_LEN) as u8, COUNT_TAG], 3);
+    out.varint(count);
+    out.put(&[BOUND_TAG], 1);
+    out.put(&bound.to_le_bytes(), 8);
 }
 
 // The one-byte tags of a `Bucket` and of its count (field 1) and upper bound (field 2). The low

@@ -26,26 +26,27 @@ pub fn fall_back_to_classic(
     let is_v2 = version == RemoteWriteVersion::V2;
     let message = downgrade::decompress(body)?;
     let v1_request = if is_v2 { downgrade::convert_message(&message)? } else { message };
+
     let mut out = Vec::with_capacity(v1_request.len() * 2);
     let mut has_native = false;
     // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
     for field in Fields::of(&v1_request) {
-        let series = field.bytes(1);
-        let histograms = || series.into_iter().flat_map(Fields::of).filter_map(|f| f.bytes(4));
-        let has_samples = series.is_some_and(|series| Fields::of(series).any(|f| f.number == 2));
-        match series {
-            Some(series) if histograms().next().is_some() => {
-                has_native = true;
-                let series = Series::parse(series)?;
-                for histogram in histograms() {
-                    series.write_classic(histogram, layout, &mut out)?;
-                }
+        let Some(series) = field.bytes(1) else {
+            out.extend_from_slice(field.raw);
+            continue;
+        };
+        let mut histograms = Fields::of(series).filter_map(|field| field.bytes(4)).peekable();
+        if histograms.peek().is_some() {
+            has_native = true;
+            let series = Series::parse(series)?;
+            for histogram in histograms {
+                series.write_classic(histogram, layout, &mut out)?;
             }
-            // A series without samples or histograms holds a native histogram's exemplars. Drop it,
-            // because the classic series have different names.
-            Some(_) if !has_samples => {}
-            _ => out.extend_from_slice(field.raw),
+        } else if Fields::of(series).any(|field| field.number == 2) {
+            out.extend_from_slice(field.raw);
         }
+        // Any other series holds only a native histogram's exemplars. It is dropped, because the
+        // classic series have different names.
     }
     if has_native { snap::raw::Encoder::new().compress_vec(&out).ok() } else { None }
 }
@@ -59,19 +60,24 @@ struct Series<'a> {
 impl<'a> Series<'a> {
     fn parse(series: &'a [u8]) -> Option<Series<'a>> {
         // Field 1 of a series is a label, whose fields are a name (1) and a value (2).
-        let text = |label: &'a [u8], at| Fields::of(label).find_map(|field| field.bytes(at));
+        let text =
+            |label: &'a [u8], number| Fields::of(label).find_map(|field| field.bytes(number));
         let labels = Fields::of(series).filter_map(|field| field.bytes(1));
         let labels =
             labels.map(|label| Some((text(label, 1)?, text(label, 2).unwrap_or_default())));
         let mut labels_without_name = labels.collect::<Option<Vec<_>>>()?;
-        let name = labels_without_name.iter().position(|label| label.0 == b"__name__")?;
-        Some(Series { name: labels_without_name.remove(name).1, labels_without_name })
+        let index = labels_without_name.iter().position(|(name, _)| *name == b"__name__")?;
+        let (_, name) = labels_without_name.remove(index);
+        Some(Series { name, labels_without_name })
     }
 
     /// Writes a native histogram as classic series, with the bounds that its metric has in
     /// `layout`. Returns `None` if the histogram is malformed.
     fn write_classic(&self, histogram: &[u8], layout: &Layout, out: &mut Vec<u8>) -> Option<()> {
-        let (mut count, mut sum, mut schema, mut zeros, mut time) = (0, 0.0f64, 0, 0, 0);
+        let (mut count, mut zero_count) = (0, 0);
+        let mut sum = 0.0f64;
+        let mut schema = 0;
+        let mut time_ms = 0;
         let (mut spans, mut deltas) = (Vec::new(), Vec::new());
         // The field numbers are those of `prometheus.Histogram`. Field 11 is a span of buckets,
         // with an offset (1) and a length (2). Field 12 holds each bucket's count as the difference
@@ -81,60 +87,61 @@ impl<'a> Series<'a> {
                 (1, value) => count = value.uint().ok()?,
                 (3, value) => sum = value.double().ok()?,
                 (4, value) => schema = value.sint().ok()?,
-                (6, value) => zeros = value.uint().ok()?,
+                (6, value) => zero_count = value.uint().ok()?,
                 (11, Value::Bytes(span)) => {
-                    let value = |at| Fields::of(span).find(|field| field.number == at);
+                    let value = |number| Fields::of(span).find(|field| field.number == number);
                     let offset = value(1).map_or(Ok(0), |field| field.value.sint()).ok()?;
                     let length = value(2).map_or(Ok(0), |field| field.value.uint()).ok()?;
                     spans.push((offset, length));
                 }
                 (12, value) => value.sints(&mut deltas).ok()?,
-                (15, value) => time = value.uint().ok()?,
+                (15, value) => time_ms = value.uint().ok()?,
                 _ => {}
             }
         }
+
         // The upper bound and cumulative count of each bucket, starting with the bucket for zeros.
-        let mut cumulative = vec![(0.0, zeros)];
+        let mut cumulative = vec![(0.0, zero_count)];
         let mut index = 0i64;
         let mut bucket_count = 0i64;
+        let mut total = zero_count;
         let mut deltas = deltas.into_iter();
         for (offset, length) in spans {
             index += offset;
             for delta in deltas.by_ref().take(usize::try_from(length).ok()?) {
                 bucket_count = bucket_count.wrapping_add(delta);
                 let upper_bound = (index as f64 * (-schema as f64).exp2()).exp2();
-                let below = cumulative.last().map_or(0, |last| last.1);
-                cumulative.push((upper_bound, below.wrapping_add(bucket_count as u64)));
+                total = total.wrapping_add(bucket_count as u64);
+                cumulative.push((upper_bound, total));
                 index += 1;
             }
         }
+
         // An ended native histogram has a staleness marker (a special NaN) as its sum. Copy that
         // marker to every classic series, so that they all end.
         let value = |count: u64| if sum.is_nan() { sum } else { count as f64 };
         let definitions = layout.families.iter().map(|family| &family.definition);
         for definition in definitions.filter(|definition| definition.name.as_bytes() == self.name) {
             for &bound in definition.buckets.bounds(definition.unit) {
-                let count =
-                    cumulative[..cumulative.partition_point(|(upper, _)| *upper <= bound)].last();
-                let count = value(count.map_or(0, |last| last.1));
-                self.write_sample(out, "_bucket", Some(&canonical_bound(bound)), count, time);
+                let end = cumulative.partition_point(|(upper, _)| *upper <= bound);
+                let count = value(cumulative[..end].last().map_or(0, |(_, total)| *total));
+                self.write_sample(out, "_bucket", Some(&canonical_bound(bound)), count, time_ms);
             }
         }
-        self.write_sample(out, "_bucket", Some("+Inf"), value(count), time);
-        self.write_sample(out, "_sum", None, sum, time);
-        self.write_sample(out, "_count", None, value(count), time);
+        self.write_sample(out, "_bucket", Some("+Inf"), value(count), time_ms);
+        self.write_sample(out, "_sum", None, sum, time_ms);
+        self.write_sample(out, "_count", None, value(count), time_ms);
         Some(())
     }
 
-    /// Writes a 1.0 series with one sample. `suffix` is appended to the name, and `time` is in Unix
-    /// milliseconds.
+    /// Writes a 1.0 series with one sample. `suffix` is appended to the name.
     fn write_sample(
         &self,
         out: &mut Vec<u8>,
         suffix: &str,
         le: Option<&str>,
         value: f64,
-        time: u64,
+        time_ms: u64,
     ) {
         let name = [self.name, suffix.as_bytes()].concat();
         let mut labels = self.labels_without_name.clone();
@@ -148,7 +155,7 @@ impl<'a> Series<'a> {
             }
             out.message(2, |out| {
                 out.double(1, value);
-                out.uint(2, time);
+                out.uint(2, time_ms);
             });
         });
     }

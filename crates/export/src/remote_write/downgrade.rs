@@ -5,6 +5,8 @@
 //! differs in that it stores each string once, as a *symbol* that series refer to by index, and
 //! attaches metadata and a creation time to each series.
 
+use super::plan::metric_type::{HISTOGRAM, SUMMARY};
+use super::request::write_v1_metadata;
 use crate::fields::{Field, Fields, varint};
 use crate::limits::MAX_REMOTE_WRITE_BYTES;
 use crate::wire::Wire as _;
@@ -50,7 +52,8 @@ pub(super) fn convert_message(v2_request: &[u8]) -> Option<Vec<u8>> {
         status?;
     }
     out.extend_from_slice(&converter.metadata);
-    fields.end().ok().map(|()| out)
+    fields.end().ok()?;
+    Some(out)
 }
 
 struct Converter<'a> {
@@ -110,8 +113,8 @@ impl<'a> Converter<'a> {
         Some(())
     }
 
-    fn symbol(&self, at: u64) -> Option<&'a [u8]> {
-        self.symbols.get(usize::try_from(at).ok()?).copied()
+    fn symbol(&self, index: u64) -> Option<&'a [u8]> {
+        self.symbols.get(usize::try_from(index).ok()?).copied()
     }
 
     /// Writes an exemplar as field 3 of a 1.0 series. Only its labels (field 1) need converting.
@@ -140,31 +143,23 @@ impl<'a> Converter<'a> {
     ) -> Option<()> {
         // The 2.0 fields are the type (1), and the symbols of the help text (3) and the unit (4).
         let uint = |number| Fields::of(metadata).find_map(|field: Field<'_>| field.uint(number));
-        let kind = uint(1).unwrap_or(0);
+        let metric_type = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
         let stem = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
         // Metadata needs the family's name, so remove the suffix from the series of a classic
         // histogram (one that is made of samples), and from the sum and count of a summary.
-        let has_suffix = has_samples && kind == HISTOGRAM || kind == SUMMARY && !is_quantile;
-        let name = stem.filter(|_| has_suffix).unwrap_or(name);
-        let [help, unit] = [self.symbol(uint(3).unwrap_or(0))?, self.symbol(uint(4).unwrap_or(0))?];
+        let has_suffix =
+            (metric_type == HISTOGRAM && has_samples) || (metric_type == SUMMARY && !is_quantile);
+        let name = if has_suffix { stem.unwrap_or(name) } else { name };
+
+        let help = self.symbol(uint(3).unwrap_or(0))?;
+        let unit = self.symbol(uint(4).unwrap_or(0))?;
         if self.described_families.insert(name) {
-            // In 1.0, field 3 of a request is metadata: a type (1), a name (2), a help text (4) and
-            // a unit (5).
-            self.metadata.message(3, |out| {
-                out.uint(1, kind);
-                out.bytes(2, name);
-                out.bytes(4, help);
-                out.bytes(5, unit);
-            });
+            write_v1_metadata(&mut self.metadata, metric_type, name, help, unit);
         }
         Some(())
     }
 }
-
-// The metric type numbers, which are the same in both versions.
-const HISTOGRAM: u64 = 3;
-const SUMMARY: u64 = 5;
 
 /// Writes `message` as field `number`, omitting the field `omitted`, which 1.0 does not have.
 fn copy_without(omitted: u64, message: &[u8], number: u32, out: &mut Vec<u8>) -> Option<()> {
@@ -221,8 +216,8 @@ mod tests {
         // A message that is truncated between fields is still valid.
         let mut ends = vec![0];
         ends.extend(Fields::of(&v2_request).map(|field| field.raw.len()));
-        for at in 1..ends.len() {
-            ends[at] += ends[at - 1];
+        for index in 1..ends.len() {
+            ends[index] += ends[index - 1];
         }
         for end in 0..v2_request.len() {
             assert_eq!(convert_message(&v2_request[..end]).is_some(), ends.contains(&end), "{end}");

@@ -1,30 +1,29 @@
 //! Prometheus remote write 1.0 and 2.0: encodes request bodies and classifies responses. This
 //! module does no I/O.
 //!
-//! A `plan` holds the series of a *layout* (a snapshot's set of series), with their labels already
-//! encoded. A `request` is filled from the plan and a snapshot, and is compressed when it is full.
-//! A cursor compares each snapshot with the previous one to find the series that have ended. Each
-//! such series is sent with a *staleness marker*, a special NaN that tells the receiver that the
-//! series has ended. The `ledger` tracks which exemplars were sent.
+//! A `SeriesPlan` holds a snapshot's series with their labels already encoded. A `Request` is
+//! filled from the plan and the snapshot's values, and is compressed when it is full. A cursor
+//! compares each snapshot with the previous one to find the series that have ended. Each such
+//! series is sent once more with a staleness marker, which is a special NaN.
 
 mod classic;
 pub mod downgrade;
-mod ends;
-mod ledger;
-mod once;
+mod exemplars;
 mod plan;
 mod request;
+mod resend;
+mod staleness;
 mod symbols;
 mod version;
 
 pub use classic::fall_back_to_classic;
-pub use once::SentOnce;
+pub use resend::SentOnce;
 pub use version::{RemoteWriteAnswer, RemoteWriteVersion};
 
-use ends::EndedSeries;
-use ledger::ExemplarLedger;
+use exemplars::ExemplarTracker;
 use plan::{SeriesFormat, SeriesPlan};
 use request::{Context, Request};
+use staleness::EndedSeries;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,12 +42,14 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 /// set to 1 ms after the previous one.
 const MAX_CLOCK_STEP_MS: u64 = 1_000;
 
-/// Moves the timestamp `time` past `previous` if necessary, because a receiver accepts only one
+/// Moves the timestamp `time_ms` past `previous` if necessary, because a receiver accepts only one
 /// value per timestamp. Both are in Unix milliseconds.
-fn later_than(previous: Option<u64>, time: u64) -> u64 {
+fn later_than(previous: Option<u64>, time_ms: u64) -> u64 {
     match previous {
-        Some(previous) if time <= previous && previous - time < MAX_CLOCK_STEP_MS => previous + 1,
-        _ => time,
+        Some(previous) if time_ms <= previous && previous - time_ms < MAX_CLOCK_STEP_MS => {
+            previous + 1
+        }
+        _ => time_ms,
     }
 }
 
@@ -111,12 +112,12 @@ struct MessageEncoder {
     format: SeriesFormat,
     limits: Limits,
     plan: SeriesPlan,
-    ledger: ExemplarLedger,
+    exemplars: ExemplarTracker,
     /// Remembers the series of the last snapshot.
     cursor: Cursor,
     /// The series that get a staleness marker in the requests for the last snapshot. They either
     /// ended in that snapshot, or ended earlier and had their marker lost.
-    ended: Vec<EndedSeries>,
+    ended_series: Vec<EndedSeries>,
     /// The layout of the last snapshot.
     layout: Arc<Layout>,
     last_requests: Option<LastRequests>,
@@ -130,10 +131,11 @@ struct MessageEncoder {
 /// Describes the requests of the most recently encoded snapshot.
 #[derive(Clone, Copy, Debug)]
 struct LastRequests {
-    /// The layout ID and generation (sequence number) of their snapshot.
-    snapshot: (u64, u64),
+    layout_id: u64,
+    /// The sequence number of their snapshot.
+    generation: u64,
     /// Their timestamp in Unix milliseconds.
-    time: u64,
+    time_ms: u64,
     /// Whether they include the metadata of all families. Only 1.0 sends it separately.
     has_metadata: bool,
 }
@@ -170,9 +172,9 @@ impl RemoteWriteEncoder {
                 format: SeriesFormat { version, classic_histograms: false },
                 limits,
                 plan: SeriesPlan::default(),
-                ledger: ExemplarLedger::default(),
+                exemplars: ExemplarTracker::default(),
                 cursor: Cursor::new(Tracked::Series),
-                ended: Vec::new(),
+                ended_series: Vec::new(),
                 layout: Arc::default(),
                 last_requests: None,
                 metadata_sent_at: None,
@@ -238,7 +240,7 @@ impl RemoteWriteEncoder {
     /// Any exemplars that the request may have contained are sent again with the next snapshot.
     /// Receivers discard the duplicates.
     pub fn lost(&mut self, generation: u64) {
-        self.messages.ledger.mark_lost(generation);
+        self.messages.exemplars.mark_lost(generation);
     }
 
     /// Encodes `snapshot` and returns the compressed request bodies.
@@ -283,25 +285,28 @@ impl MessageEncoder {
     /// snapshot as last time, the timestamp and the markers stay the same.
     fn prepare(&mut self, snapshot: &Snapshot) {
         let layout = &snapshot.columns().layout;
-        let key = (layout.id, snapshot.generation());
-        if self.last_requests.is_none_or(|last| last.snapshot != key) {
+        let generation = snapshot.generation();
+        let is_new_layout = self.last_requests.is_none_or(|last| last.layout_id != layout.id);
+        if is_new_layout || self.last_requests.is_some_and(|last| last.generation != generation) {
             self.advance(snapshot);
-            if self.last_requests.is_none_or(|last| last.snapshot.0 != layout.id) {
+            if is_new_layout {
                 self.request.begin_layout(layout);
             }
+
             let now = snapshot.unix_time();
             let is_metadata_due =
-                self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
+                self.metadata_sent_at.is_none_or(|sent_at| sent_at + METADATA_INTERVAL <= now);
             let has_metadata = is_metadata_due || !self.plan.has_families_of(layout);
             if has_metadata {
                 self.metadata_sent_at = Some(now);
             }
-            let time = self.timestamp_ms(now);
-            self.last_requests = Some(LastRequests { snapshot: key, time, has_metadata });
+            let time_ms = self.timestamp_ms(now);
+            self.last_requests =
+                Some(LastRequests { layout_id: layout.id, generation, time_ms, has_metadata });
             self.layout.clone_from(layout);
         }
         if !self.plan.matches(layout, self.format) {
-            self.plan = SeriesPlan::new(layout, self.format, &self.ended);
+            self.plan = SeriesPlan::new(layout, self.format, &self.ended_series);
         }
     }
 
@@ -309,12 +314,13 @@ impl MessageEncoder {
     fn advance(&mut self, snapshot: &Snapshot) {
         let diff = self.cursor.diff(snapshot);
         let sent_format = self.plan.format.unwrap_or(self.format);
-        self.ended = ends::find_ended(diff, &snapshot.columns().layout, sent_format, self.format);
-        self.ended.append(&mut self.pending_markers);
-        self.ledger.advance(snapshot, diff);
+        self.ended_series =
+            staleness::find_ended(diff, &snapshot.columns().layout, sent_format, self.format);
+        self.ended_series.append(&mut self.pending_markers);
+        self.exemplars.advance(snapshot, diff);
         self.cursor.advance(snapshot);
         self.plan.clear_markers_and_resets();
-        if !self.ended.is_empty() {
+        if !self.ended_series.is_empty() {
             // Rebuild the plan, so that it includes the markers of the ended series.
             self.plan.format = None;
         }
@@ -323,23 +329,25 @@ impl MessageEncoder {
     /// Installs a plan that ends all series at the time of `empty`, a snapshot without series.
     fn prepare_end(&mut self, empty: &Snapshot) {
         self.advance(empty);
-        self.plan =
-            SeriesPlan::new(&empty.columns().layout, self.format, &std::mem::take(&mut self.ended));
+        let ended_series = std::mem::take(&mut self.ended_series);
+        self.plan = SeriesPlan::new(&empty.columns().layout, self.format, &ended_series);
         self.metadata_sent_at = None;
-        let time = self.timestamp_ms(empty.unix_time());
+        let time_ms = self.timestamp_ms(empty.unix_time());
         // No real snapshot has the layout ID 0, so the next snapshot is always treated as new.
-        self.last_requests = Some(LastRequests { snapshot: (0, 0), time, has_metadata: false });
+        self.last_requests =
+            Some(LastRequests { layout_id: 0, generation: 0, time_ms, has_metadata: false });
     }
 
     fn timestamp_ms(&self, unix_time: Duration) -> u64 {
-        later_than(self.last_requests.map(|last| last.time), unix_time.as_millis() as u64)
+        later_than(self.last_requests.map(|last| last.time_ms), unix_time.as_millis() as u64)
     }
 
     /// Encodes the prepared requests for `snapshot`, and passes each one to `send`.
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
-        let Some(LastRequests { time, has_metadata, .. }) = self.last_requests else { return };
-        let MessageEncoder { format, limits, plan, ledger, request, .. } = self;
-        let context = Context { plan, ledger, format: *format, time, snapshot, limits: *limits };
+        let Some(LastRequests { time_ms, has_metadata, .. }) = self.last_requests else { return };
+        let MessageEncoder { format, limits, plan, exemplars, request, .. } = self;
+        let context =
+            Context { plan, exemplars, format: *format, time_ms, snapshot, limits: *limits };
         request.begin(plan);
         for item in &plan.items {
             request.push_item(&context, item, send);
@@ -355,17 +363,17 @@ impl MessageEncoder {
 
 impl Bodies {
     fn push(&mut self, snappy: &mut snap::raw::Encoder, message: &[u8]) {
-        let from = self.bytes.len();
-        self.bytes.resize(from + snap::raw::max_compress_len(message.len()), 0);
+        let start = self.bytes.len();
+        self.bytes.resize(start + snap::raw::max_compress_len(message.len()), 0);
         let len = snappy
-            .compress(message, &mut self.bytes[from..])
+            .compress(message, &mut self.bytes[start..])
             .expect("a request is far shorter than 4 GiB, and the buffer fits its worst case");
-        self.bytes.truncate(from + len);
-        self.ends.push(from + len);
+        self.bytes.truncate(start + len);
+        self.ends.push(start + len);
     }
 
     fn iter(&self) -> RemoteWriteRequests<'_> {
-        RemoteWriteRequests { bytes: &self.bytes, from: 0, ends: self.ends.iter() }
+        RemoteWriteRequests { bytes: &self.bytes, start: 0, ends: self.ends.iter() }
     }
 }
 
@@ -386,7 +394,7 @@ pub struct RemoteWriteRequests<'a> {
     /// All bodies, concatenated.
     bytes: &'a [u8],
     /// The offset of the next body in `bytes`.
-    from: usize,
+    start: usize,
     /// The end offsets of the remaining bodies.
     ends: std::slice::Iter<'a, usize>,
 }
@@ -396,7 +404,7 @@ impl<'a> Iterator for RemoteWriteRequests<'a> {
 
     fn next(&mut self) -> Option<&'a [u8]> {
         let &end = self.ends.next()?;
-        Some(&self.bytes[std::mem::replace(&mut self.from, end)..end])
+        Some(&self.bytes[std::mem::replace(&mut self.start, end)..end])
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {

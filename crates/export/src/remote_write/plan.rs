@@ -1,18 +1,27 @@
-//! The contents of a request that depend only on the *layout* (a snapshot's set of series): the
-//! series, their labels, and the metadata of each *family* (metric).
-//!
-//! A series that has ended is sent once more with a *staleness marker*, which is a special NaN.
+//! The contents of a request that depend only on the set of series: their labels, the metadata of
+//! each family, and the staleness markers of the series that have ended.
 
 use super::RemoteWriteVersion;
-use super::ends::EndedSeries;
+use super::staleness::EndedSeries;
 use super::symbols::SYMBOLS;
 use crate::exemplars::{SPAN_ID, TRACE_ID};
 use crate::number::canonical_bound;
 use crate::summaries::{Role, Summaries};
 use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind, Unit};
+
+/// The values of `MetricType`, which are the same in both versions.
+pub(super) mod metric_type {
+    pub const COUNTER: u64 = 1;
+    pub const GAUGE: u64 = 2;
+    pub const HISTOGRAM: u64 = 3;
+    pub const SUMMARY: u64 = 5;
+    pub const INFO: u64 = 6;
+    pub const STATE_SET: u64 = 7;
+}
 
 /// The series to send for one layout, and the staleness markers of removed series.
 #[derive(Debug, Default)]
@@ -43,34 +52,30 @@ pub(super) struct SeriesPlan {
 /// Strings, encoded as fields of a 2.0 request.
 #[derive(Debug, Default)]
 pub(super) struct SymbolTable {
-    /// For each string, the offsets in `fields` at which its field and its text start.
-    offsets: Vec<(usize, usize)>,
+    /// The position of each string's text in `fields`. The tag and length precede the text.
+    text_ranges: Vec<Range<usize>>,
     fields: Vec<u8>,
 }
 
 impl SymbolTable {
     pub(super) fn len(&self) -> usize {
-        self.offsets.len()
+        self.text_ranges.len()
     }
 
     fn push(&mut self, text: &str) {
-        let begin = self.fields.len();
         self.fields.message(SYMBOLS, |out| out.extend_from_slice(text.as_bytes()));
-        self.offsets.push((begin, self.fields.len() - text.len()));
-    }
-
-    /// Returns the offset in `fields` at which a string ends.
-    fn end(&self, symbol: u32) -> usize {
-        self.offsets.get(symbol as usize + 1).map_or(self.fields.len(), |next| next.0)
+        self.text_ranges.push(self.fields.len() - text.len()..self.fields.len());
     }
 
     /// Returns a string with its tag and length prefix.
     pub(super) fn field(&self, symbol: u32) -> &[u8] {
-        &self.fields[self.offsets[symbol as usize].0..self.end(symbol)]
+        let index = symbol as usize;
+        let start = if index == 0 { 0 } else { self.text_ranges[index - 1].end };
+        &self.fields[start..self.text_ranges[index].end]
     }
 
     pub(super) fn text(&self, symbol: u32) -> &str {
-        let text = &self.fields[self.offsets[symbol as usize].1..self.end(symbol)];
+        let text = &self.fields[self.text_ranges[symbol as usize].clone()];
         std::str::from_utf8(text).expect("symbols are pushed as strings")
     }
 }
@@ -107,7 +112,7 @@ pub(super) struct Item {
     /// The index of the item's family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
     /// The start time in Unix milliseconds, or zero for a gauge.
-    pub(super) created: u64,
+    pub(super) created_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -139,36 +144,38 @@ impl SeriesFormat {
 }
 
 /// The name and `le` label of one of the remote write series that a snapshot's series is sent as. A
-/// classic histogram has a part for each bucket, one for the sum and one for the count. Any other
-/// metric has a single part.
-pub(super) struct Part {
+/// classic histogram has one for each bucket, for the sum and for the count. Any other metric has
+/// only one.
+pub(super) struct SeriesName {
     name: String,
     le: Option<String>,
-    /// Whether the part holds native histograms rather than float samples.
+    /// Whether the series holds native histograms rather than float samples.
     pub(super) is_native: bool,
 }
 
-impl Part {
-    /// Returns the parts of a metric, in the order in which they are sent.
-    pub(super) fn all(definition: &Definition, format: SeriesFormat) -> Vec<Part> {
-        let part = |suffix, le, is_native| Part {
+impl SeriesName {
+    /// Returns the series names of a metric, in the order in which they are sent.
+    pub(super) fn all(definition: &Definition, format: SeriesFormat) -> Vec<SeriesName> {
+        let series_name = |suffix, le, is_native| SeriesName {
             name: format!("{}{suffix}", definition.name),
             le,
             is_native,
         };
         let Some(bounds) = format.classic_bounds(definition) else {
-            return vec![part("", None, is_histogram(definition.kind))];
+            return vec![series_name("", None, is_histogram(definition.kind))];
         };
         let le_values =
             bounds.iter().map(|&bound| canonical_bound(bound)).chain(["+Inf".to_owned()]);
-        let buckets = le_values.map(|le| part("_bucket", Some(le), false));
-        buckets.chain([part("_sum", None, false), part("_count", None, false)]).collect()
+        let buckets = le_values.map(|le| series_name("_bucket", Some(le), false));
+        buckets
+            .chain([series_name("_sum", None, false), series_name("_count", None, false)])
+            .collect()
     }
 
-    /// The labels of this part of `series`, sorted by name and without empty ones.
+    /// Returns the non-empty labels of `series` together with `__name__` and `le`, sorted by name.
     pub(super) fn labels<'a>(&'a self, series: &'a SeriesLayout) -> Vec<(&'a str, &'a str)> {
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        let mut labels: Vec<_> = labels.filter(|label| !label.1.is_empty()).collect();
+        let mut labels: Vec<_> = labels.filter(|(_, value)| !value.is_empty()).collect();
         labels.push(("__name__", &self.name));
         labels.extend(self.le.as_deref().map(|le| ("le", le)));
         labels.sort_unstable();
@@ -206,14 +213,14 @@ impl SeriesPlan {
             SeriesPlan { layout_id: layout.id, format: Some(format), ..SeriesPlan::default() };
         let mut builder = PlanBuilder::new(plan, ended);
         let summaries = Summaries::from_layout(layout);
-        for (at, family) in layout.families.iter().enumerate() {
-            builder.push_family(family, summaries.role(at), format);
+        for (index, family) in layout.families.iter().enumerate() {
+            builder.push_family(family, summaries.role(index), format);
         }
-        let unreplaced = std::mem::take(&mut builder.ended);
-        let mut unreplaced: Vec<usize> =
-            unreplaced.into_iter().flat_map(HashMap::into_values).collect();
-        unreplaced.sort_unstable();
-        let markers = unreplaced.into_iter().map(|at| &ended[at]);
+
+        let mut marker_indexes: Vec<usize> =
+            builder.ended.iter().flat_map(HashMap::values).copied().collect();
+        marker_indexes.sort_unstable();
+        let markers = marker_indexes.into_iter().map(|index| &ended[index]);
         // Skip the markers of native histograms if the receiver accepts only classic ones, because
         // it has stored no native histograms.
         for marker in markers.filter(|marker| !(format.classic_histograms && marker.is_native)) {
@@ -250,7 +257,7 @@ impl SeriesPlan {
 
     /// Returns the ends of the previous series' labels, where the labels of `series` start.
     fn previous_ends(&self, series: usize) -> LabelEnds {
-        series.checked_sub(1).map_or(LabelEnds::default(), |at| self.label_ends[at])
+        series.checked_sub(1).map_or(LabelEnds::default(), |index| self.label_ends[index])
     }
 
     /// Returns the labels of a series, encoded as 1.0 messages.
@@ -281,86 +288,84 @@ struct PlanBuilder {
 impl PlanBuilder {
     fn new(plan: SeriesPlan, ended_series: &[EndedSeries]) -> Self {
         let mut ended = [HashMap::new(), HashMap::new()];
-        for (at, EndedSeries { labels, is_native }) in ended_series.iter().enumerate() {
+        for (index, EndedSeries { labels, is_native }) in ended_series.iter().enumerate() {
             let mut v1_labels = Vec::new();
             for (name, value) in labels {
                 v1_labels.pair(1, name.as_bytes(), value.as_bytes());
             }
             // A resent marker may duplicate another marker. Keep the first.
-            ended[usize::from(*is_native)].entry(v1_labels).or_insert(at);
+            ended[usize::from(*is_native)].entry(v1_labels).or_insert(index);
         }
-        let (symbols, seen_labels) = (HashMap::new(), HashSet::new());
-        let mut builder = PlanBuilder { plan, symbols, seen_labels, ended };
+        let mut builder =
+            PlanBuilder { plan, symbols: HashMap::new(), seen_labels: HashSet::new(), ended };
         builder.intern("");
         builder.plan.exemplar_label_names = [TRACE_ID, SPAN_ID].map(|name| builder.intern(name));
         builder
     }
 
     fn intern(&mut self, text: &str) -> u32 {
-        if let Some(&at) = self.symbols.get(text) {
-            return at;
+        if let Some(&index) = self.symbols.get(text) {
+            return index;
         }
-        let at = self.plan.symbols.len() as u32;
+        let index = self.plan.symbols.len() as u32;
         self.plan.symbols.push(text);
-        self.symbols.insert(text.to_owned(), at);
+        self.symbols.insert(text.to_owned(), index);
         let is_hex_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
         // A span ID has 16 hexadecimal digits, and a trace ID 32.
         if [16, 32].contains(&text.len()) && text.bytes().all(is_hex_digit) {
-            self.plan.id_symbols.insert(text.to_owned(), at);
+            self.plan.id_symbols.insert(text.to_owned(), index);
         }
-        at
+        index
     }
 
     fn push_family(&mut self, family: &FamilyLayout, role: Role, format: SeriesFormat) {
         let definition = &family.definition;
-        let parts = Part::all(definition, format);
-        // Both versions use the same metric type numbers: counter 1, gauge 2, histogram 3, summary
-        // 5, info 6 and state set 7.
+        let series_names = SeriesName::all(definition, format);
         let (metric_type, has_start_time) = match (role, definition.kind) {
-            (Role::Quantiles(_), _) => (5, false),
-            (Role::SumOrCount(_), _) => (5, true),
-            (_, kind) if is_counter(kind) => (1, true),
-            (_, kind) if is_histogram(kind) => (3, true),
-            (_, Kind::Info) => (6, false),
-            (_, Kind::StateSet) => (7, false),
-            _ => (2, false),
+            (Role::Quantiles(_), _) => (metric_type::SUMMARY, false),
+            (Role::SumOrCount(_), _) => (metric_type::SUMMARY, true),
+            (_, kind) if is_counter(kind) => (metric_type::COUNTER, true),
+            (_, kind) if is_histogram(kind) => (metric_type::HISTOGRAM, true),
+            (_, Kind::Info) => (metric_type::INFO, false),
+            (_, Kind::StateSet) => (metric_type::STATE_SET, false),
+            _ => (metric_type::GAUGE, false),
         };
-        let index = self.plan.families.len();
+        let family_index = self.plan.families.len();
         let name = self.intern(&definition.name);
         let help = self.intern(&definition.help);
         let unit = self.intern(definition.unit.suffix().unwrap_or_default());
         let is_summary_sum_or_count = matches!(role, Role::SumOrCount(_));
         self.plan.families.push(Family { name, help, unit, metric_type, is_summary_sum_or_count });
+
         for series in &family.series {
-            let first = self.plan.label_ends.len();
+            let first_series = self.plan.label_ends.len();
             let mut kind = match format.classic_bounds(definition) {
                 Some(bounds) => ItemKind::Classic { bounds: bounds.len() },
                 None if is_histogram(definition.kind) => ItemKind::Native { is_reset: false },
                 None => ItemKind::Scalar(definition.kind, definition.unit),
             };
-            for part in &parts {
-                self.push_series(part.labels(series).into_iter());
+            for series_name in &series_names {
+                self.push_series(series_name.labels(series).into_iter());
             }
             // Two series may be identical once empty labels are removed. Only the first is sent.
-            if !self.seen_labels.insert(self.plan.v1_labels(first).to_vec()) {
+            if !self.seen_labels.insert(self.plan.v1_labels(first_series).to_vec()) {
                 continue;
             }
-            for (at, part) in (first..).zip(&parts) {
-                let replaced =
-                    self.ended[usize::from(part.is_native)].remove(self.plan.v1_labels(at));
+            for (index, series_name) in (first_series..).zip(&series_names) {
+                let replaced = self.ended[usize::from(series_name.is_native)]
+                    .remove(self.plan.v1_labels(index));
                 if let ItemKind::Native { is_reset } = &mut kind {
                     *is_reset = replaced.is_some();
                 }
             }
-            let created = if has_start_time { series.created().as_millis() as u64 } else { 0 };
-            let item = Item {
-                first_series: first,
+
+            self.plan.items.push(Item {
+                first_series,
                 kind,
                 value_index: series.value_index,
-                family: Some(index),
-                created,
-            };
-            self.plan.items.push(item);
+                family: Some(family_index),
+                created_ms: if has_start_time { series.created().as_millis() as u64 } else { 0 },
+            });
         }
     }
 
@@ -377,16 +382,11 @@ impl PlanBuilder {
 
     /// Adds a staleness marker.
     fn push_marker(&mut self, ended: &EndedSeries) {
-        let series = self.plan.label_ends.len();
+        let first_series = self.plan.label_ends.len();
         self.push_series(ended.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())));
         let kind = ItemKind::Stale { is_native: ended.is_native };
-        self.plan.items.push(Item {
-            first_series: series,
-            kind,
-            value_index: 0,
-            family: None,
-            created: 0,
-        });
+        let item = Item { first_series, kind, value_index: 0, family: None, created_ms: 0 };
+        self.plan.items.push(item);
         self.plan.markers.push(ended.clone());
     }
 }

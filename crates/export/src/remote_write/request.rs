@@ -1,7 +1,7 @@
 //! Writes one remote write request. In version 2.0, a request also has a table of its strings,
 //! which are called *symbols*. Literal field numbers are those of the remote write specifications.
 
-use super::ledger::{ExemplarLedger, SentExemplar};
+use super::exemplars::{ExemplarTracker, SentExemplar};
 use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
@@ -76,13 +76,13 @@ impl SampleTemplate {
     const VALUE: Range<usize> = 3..11;
 }
 
-/// The inputs shared by all requests for one snapshot. `time` is in Unix milliseconds.
+/// The inputs shared by all requests for one snapshot.
 #[derive(Debug)]
 pub(super) struct Context<'a> {
     pub(super) plan: &'a SeriesPlan,
-    pub(super) ledger: &'a ExemplarLedger,
+    pub(super) exemplars: &'a ExemplarTracker,
     pub(super) format: SeriesFormat,
-    pub(super) time: u64,
+    pub(super) time_ms: u64,
     pub(super) snapshot: &'a Snapshot,
     pub(super) limits: Limits,
 }
@@ -94,10 +94,10 @@ impl Context<'_> {
     /// Release candidates 1 to 3 of the 2.0 specification put the start time in the series, and
     /// candidate 4 puts it in each sample or histogram. It is sent in both places, which is safe
     /// because a receiver skips unknown fields.
-    fn start_time(&self, item: &Item) -> u64 {
+    fn start_ms(&self, item: &Item) -> u64 {
         match self.format.version {
             RemoteWriteVersion::V1 => 0,
-            RemoteWriteVersion::V2 => item.created,
+            RemoteWriteVersion::V2 => item.created_ms,
         }
     }
 }
@@ -153,12 +153,8 @@ impl Request {
             self.flush(context, send);
         }
         let text = |symbol: u32| context.plan.symbols.text(symbol).as_bytes();
-        self.body.message(v1::METADATA, |out| {
-            out.uint(1, family.metric_type);
-            out.bytes(2, text(family.name));
-            out.bytes(4, text(family.help));
-            out.bytes(5, text(family.unit));
-        });
+        let Family { metric_type, name, help, unit, .. } = family;
+        write_v1_metadata(&mut self.body, metric_type, text(name), text(help), text(unit));
         self.series_count += 1;
     }
 
@@ -181,11 +177,8 @@ impl Request {
     fn write(&mut self, context: &Context<'_>, item: &Item) {
         match item.kind {
             ItemKind::Scalar(kind, unit) => {
-                let value = exported_value(
-                    context.snapshot.columns().scalars[item.value_index],
-                    kind,
-                    unit,
-                );
+                let bits = context.snapshot.columns().scalars[item.value_index];
+                let value = exported_value(bits, kind, unit);
                 self.write_sample_series(context, item, item.first_series, value);
             }
             ItemKind::Classic { bounds } => self.write_classic(context, item, bounds),
@@ -211,19 +204,20 @@ impl Request {
         let count = values.count();
         let cumulative = columns.cumulative(item.value_index).iter().take(bounds);
         // The bounds in the recorded unit, which is also the unit of the exemplars' values.
-        let raw_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
-        let raw_bounds = raw_bounds.unwrap_or_default();
-        let bucket_of = |value: u64| raw_bounds.partition_point(|&bound| bound < value);
+        let recorded_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
+        let recorded_bounds = recorded_bounds.unwrap_or_default();
+        let bucket_of = |value: u64| recorded_bounds.partition_point(|&bound| bound < value);
+
         let mut series = item.first_series;
         for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {
             let value = cumulative_count as f64;
-            let due = context.ledger.due(item.value_index);
+            let due = context.exemplars.due(item.value_index);
             let mut due = due.filter(|entry| bucket_of(entry.exemplar.value) == bucket).peekable();
             if due.peek().is_none() {
                 self.write_sample_series(context, item, series, value);
             } else {
                 self.write_series(context, item, series, 0, due, |out, _| {
-                    write_sample(out, value, context.time, context.start_time(item));
+                    write_sample(out, value, context.time_ms, context.start_ms(item));
                 });
             }
             series += 1;
@@ -243,16 +237,17 @@ impl Request {
     ) {
         let &Context { plan, format, .. } = context;
         let Request { body, symbols, template, labels, .. } = self;
-        let key = (item.family, item.created);
+        let key = (item.family, item.created_ms);
         if template.key != Some(key) {
             template.key = Some(key);
             template.bytes.clear();
-            write_sample(&mut template.bytes, 0.0, context.time, context.start_time(item));
+            write_sample(&mut template.bytes, 0.0, context.time_ms, context.start_ms(item));
             if format.version == RemoteWriteVersion::V2 {
                 write_series_tail(&mut template.bytes, plan, symbols, item);
             }
         }
         template.bytes[SampleTemplate::VALUE].copy_from_slice(&value.to_le_bytes());
+
         let suffix = template.bytes.as_slice();
         match format.version {
             RemoteWriteVersion::V1 => {
@@ -288,7 +283,7 @@ impl Request {
             native.write(out, values, &FieldNumbers::REMOTE_WRITE, context.limits.buckets);
         });
         histogram.uint(14, if is_reset { RESET_YES } else { 0 });
-        self.write_native_series(context, item, context.ledger.due(item.value_index));
+        self.write_native_series(context, item, context.exemplars.due(item.value_index));
     }
 
     /// Writes the series of the histogram in `self.histogram`.
@@ -299,36 +294,29 @@ impl Request {
         exemplars: impl Iterator<Item = &'a SentExemplar>,
     ) {
         // Field 15 is the timestamp, and field 17 the start time.
-        self.histogram.uint(15, context.time);
-        self.histogram.uint(17, context.start_time(item));
+        self.histogram.uint(15, context.time_ms);
+        self.histogram.uint(17, context.start_ms(item));
         let field = match context.format.version {
             RemoteWriteVersion::V1 => v1::HISTOGRAMS,
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
         };
         let size_hint = self.histogram.len();
-        self.write_series(
-            context,
-            item,
-            item.first_series,
-            size_hint,
-            exemplars,
-            |out, histogram| {
-                out.bytes(field, histogram);
-            },
-        );
+        let write = |out: &mut Vec<u8>, histogram: &[u8]| out.bytes(field, histogram);
+        self.write_series(context, item, item.first_series, size_hint, exemplars, write);
     }
 
     /// Writes a `TimeSeries`. `write` adds its sample or histogram, which takes about `size_hint`
     /// bytes. The second argument of `write` is `self.histogram`.
     fn write_series<'a>(
         &mut self,
-        &Context { plan, format, snapshot, .. }: &Context<'_>,
+        context: &Context<'_>,
         item: &Item,
         series: usize,
         size_hint: usize,
         exemplars: impl Iterator<Item = &'a SentExemplar>,
         write: impl FnOnce(&mut Vec<u8>, &[u8]),
     ) {
+        let Context { plan, format, snapshot, .. } = *context;
         let Request { body, symbols, histogram, .. } = self;
         // `unit` is called only for exemplars. Only a histogram has them, so the index is valid.
         let unit = || snapshot.columns().histograms[item.value_index].unit();
@@ -383,11 +371,27 @@ impl Request {
     }
 }
 
-fn write_sample(out: &mut Vec<u8>, value: f64, time: u64, start_time: u64) {
+/// Writes a `MetricMetadata` as a field of a 1.0 request.
+pub(super) fn write_v1_metadata(
+    out: &mut Vec<u8>,
+    kind: u64,
+    name: &[u8],
+    help: &[u8],
+    unit: &[u8],
+) {
+    out.message(v1::METADATA, |out| {
+        out.uint(1, kind);
+        out.bytes(2, name);
+        out.bytes(4, help);
+        out.bytes(5, unit);
+    });
+}
+
+fn write_sample(out: &mut Vec<u8>, value: f64, time_ms: u64, start_ms: u64) {
     out.message(SAMPLES, |out| {
         out.double(1, value);
-        out.uint(2, time);
-        out.uint(3, start_time);
+        out.uint(2, time_ms);
+        out.uint(3, start_ms);
     });
 }
 
@@ -401,7 +405,7 @@ fn write_series_tail(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols
             out.uint(4, symbols.index_of(plan, family.unit));
         });
     }
-    out.uint(v2::CREATED, item.created);
+    out.uint(v2::CREATED, item.created_ms);
 }
 
 /// Writes a 1.0 exemplar.
@@ -418,5 +422,5 @@ fn write_v1_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
 /// Writes the fields that follow an exemplar's labels in both versions.
 fn write_exemplar_tail(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
     out.double(2, exported_value(entry.exemplar.value, Kind::Counter, unit));
-    out.uint(3, entry.time);
+    out.uint(3, entry.time_ms);
 }

@@ -50,17 +50,13 @@ enum Id {
 impl Id {
     /// Calls `read` with the ID in hexadecimal.
     fn with_text<T>(self, read: impl FnOnce(&[u8]) -> T) -> T {
+        let bytes: &[u8] = match &self {
+            Id::Trace(bytes) => bytes,
+            Id::Span(bytes) => bytes,
+        };
         let mut text = [0; 32];
-        match self {
-            Id::Trace(bytes) => {
-                hex(&mut text, &bytes);
-                read(&text)
-            }
-            Id::Span(bytes) => {
-                hex(&mut text[..16], &bytes);
-                read(&text[..16])
-            }
-        }
+        hex(&mut text, bytes);
+        read(&text[..2 * bytes.len()])
     }
 }
 

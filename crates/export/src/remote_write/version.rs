@@ -53,14 +53,14 @@ impl RemoteWriteVersion {
 
     /// Returns the action to take after a response with `status` to a request of this version.
     ///
-    /// `counted` is whether the response has any of the [headers](Self::COUNTED) that report how
+    /// `has_counts` is whether the response has any of the [headers](Self::COUNTED) that report how
     /// much was written.
     ///
     /// A receiver that supports only 1.0 responds to a 2.0 request with 415 or 400 (see
     /// "Unsupported Request Content" in the 2.0 specification). Older receivers, such as Prometheus
     /// before 2.54 and VictoriaMetrics, ignore the request headers, find no known fields in the
     /// message, and report success. Such a receiver is recognized by a successful response for
-    /// which `counted` is `false`.
+    /// which `has_counts` is `false`.
     ///
     /// ```
     /// use tachometer::{RemoteWriteAnswer, RemoteWriteVersion};
@@ -72,12 +72,12 @@ impl RemoteWriteVersion {
     /// assert_eq!(RemoteWriteVersion::V1.answer(204, false), RemoteWriteAnswer::Written);
     /// assert_eq!(RemoteWriteVersion::V1.answer(503, false), RemoteWriteAnswer::TryAgain);
     /// ```
-    pub const fn answer(self, status: u16, counted: bool) -> RemoteWriteAnswer {
+    pub const fn answer(self, status: u16, has_counts: bool) -> RemoteWriteAnswer {
         match (status, self) {
-            (200..=299, RemoteWriteVersion::V2) if !counted => RemoteWriteAnswer::FallBack,
+            (200..=299, RemoteWriteVersion::V2) if !has_counts => RemoteWriteAnswer::FallBack,
             (200..=299, _) => RemoteWriteAnswer::Written,
             (415, RemoteWriteVersion::V2) => RemoteWriteAnswer::FallBack,
-            (400, RemoteWriteVersion::V2) if !counted => RemoteWriteAnswer::FallBack,
+            (400, RemoteWriteVersion::V2) if !has_counts => RemoteWriteAnswer::FallBack,
             (429 | 500..=599, _) => RemoteWriteAnswer::TryAgain,
             _ => RemoteWriteAnswer::Refused,
         }

@@ -7,7 +7,7 @@ use std::io::Write as _;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::{bucket_bounds, shape_of};
 
-/// Calls `line` with the midpoint and the count of each non-empty bucket. Midpoints are in the
+/// Calls `emit_line` with the midpoint and the count of each non-empty bucket. Midpoints are in the
 /// recorded unit, and are clamped to `extremes`, the minimum and the maximum. If there are more
 /// than [`MAX_STATSD_LINES`] such buckets, adjacent ones are merged into one line, whose value is
 /// the weighted mean of their midpoints.
@@ -17,19 +17,19 @@ pub(super) fn by_bucket<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
     extremes: (u64, u64),
-    mut line: impl FnMut(u64, u64),
+    mut emit_line: impl FnMut(u64, u64),
 ) {
     let shift = merge_shift(precision, octaves.clone());
     let mut bin = Bin { key: usize::MAX, count: 0, sum: 0 };
     for (ordinal, midpoint, count) in midpoints(precision, octaves, extremes) {
         let key = ordinal >> shift;
         if key != bin.key {
-            bin.write(&mut line);
+            bin.write(&mut emit_line);
             bin = Bin { key, count: 0, sum: 0 };
         }
         bin.add(midpoint, count);
     }
-    bin.write(&mut line);
+    bin.write(&mut emit_line);
 }
 
 /// Like [`by_bucket`], but divides the sorted observations evenly among the lines, so that counts
@@ -38,23 +38,23 @@ pub(super) fn by_rank<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
     extremes: (u64, u64),
-    mut line: impl FnMut(u64, u64),
+    mut emit_line: impl FnMut(u64, u64),
 ) {
-    let total: u64 = octaves.clone().flat_map(|(_, cells)| cells).sum();
-    let lines = total.min(MAX_STATSD_LINES as u64);
+    let total: u64 = octaves.clone().flat_map(|(_, counts)| counts).sum();
+    let line_count = total.min(MAX_STATSD_LINES as u64);
     // The number of observations in lines `0..=key`.
     let cumulative_count =
-        |key: usize| (u128::from(total) * (key as u128 + 1) / u128::from(lines)) as u64;
+        |key: usize| (u128::from(total) * (key as u128 + 1) / u128::from(line_count)) as u64;
     let mut bin = Bin { key: 0, count: 0, sum: 0 };
-    let mut assigned = 0;
+    let mut assigned_count = 0;
     for (_, midpoint, mut count) in midpoints(precision, octaves, extremes) {
         while count > 0 {
-            let taken = count.min(cumulative_count(bin.key) - assigned);
-            bin.add(midpoint, taken);
-            count -= taken;
-            assigned += taken;
-            if assigned == cumulative_count(bin.key) {
-                bin.write(&mut line);
+            let added_count = count.min(cumulative_count(bin.key) - assigned_count);
+            bin.add(midpoint, added_count);
+            count -= added_count;
+            assigned_count += added_count;
+            if assigned_count == cumulative_count(bin.key) {
+                bin.write(&mut emit_line);
                 bin = Bin { key: bin.key + 1, count: 0, sum: 0 };
             }
         }
@@ -68,7 +68,7 @@ pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Itera
     const { assert!(MAX_STATSD_LINES.is_power_of_two()) };
     let unused_bits = usize::BITS - MAX_STATSD_LINES.ilog2();
     (0..MAX_STATSD_LINES)
-        .map(move |at| lines[(at.reverse_bits() >> unused_bits) ^ (MAX_STATSD_LINES / 2)])
+        .map(move |index| lines[(index.reverse_bits() >> unused_bits) ^ (MAX_STATSD_LINES / 2)])
 }
 
 /// Returns the ordinal (position among all HDR buckets), midpoint and count of each non-empty
@@ -78,9 +78,9 @@ fn midpoints<'a>(
     octaves: impl Iterator<Item = (usize, &'a [u64])>,
     (min, max): (u64, u64),
 ) -> impl Iterator<Item = (usize, u64, u64)> {
-    octaves.flat_map(move |(octave, cells)| {
+    octaves.flat_map(move |(octave, counts)| {
         let first = shape_of(precision).first_ordinal(octave);
-        let non_empty = cells.iter().enumerate().filter(|(_, count)| **count > 0);
+        let non_empty = counts.iter().enumerate().filter(|(_, count)| **count > 0);
         non_empty.map(move |(index, &count)| {
             let (low, high) = bucket_bounds(shape_of(precision), octave, index);
             (first + index, (low + (high - low) / 2).clamp(min, max), count)
@@ -101,9 +101,9 @@ impl Bin {
         self.sum += u128::from(value) * u128::from(count);
     }
 
-    /// Calls `line` with the mean and the count of the observations, unless there are none.
+    /// Calls `emit_line` with the mean and the count of the observations, unless there are none.
     #[inline]
-    fn write(&self, line: &mut impl FnMut(u64, u64)) {
+    fn write(&self, emit_line: &mut impl FnMut(u64, u64)) {
         if self.count == 0 {
             return;
         }
@@ -115,7 +115,7 @@ impl Bin {
             Ok(sum) => sum / count,
             Err(_) => (sum / u128::from(count)) as u64,
         };
-        line(mean, count);
+        emit_line(mean, count);
     }
 }
 
@@ -128,9 +128,9 @@ fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &
     // differ. `boundaries[bit]` counts the pairs for that bit. A shift above `bit` merges them.
     let mut boundaries = [0usize; usize::BITS as usize];
     let mut last = None;
-    for (octave, cells) in octaves {
+    for (octave, counts) in octaves {
         let first = shape_of(precision).first_ordinal(octave);
-        for (index, _) in cells.iter().enumerate().filter(|(_, count)| **count > 0) {
+        for (index, _) in counts.iter().enumerate().filter(|(_, count)| **count > 0) {
             let ordinal = first + index;
             if let Some(last) = last.replace(ordinal) {
                 let differing_bits: usize = last ^ ordinal;
@@ -138,6 +138,7 @@ fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &
             }
         }
     }
+
     let mut bins = usize::from(last.is_some());
     for shift in (0..usize::BITS).rev() {
         bins += boundaries[shift as usize];
@@ -156,8 +157,8 @@ pub(super) fn write_rate(out: &mut Vec<u8>, count: u64) {
         return format_rate(out, count);
     }
     let Rates { text, ends } = Rates::shared();
-    let at = count as usize;
-    out.extend_from_slice(&text[ends[at - 1]..ends[at]]);
+    let index = count as usize;
+    out.extend_from_slice(&text[ends[index - 1]..ends[index]]);
 }
 
 /// Pre-rendered rates for small counts. Formatting a float takes much longer than writing the rest

@@ -48,16 +48,16 @@ pub fn end_of_lines(lines: &[u8], limit: usize) -> usize {
     let Some(end) = lines[..=limit].iter().rposition(|&byte| byte == b'\n') else {
         return lines.iter().position(|&byte| byte == b'\n').unwrap_or(lines.len());
     };
-    let begin = lines[..end].iter().rposition(|&byte| byte == b'\n');
-    let last_line = &lines[begin.map_or(0, |at| at + 1)..end];
+    let previous_end = lines[..end].iter().rposition(|&byte| byte == b'\n');
+    let last_line = &lines[previous_end.map_or(0, |index| index + 1)..end];
     // Do not separate `name:0|g`, with or without tags, from a following `name:-`.
     let zeroed_gauge_name =
-        last_line.windows(4).position(|window| window == b":0|g").map(|at| &last_line[..=at]);
+        last_line.windows(4).position(|window| window == b":0|g").map(|index| &last_line[..=index]);
     let is_negative_next = |name: &[u8]| {
         lines[end + 1..].strip_prefix(name).is_some_and(|rest| rest.starts_with(b"-"))
     };
-    match begin {
-        Some(begin) if zeroed_gauge_name.is_some_and(is_negative_next) => begin,
+    match previous_end {
+        Some(previous_end) if zeroed_gauge_name.is_some_and(is_negative_next) => previous_end,
         _ => end,
     }
 }

@@ -1,7 +1,7 @@
 //! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`. These
 //! counters can be computed even if only the bucket of each observation is known.
 
-use super::{Dialect, Line};
+use super::{Dialect, LineWriter};
 use crate::number;
 use tachometer_engine::columns::HistogramIncrease;
 use tachometer_engine::{Definition, Kind};
@@ -31,43 +31,44 @@ impl Dialect {
         increase: &HistogramIncrease,
         sum: f64,
         bucket_labels: &[String],
-        line: &mut Line<'_>,
+        writer: &mut LineWriter<'_>,
     ) {
         let counts = increase.cumulative().iter().copied().chain([increase.count()]);
         for (label, count) in bucket_labels.iter().zip(counts).filter(|(_, count)| *count > 0) {
-            line.write_counter("_bucket", Some(label), |out| number::write_integer(out, count));
+            writer.write_counter("_bucket", Some(label), |out| number::write_integer(out, count));
         }
         if let Some(sum) = self.float_amount(increase.sum(), increase.earlier_sum(), sum) {
-            line.write_counter("_sum", None, |out| number::write_float(out, sum));
+            writer.write_counter("_sum", None, |out| number::write_float(out, sum));
         }
         if increase.count() > 0 {
-            line.write_counter("_count", None, |out| number::write_integer(out, increase.count()));
+            writer
+                .write_counter("_count", None, |out| number::write_integer(out, increase.count()));
         }
     }
 }
 
-impl Line<'_> {
+impl LineWriter<'_> {
     /// Writes a counter line with `suffix` appended to the name and an optional extra `label`.
     fn write_counter(
         &mut self,
         suffix: &str,
         label: Option<&str>,
-        value: impl FnOnce(&mut Vec<u8>),
+        write_value: impl FnOnce(&mut Vec<u8>),
     ) {
-        let Line { name, path, tags, is_plain, .. } = *self;
+        let LineWriter { name, path, tags, is_plain, .. } = *self;
         let out = &mut *self.out;
         for text in [name, suffix.as_bytes(), path] {
             out.extend_from_slice(text);
         }
-        if let Some(label) = label.filter(|_| is_plain) {
+        if is_plain && let Some(label) = label {
             out.push(b'.');
             out.extend_from_slice(label.as_bytes());
         }
         out.push(b':');
-        value(out);
+        write_value(out);
         out.extend_from_slice(b"|c");
         out.extend_from_slice(tags);
-        if let Some(label) = label.filter(|_| !is_plain) {
+        if !is_plain && let Some(label) = label {
             out.extend_from_slice(if tags.is_empty() { b"|#" } else { b"," });
             out.extend_from_slice(label.as_bytes());
         }

@@ -75,9 +75,9 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 /// let mut encoder = StatsdEncoder::new();
 /// requests.add(3);
 /// let now = engine.refresh();
-/// let page = encoder.to_vec(&now);
-/// assert_eq!(page, b"requests_total:3|c|#path:/a\n");
-/// for datagram in encoder.datagrams(&page) {
+/// let body = encoder.to_vec(&now);
+/// assert_eq!(body, b"requests_total:3|c|#path:/a\n");
+/// for datagram in encoder.datagrams(&body) {
 ///     // socket.send(datagram)?;
 /// }
 /// encoder.acknowledge(&now); // marks the data as sent
@@ -189,18 +189,19 @@ impl StatsdEncoder {
     }
 
     /// Splits this encoder's output into datagrams, without splitting any line.
-    pub fn datagrams<'a>(&self, page: &'a [u8]) -> Datagrams<'a> {
-        Datagrams::new(page, self.datagram_bytes)
+    pub fn datagrams<'a>(&self, lines: &'a [u8]) -> Datagrams<'a> {
+        Datagrams::new(lines, self.datagram_bytes)
     }
 
     fn render_layout_if_changed(&mut self, snapshot: &Snapshot) {
-        // The room that a line needs in addition to the name and labels: for the value, type and
+        // The space that a line needs in addition to the name and labels: for the value, type and
         // sample rate, or for the suffix and `le` label of a float histogram.
         const RESERVED_BYTES: usize = 96;
         let layout = &snapshot.columns().layout;
         let dialect = self.dialect;
         let max_bytes = self.datagram_bytes - RESERVED_BYTES;
-        if self.rows.render_layout(layout, max_bytes, dialect.identity_writer()) {
+        if self.rows.render_layout(layout, max_bytes, |out, series| dialect.write_key(out, series))
+        {
             let families = layout.families.iter();
             self.bucket_labels =
                 families.map(|family| dialect.bucket_labels(&family.definition)).collect();
@@ -209,21 +210,27 @@ impl StatsdEncoder {
 }
 
 impl Dialect {
-    /// Returns the function that renders a series' *identity*: its name and labels.
-    fn identity_writer(self) -> fn(&mut Vec<u8>, SeriesName<'_>) {
-        if self.is_plain { write_dotted_name } else { write_tagged_name }
+    /// Writes the name and labels of a series.
+    fn write_key(self, out: &mut Vec<u8>, series: SeriesName<'_>) {
+        if self.is_plain { write_dotted_name(out, series) } else { write_tagged_name(out, series) }
     }
 
-    /// Returns a writer for the lines of one series. `identity` is the rendered name and labels,
+    /// Returns a writer for the lines of one series. `key` is the rendered name and labels,
     /// and `name_len` is the length of the name.
-    fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name_len: usize) -> Line<'a> {
-        let (name, labels) = identity.split_at(name_len);
+    fn writer<'a>(self, out: &'a mut Vec<u8>, key: &'a [u8], name_len: usize) -> LineWriter<'a> {
+        let (name, labels) = key.split_at(name_len);
         let (path, tags) = if self.is_plain { (labels, &[][..]) } else { (&[][..], labels) };
-        Line { out, name, path, tags, is_plain: self.is_plain }
+        LineWriter { out, name, path, tags, is_plain: self.is_plain }
     }
 
     /// Writes the lines of a series that is not a histogram.
-    fn write_scalar(&self, snapshot: &Snapshot, diff: Diff<'_>, row: &Row, line: &mut Line<'_>) {
+    fn write_scalar(
+        &self,
+        snapshot: &Snapshot,
+        diff: Diff<'_>,
+        row: &Row,
+        writer: &mut LineWriter<'_>,
+    ) {
         match row.kind {
             Kind::Counter => {
                 let increase = diff.counter(row.value_index);
@@ -236,17 +243,17 @@ impl Dialect {
                 };
                 let delta = increase.to / step - increase.from / step;
                 if delta > 0 {
-                    line.write("c", |out| number::write_decimal(out, delta.into(), divisor));
+                    writer.write("c", |out| number::write_decimal(out, delta.into(), divisor));
                 }
             }
             Kind::FloatCounter => {
                 let increase = diff.float_counter(row.value_index);
                 let delta = self.float_amount(increase.amount(), increase.from, increase.to);
                 if let Some(delta) = delta {
-                    line.write("c", |out| number::write_float(out, delta));
+                    writer.write("c", |out| number::write_float(out, delta));
                 }
             }
-            _ => self.write_gauge(snapshot.columns().scalars[row.value_index], row, line),
+            _ => self.write_gauge(snapshot.columns().scalars[row.value_index], row, writer),
         }
     }
 
@@ -257,16 +264,16 @@ impl Dialect {
         (amount.is_finite() && amount != 0.0).then_some(amount)
     }
 
-    fn write_gauge(&self, bits: u64, row: &Row, line: &mut Line<'_>) {
+    fn write_gauge(&self, bits: u64, row: &Row, writer: &mut LineWriter<'_>) {
         let value = number::exported_value(bits, row.kind, row.unit);
         if !value.is_finite() {
             return;
         }
         // A receiver treats a signed value as a relative change, so set the gauge to zero first.
         if value.is_sign_negative() {
-            line.write("g", |out| out.push(b'0'));
+            writer.write("g", |out| out.push(b'0'));
         }
-        line.write("g", |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
+        writer.write("g", |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
     }
 
     /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `current` is
@@ -275,7 +282,7 @@ impl Dialect {
         &self,
         current: &HistogramSnapshot,
         octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
-        line: &mut Line<'_>,
+        writer: &mut LineWriter<'_>,
     ) {
         let detail = current.detail();
         let Some(extremes) = detail.min().zip(detail.max()) else { return };
@@ -284,23 +291,25 @@ impl Dialect {
             Unit::Nanoseconds if self.is_plain => 1_000_000,
             unit => unit.divisor(),
         };
+
         // The value and count of each line. Unused entries keep a count of zero.
         let mut lines = [(0, 0); MAX_STATSD_LINES];
         let mut len = 0;
-        let keep = |value: u64, count| {
+        let push_line = |value: u64, count| {
             lines[len] = (value, count);
             len += 1;
         };
         if self.is_plain {
-            bins::by_rank(current.precision(), octaves, extremes, keep);
+            bins::by_rank(current.precision(), octaves, extremes, push_line);
         } else {
-            bins::by_bucket(current.precision(), octaves, extremes, keep);
+            bins::by_bucket(current.precision(), octaves, extremes, push_line);
         }
+
         // Telegraf computes percentiles from the latest values, so avoid sending them in order.
         for (value, count) in bins::bit_reversed(&lines).filter(|(_, count)| *count > 0) {
-            line.begin();
-            number::write_decimal(line.out, value.into(), divisor);
-            line.end(self.histogram_type, count);
+            writer.begin();
+            number::write_decimal(writer.out, value.into(), divisor);
+            writer.end(self.histogram_type, count);
         }
     }
 }
@@ -325,34 +334,34 @@ impl Encoder for StatsdEncoder {
         let columns = snapshot.columns();
         let diff = self.cursor.diff(snapshot);
         let increase = &mut self.increase;
-        for (identity, row) in self.rows.parts() {
+        for (key, row) in self.rows.parts() {
             let name_len = columns.layout.families[row.family].definition.name.len();
-            let line = &mut dialect.line(sink.buffer, identity, name_len);
+            let writer = &mut dialect.writer(sink.buffer, key, name_len);
             if is_histogram(row.kind) {
                 let current = &columns.histograms[row.value_index];
                 diff.histogram(row.value_index, increase);
                 if increase.count() > 0 && increase.is_detail_complete() {
-                    dialect.write_histogram(current, increase.octaves(), line);
+                    dialect.write_histogram(current, increase.octaves(), writer);
                 }
                 if let Some(explicit) = current.explicit() {
                     let labels = &self.bucket_labels[row.family];
-                    dialect.write_explicit(increase, explicit.sum(), labels, line);
+                    dialect.write_explicit(increase, explicit.sum(), labels, writer);
                 }
             } else {
-                dialect.write_scalar(snapshot, diff, &row, line);
+                dialect.write_scalar(snapshot, diff, &row, writer);
             }
             sink.pause()?;
         }
-        let sent = &self.sent_rejected;
+
         for_each_rejected(snapshot, |series, index, count| {
-            let previous =
-                sent.get(index).filter(|sent| sent.0 == snapshot.rejected_records()[index].0);
-            let delta = count.saturating_sub(previous.map_or(0, |sent| sent.1));
+            let (name, _) = &snapshot.rejected_records()[index];
+            let sent = self.sent_rejected.get(index).filter(|(sent_name, _)| sent_name == name);
+            let delta = count.saturating_sub(sent.map_or(0, |(_, sent_count)| *sent_count));
             if delta > 0 {
-                let mut identity = Vec::new();
-                dialect.identity_writer()(&mut identity, series);
-                let mut line = dialect.line(sink.buffer, &identity, series.name.len());
-                line.write("c", |out| number::write_integer(out, delta));
+                let mut key = Vec::new();
+                dialect.write_key(&mut key, series);
+                let mut writer = dialect.writer(sink.buffer, &key, series.name.len());
+                writer.write("c", |out| number::write_integer(out, delta));
             }
         });
         Ok(())
@@ -360,7 +369,7 @@ impl Encoder for StatsdEncoder {
 }
 
 /// Writes the lines of one series.
-struct Line<'a> {
+struct LineWriter<'a> {
     out: &'a mut Vec<u8>,
     name: &'a [u8],
     /// The labels as a suffix of the name, for plain StatsD.
@@ -370,7 +379,7 @@ struct Line<'a> {
     is_plain: bool,
 }
 
-impl Line<'_> {
+impl LineWriter<'_> {
     /// Writes one line with the StatsD type `kind`, such as `c` or `g`.
     fn write(&mut self, kind: &str, write_value: impl FnOnce(&mut Vec<u8>)) {
         self.begin();
@@ -419,11 +428,8 @@ fn write_tagged_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
 
 /// Writes `name.label.value.label.value`.
 fn write_dotted_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
-    let sanitize = |byte: u8| match byte {
-        b'-' | b'_' => byte,
-        byte if byte.is_ascii_alphanumeric() => byte,
-        _ => b'_',
-    };
+    let sanitize =
+        |byte: u8| if byte.is_ascii_alphanumeric() || byte == b'-' { byte } else { b'_' };
     out.extend(series.name.bytes().map(sanitize));
     for text in series.non_empty_labels().flat_map(|(name, value)| [name, value]) {
         out.push(b'.');

@@ -1,7 +1,7 @@
 //! Computes every data point of a snapshot, in the order of the request's [plan](super::plan).
 //!
-//! The points are written in *parts*. Each part is a `ResourceMetrics` message, and can be flushed
-//! once it is closed. A *scalar* is a series with a single number, such as a counter or a gauge.
+//! The points are divided among several `ResourceMetrics` messages, each of which can be flushed
+//! once it is closed.
 
 use super::buckets::{Buckets, delta_extremes, occupied_ends};
 use super::extra::{EndMarkers, rejected_handles};
@@ -34,8 +34,8 @@ pub(super) struct NumberPoint<'a> {
     /// The point's pre-rendered bytes; see `Point::rendered_range`.
     pub(super) rendered_range: &'a Range<usize>,
     /// The start time, or `None` for a gauge.
-    pub(super) start: Option<u64>,
-    pub(super) time: u64,
+    pub(super) start_ns: Option<u64>,
+    pub(super) time_ns: u64,
     pub(super) number: Number,
 }
 
@@ -45,8 +45,8 @@ pub(super) struct NumberPoint<'a> {
 pub(super) struct HistogramPoint<'a> {
     /// The point's pre-rendered bytes; see `Point::rendered_range`.
     pub(super) rendered_range: &'a Range<usize>,
-    pub(super) start: u64,
-    pub(super) time: u64,
+    pub(super) start_ns: u64,
+    pub(super) time_ns: u64,
     pub(super) count: u64,
     pub(super) sum: f64,
     /// The minimum and the maximum.
@@ -59,40 +59,42 @@ pub(super) struct HistogramPoint<'a> {
     /// does.
     pub(super) is_cumulative: bool,
     /// Only exemplars after this time belong to the point.
-    pub(super) exemplars_after: Option<u64>,
+    pub(super) exemplars_after_ns: Option<u64>,
     pub(super) unit: Unit,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum PointBuckets<'a> {
     Exponential(&'a Buckets),
-    Explicit(Explicit<'a>),
+    Explicit(ExplicitBuckets<'a>),
 }
 
 /// The buckets of a float histogram.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Explicit<'a> {
+pub(super) struct ExplicitBuckets<'a> {
     pub(super) bounds: &'a [f64],
     /// The cumulative count at each bound. Missing entries are zero.
     pub(super) cumulative: &'a [u64],
     pub(super) count: u64,
 }
 
-impl Explicit<'_> {
+impl ExplicitBuckets<'_> {
     /// Returns empty buckets for the point that marks a series as ended. That point needs them,
     /// because Prometheus marks a bucket as stale only if the final point lists it.
-    pub(super) fn for_end_marker(definition: &Definition) -> Explicit<'static> {
-        Explicit { bounds: definition.buckets.bounds(definition.unit), cumulative: &[], count: 0 }
+    pub(super) fn for_end_marker(definition: &Definition) -> ExplicitBuckets<'static> {
+        ExplicitBuckets {
+            bounds: definition.buckets.bounds(definition.unit),
+            cumulative: &[],
+            count: 0,
+        }
     }
 
     /// The number of values in each bucket, including the one above the last bound.
     pub(super) fn counts(self) -> impl Iterator<Item = u64> {
-        let cumulative =
-            (0..self.bounds.len()).map(move |at| self.cumulative.get(at).map_or(0, |n| *n));
-        let mut below = 0;
-        cumulative
-            .chain([self.count])
-            .map(move |n| n.saturating_sub(std::mem::replace(&mut below, n)))
+        let padded = self.cumulative.iter().copied().chain(std::iter::repeat(0));
+        let cumulative = padded.take(self.bounds.len()).chain([self.count]);
+        let mut previous = 0;
+        cumulative.map(move |total| total.saturating_sub(std::mem::replace(&mut previous, total)))
     }
 }
 
@@ -100,17 +102,17 @@ impl HistogramPoint<'_> {
     /// Returns the point's exemplars with their times and values, or `None` if the histogram has no
     /// exemplars.
     pub(super) fn exemplars(&self) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)>> {
-        let all = self.snapshot.columns().exemplars[self.value_index].as_ref()?;
-        Some(all.iter().filter_map(|exemplar| {
-            let time = nanoseconds(exemplar.unix_time);
-            let is_in_range = self.exemplars_after.is_none_or(|after| time > after);
-            is_in_range.then(|| (time, exported_count(exemplar.value, self.unit), exemplar))
+        let exemplars = self.snapshot.columns().exemplars[self.value_index].as_ref()?;
+        Some(exemplars.iter().filter_map(|exemplar| {
+            let time_ns = nanoseconds(exemplar.unix_time);
+            let is_in_range = self.exemplars_after_ns.is_none_or(|after| time_ns > after);
+            is_in_range.then(|| (time_ns, exported_count(exemplar.value, self.unit), exemplar))
         }))
     }
 }
 
-/// The inputs for encoding one request.
-pub(super) struct Walk<'a, F> {
+/// Writes one request.
+pub(super) struct RequestWriter<'a, F> {
     pub(super) format: &'a mut F,
     pub(super) snapshot: &'a Snapshot,
     pub(super) plan: &'a RequestPlan,
@@ -125,99 +127,100 @@ pub(super) struct Walk<'a, F> {
 pub(super) struct Scratch {
     buckets: Buckets,
     increase: HistogramIncrease,
-    /// The offset in the sink's buffer at which the open part starts, if a part is open.
-    part_start: Option<usize>,
-    /// The closed parts of the latest request.
-    pub(super) parts: Vec<PartEnd>,
+    /// The offset in the sink's buffer at which the open `ResourceMetrics` starts, if one is open.
+    open_offset: Option<usize>,
+    /// The end of each closed `ResourceMetrics` in the latest request.
+    pub(super) split_points: Vec<SplitPoint>,
     /// Whether the latest request marks any series as ended.
     pub(super) has_end_markers: bool,
 }
 
-/// The end of a part (a `ResourceMetrics`).
+/// The end of a `ResourceMetrics`, at which a request can be split.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PartEnd {
+pub(super) struct SplitPoint {
     /// The offset in the sink's buffer.
     pub(super) offset: usize,
-    /// The number of `RequestPlan::metrics` in this part and the earlier ones.
-    pub(super) metrics: usize,
+    /// The number of `RequestPlan::metrics` before `offset`.
+    pub(super) metric_count: usize,
 }
 
-impl<F: Format> Walk<'_, F> {
+impl<F: Format> RequestWriter<'_, F> {
     /// Writes the whole request.
     pub(super) fn write(&mut self, sink: &mut Sink<'_>) -> io::Result<()> {
-        let Walk { plan, snapshot, .. } = *self;
-        let ended = EndMarkers::from_diff(self.diff, self.settings);
-        let time = nanoseconds(snapshot.unix_time());
+        let RequestWriter { plan, snapshot, .. } = *self;
+        let markers = EndMarkers::from_diff(self.diff, self.settings);
+        let time_ns = nanoseconds(snapshot.unix_time());
         sink.buffer.extend_from_slice(F::OPEN);
-        self.scratch.part_start = None;
-        self.scratch.parts.clear();
-        self.scratch.has_end_markers = !ended.metrics.is_empty() || !ended.summaries.is_empty();
+        self.scratch.open_offset = None;
+        self.scratch.split_points.clear();
+        self.scratch.has_end_markers = !markers.metrics.is_empty() || !markers.summaries.is_empty();
+
         for (index, metric) in plan.metrics.iter().enumerate() {
-            let is_first = self.ensure_part_is_open(sink.buffer);
-            self.write_metric(sink.buffer, metric, time, is_first);
-            self.close_part_if_at_least(sink, Sink::FULL, index + 1)?;
+            let is_first = self.ensure_resource_is_open(sink.buffer);
+            self.write_metric(sink.buffer, metric, time_ns, is_first);
+            self.close_resource_if_at_least(sink, Sink::FULL, index + 1)?;
         }
-        let live = plan.summaries.iter().map(|metric| (metric, Some(snapshot)));
-        let summaries = live.chain(ended.summaries.iter().map(|metric| (metric, None)));
+        let live_summaries = plan.summaries.iter().map(|metric| (metric, Some(snapshot)));
+        let summaries = live_summaries.chain(markers.summaries.iter().map(|metric| (metric, None)));
         for (metric, snapshot) in summaries {
-            let is_first = self.ensure_part_is_open(sink.buffer);
-            self.format.write_summary(sink.buffer, is_first, time, metric, snapshot);
-            self.close_part_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
+            let is_first = self.ensure_resource_is_open(sink.buffer);
+            self.format.write_summary(sink.buffer, is_first, time_ns, metric, snapshot);
+            self.close_resource_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
         }
-        for metric in ended.metrics.iter().chain(&rejected_handles(snapshot)) {
-            let is_first = self.ensure_part_is_open(sink.buffer);
-            self.format.write_extra(sink.buffer, is_first, time, metric);
-            self.close_part_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
+        for metric in markers.metrics.iter().chain(&rejected_handles(snapshot)) {
+            let is_first = self.ensure_resource_is_open(sink.buffer);
+            self.format.write_extra(sink.buffer, is_first, time_ns, metric);
+            self.close_resource_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
         }
-        self.close_part_if_at_least(sink, 0, plan.metrics.len())?;
+        self.close_resource_if_at_least(sink, 0, plan.metrics.len())?;
         sink.buffer.extend_from_slice(F::CLOSE);
         Ok(())
     }
 
-    /// Opens a part unless one is open. Returns `true` if the part is new.
+    /// Opens a `ResourceMetrics` and returns `true`, unless one is already open.
     #[inline]
-    fn ensure_part_is_open(&mut self, out: &mut Vec<u8>) -> bool {
-        if self.scratch.part_start.is_some() {
+    fn ensure_resource_is_open(&mut self, out: &mut Vec<u8>) -> bool {
+        if self.scratch.open_offset.is_some() {
             return false;
         }
-        self.scratch.part_start = Some(out.len());
-        self.format.open_part(out, self.scratch.parts.is_empty());
+        self.scratch.open_offset = Some(out.len());
+        self.format.open_resource(out, self.scratch.split_points.is_empty());
         true
     }
 
-    /// Closes the open part if it has at least `min_bytes` bytes, so that the sink can flush it.
-    /// `metrics` is the number of the plan's metrics that have been written so far.
+    /// Closes the open `ResourceMetrics` if it has at least `min_bytes` bytes, so that the sink can
+    /// flush it. `metric_count` is the number of the plan's metrics that have been written so far.
     #[inline]
-    fn close_part_if_at_least(
+    fn close_resource_if_at_least(
         &mut self,
         sink: &mut Sink<'_>,
         min_bytes: usize,
-        metrics: usize,
+        metric_count: usize,
     ) -> io::Result<()> {
-        let is_large_enough = |start: &mut usize| sink.buffer.len() - *start >= min_bytes;
-        let Some(start) = self.scratch.part_start.take_if(is_large_enough) else { return Ok(()) };
-        self.format.close_part(sink.buffer, start);
-        self.scratch.parts.push(PartEnd { offset: sink.buffer.len(), metrics });
+        let is_large_enough = |offset: &mut usize| sink.buffer.len() - *offset >= min_bytes;
+        let Some(offset) = self.scratch.open_offset.take_if(is_large_enough) else { return Ok(()) };
+        self.format.close_resource(sink.buffer, offset);
+        self.scratch.split_points.push(SplitPoint { offset: sink.buffer.len(), metric_count });
         sink.pause()
     }
 
     #[inline]
-    fn write_metric(&mut self, out: &mut Vec<u8>, metric: &Metric, time: u64, is_first: bool) {
-        let at = out.len();
+    fn write_metric(&mut self, out: &mut Vec<u8>, metric: &Metric, time_ns: u64, is_first: bool) {
+        let offset = out.len();
         self.format.open_metric(out, metric, is_first);
         let points = &self.plan.points[metric.points.clone()];
         for (index, point) in points.iter().enumerate() {
             if is_histogram(metric.kind) {
                 self.write_histogram(out, metric, point, index == 0);
             } else {
-                let (start, number) = self.start_and_value(metric, point);
-                let start = start.map(|start| start.min(time));
-                let point =
-                    NumberPoint { rendered_range: &point.rendered_range, start, time, number };
-                self.format.write_number(out, (at, index == 0), point);
+                let (start_ns, number) = self.start_and_value(metric, point);
+                let start_ns = start_ns.map(|start_ns| start_ns.min(time_ns));
+                let rendered_range = &point.rendered_range;
+                let point = NumberPoint { rendered_range, start_ns, time_ns, number };
+                self.format.write_number(out, offset, index == 0, point);
             }
         }
-        self.format.close_metric(out, metric, at);
+        self.format.close_metric(out, metric, offset);
     }
 
     /// Returns the start time and value of a scalar.
@@ -242,7 +245,7 @@ impl<F: Format> Walk<'_, F> {
                     Unit::Nanoseconds | Unit::Billionths => Number::Double(value as f64 / divisor),
                     _ => Number::Int(value),
                 };
-                (Some(point.created), number)
+                (Some(point.created_ns), number)
             }
             _ => (None, Number::Double(f64::from_bits(bits) / divisor)),
         }
@@ -252,7 +255,7 @@ impl<F: Format> Walk<'_, F> {
     /// continues from it, and otherwise the series' own start time.
     #[inline]
     fn start_time(&self, change: Change, point: &Point) -> u64 {
-        if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created }
+        if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created_ns }
     }
 
     fn write_histogram(
@@ -262,31 +265,35 @@ impl<F: Format> Walk<'_, F> {
         point: &Point,
         is_first: bool,
     ) {
-        let (snapshot, diff) = (self.snapshot, self.diff);
-        let time = nanoseconds(snapshot.unix_time());
+        let RequestWriter { snapshot, diff, .. } = *self;
+        let time_ns = nanoseconds(snapshot.unix_time());
         let current = &snapshot.columns().histograms[point.value_index];
         let is_cumulative = self.settings.temporality == Temporality::Cumulative;
-        let times = [point.created.min(time), time];
-        if is_cumulative && self.format.copy_unchanged(out, snapshot, point, times) {
+        if is_cumulative && self.format.copy_unchanged(out, snapshot, point, time_ns) {
             return;
         }
+
         let change = diff.histogram(point.value_index, &mut self.scratch.increase);
-        let start = self.start_time(change, point);
+        let start_ns = self.start_time(change, point);
         let Scratch { buckets: exponential, increase, .. } = &mut *self.scratch;
-        let (count, octaves) = (increase.count(), increase.octaves());
+        let count = increase.count();
+        let octaves = increase.octaves();
         // `ends` identifies the lowest and the highest bucket that received values.
         let (ends, buckets) = match current.explicit() {
             Some(explicit) => {
-                let (bounds, cumulative) = (explicit.bounds(), increase.cumulative());
-                let ends = occupied_ends(octaves).filter(|_| increase.is_detail_complete());
-                (ends, PointBuckets::Explicit(Explicit { bounds, cumulative, count }))
+                let bounds = explicit.bounds();
+                let cumulative = increase.cumulative();
+                let ends =
+                    if increase.is_detail_complete() { occupied_ends(octaves) } else { None };
+                (ends, PointBuckets::Explicit(ExplicitBuckets { bounds, cumulative, count }))
             }
             None => {
-                let shape = (current.precision(), metric.unit);
-                let ends = exponential.fill(shape, octaves, self.settings.max_buckets);
+                let max_buckets = self.settings.max_buckets;
+                let ends = exponential.fill(current.precision(), metric.unit, octaves, max_buckets);
                 (ends, PointBuckets::Exponential(exponential))
             }
         };
+
         let extremes = if change.is_continued() {
             let interval_extremes =
                 diff.is_consecutive().then(|| snapshot.columns().extremes[point.value_index]);
@@ -296,10 +303,11 @@ impl<F: Format> Walk<'_, F> {
         };
         let divisor = metric.unit.divisor() as f64;
         let extremes = extremes.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
+
         let point = HistogramPoint {
             rendered_range: &point.rendered_range,
-            start: start.min(time),
-            time,
+            start_ns: start_ns.min(time_ns),
+            time_ns,
             count,
             sum: normalize_nan(increase.sum()),
             extremes,
@@ -307,7 +315,7 @@ impl<F: Format> Walk<'_, F> {
             snapshot,
             value_index: point.value_index,
             is_cumulative,
-            exemplars_after: change.is_continued().then_some(start),
+            exemplars_after_ns: change.is_continued().then_some(start_ns),
             unit: metric.unit,
         };
         self.format.write_histogram(out, is_first, &point);

@@ -26,17 +26,18 @@ pub(super) fn invalid_families(
             && is_valid_total(point.count.value(snapshot))
             && !point.quantiles.iter().any(|(_, quantile)| quantile.value(snapshot) < 0.0)
     };
-    let families = columns.layout.families.iter().enumerate();
-    families.filter_map(move |(family_index, family)| {
+    (0..columns.layout.families.len()).filter(move |&family_index| {
+        let family = &columns.layout.families[family_index];
         let definition = &family.definition;
         let mut value_indexes = family.series.iter().map(|series| series.value_index);
-        let is_allowed = match definition.kind {
+        let is_valid = match definition.kind {
             Kind::FloatCounter => {
-                value_indexes.all(|at| is_valid_total(f64::from_bits(columns.scalars[at])))
+                value_indexes.all(|index| is_valid_total(f64::from_bits(columns.scalars[index])))
             }
             Kind::FloatHistogram => {
                 definition.buckets.bounds(definition.unit).iter().all(|bound| *bound >= 0.0)
-                    && value_indexes.all(|at| is_valid_total(columns.histograms[at].sum_exported()))
+                    && value_indexes
+                        .all(|index| is_valid_total(columns.histograms[index].sum_exported()))
             }
             _ => match summaries.role(family_index) {
                 Role::Quantiles(summary) => {
@@ -45,6 +46,6 @@ pub(super) fn invalid_families(
                 _ => true,
             },
         };
-        (!is_allowed).then_some(family_index)
+        !is_valid
     })
 }

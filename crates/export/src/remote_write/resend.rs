@@ -1,6 +1,6 @@
 //! Resends data that is normally sent only once, if its request is lost.
 
-use super::ends::EndedSeries;
+use super::staleness::EndedSeries;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
 use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 
@@ -8,22 +8,22 @@ use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 /// markers, which tell the receiver that series have ended, and in version 1.0 also the metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentOnce {
-    ended: Vec<EndedSeries>,
+    markers: Vec<EndedSeries>,
     has_metadata: bool,
 }
 
 impl SentOnce {
     /// Returns the staleness markers and metadata of the requests that `encoder` encoded most
     /// recently.
-    pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
+    pub fn from_encoder(encoder: &RemoteWriteEncoder) -> SentOnce {
         let has_metadata = encoder.messages.last_requests.is_some_and(|last| last.has_metadata);
         let has_metadata = has_metadata && encoder.version() == RemoteWriteVersion::V1;
-        SentOnce { ended: encoder.messages.plan.markers.clone(), has_metadata }
+        SentOnce { markers: encoder.messages.plan.markers.clone(), has_metadata }
     }
 
     /// Returns whether there is nothing to send again.
     pub fn is_empty(&self) -> bool {
-        self.ended.is_empty() && !self.has_metadata
+        self.markers.is_empty() && !self.has_metadata
     }
 
     /// Includes this data in the next requests of `encoder`. If more than
@@ -33,7 +33,7 @@ impl SentOnce {
             encoder.messages.metadata_sent_at = None;
         }
         let pending_markers = &mut encoder.messages.pending_markers;
-        pending_markers.extend(self.ended);
+        pending_markers.extend(self.markers);
         pending_markers.drain(..pending_markers.len().saturating_sub(MAX_REMOTE_WRITE_MARKERS));
     }
 }
@@ -48,20 +48,25 @@ mod tests {
 
     #[test]
     fn pending_markers_are_bounded_and_sent_once() {
-        let marker = |at: usize| EndedSeries {
+        let marker = |index: usize| EndedSeries {
             labels: vec![
                 ("__name__".to_owned(), "n".to_owned()),
-                ("at".to_owned(), at.to_string()),
+                ("at".to_owned(), index.to_string()),
             ],
-            is_native: at.is_multiple_of(2),
+            is_native: index.is_multiple_of(2),
         };
         let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
-        let all: Vec<EndedSeries> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
-        SentOnce { ended: all[..100].to_vec(), has_metadata: false }.send_again(&mut encoder);
-        SentOnce { ended: all[100..].to_vec(), has_metadata: false }.send_again(&mut encoder);
-        assert!(encoder.messages.pending_markers == all[5..], "the oldest markers are dropped");
+        let all_markers: Vec<EndedSeries> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
+        SentOnce { markers: all_markers[..100].to_vec(), has_metadata: false }
+            .send_again(&mut encoder);
+        SentOnce { markers: all_markers[100..].to_vec(), has_metadata: false }
+            .send_again(&mut encoder);
+        assert!(
+            encoder.messages.pending_markers == all_markers[5..],
+            "the oldest markers are dropped"
+        );
         // A duplicate marker is sent only once.
-        encoder.messages.pending_markers.push(all[7].clone());
+        encoder.messages.pending_markers.push(all_markers[7].clone());
         let snapshot = Snapshot::none(tachometer_engine::Moment {
             unix: Duration::from_secs(9),
             elapsed: Duration::ZERO,
@@ -70,7 +75,8 @@ mod tests {
         let mut count_series = |snapshot: &Snapshot| {
             let mut count = 0;
             encoder.encode_messages(snapshot, |message| {
-                count += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
+                count +=
+                    Fields::from_encoder(message).filter(|field| field.bytes(1).is_some()).count();
             });
             count
         };

@@ -13,7 +13,7 @@ use tachometer_engine::{Exemplar, Snapshot};
 
 /// Records, for each exemplar, its timestamp and whether it has to be sent.
 #[derive(Debug, Default)]
-pub(super) struct ExemplarLedger {
+pub(super) struct ExemplarTracker {
     /// One entry per histogram of the most recently encoded snapshot.
     series: Vec<Series>,
 }
@@ -25,23 +25,23 @@ struct Series {
     /// One entry per exemplar, sorted by time.
     entries: Vec<SentExemplar>,
     /// The timestamp of the last exemplar that was sent, in Unix milliseconds.
-    last_time: Option<u64>,
+    last_time_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SentExemplar {
     pub(super) exemplar: Exemplar,
     /// The timestamp in Unix milliseconds.
-    pub(super) time: u64,
+    pub(super) time_ms: u64,
     /// The generation (sequence number) of the snapshot that the exemplar was sent with.
     generation: u64,
-    /// Whether the exemplar is *due*: to be sent with the current snapshot.
+    /// Whether the exemplar is to be sent with the current snapshot.
     is_due: bool,
     /// Whether the exemplar's request was lost, which makes it due again with the next snapshot.
     is_lost: bool,
 }
 
-impl ExemplarLedger {
+impl ExemplarTracker {
     /// Moves to `snapshot`, and marks its new exemplars and any lost ones as due.
     pub(super) fn advance(&mut self, snapshot: &Snapshot, diff: Diff<'_>) {
         let layout = &snapshot.columns().layout;
@@ -49,11 +49,12 @@ impl ExemplarLedger {
         // index.
         if diff.earlier_layout().id != layout.id {
             let mut previous = mem::take(&mut self.series);
-            let earlier = (0..layout.histograms).map(|at| diff.earlier_histogram_index(at));
             // A layout can have histogram indexes that no series uses. Their earlier index may be
             // out of range in `previous`, so use `get_mut`.
-            let series = earlier.map(|at| at.and_then(|at| previous.get_mut(at).map(mem::take)));
-            self.series = series.map(Option::unwrap_or_default).collect();
+            let mut take =
+                |index| previous.get_mut(diff.earlier_histogram_index(index)?).map(mem::take);
+            self.series =
+                (0..layout.histograms).map(|index| take(index).unwrap_or_default()).collect();
         }
         for (series, exemplars) in self.series.iter_mut().zip(&snapshot.columns().exemplars) {
             series.advance(exemplars.as_ref(), snapshot.generation());
@@ -89,24 +90,26 @@ impl Series {
         if self.exemplars.as_ref().is_some_and(|last| Arc::ptr_eq(last, exemplars)) {
             return;
         }
+
         self.entries.retain(|entry| exemplars.contains(&entry.exemplar));
-        let retained = self.entries.len();
+        let retained_count = self.entries.len();
         for exemplar in exemplars.iter() {
-            if self.entries[..retained].iter().all(|entry| entry.exemplar != *exemplar) {
+            if self.entries[..retained_count].iter().all(|entry| entry.exemplar != *exemplar) {
                 self.entries.push(SentExemplar {
                     exemplar: *exemplar,
-                    time: exemplar.unix_time.as_millis() as u64,
+                    time_ms: exemplar.unix_time.as_millis() as u64,
                     generation,
                     is_due: true,
                     is_lost: false,
                 });
             }
         }
-        let added = &mut self.entries[retained..];
-        added.sort_unstable_by_key(|entry| (entry.time, entry.exemplar.value));
+
+        let added = &mut self.entries[retained_count..];
+        added.sort_unstable_by_key(|entry| (entry.time_ms, entry.exemplar.value));
         for entry in added {
-            entry.time = later_than(self.last_time, entry.time);
-            self.last_time = Some(entry.time);
+            entry.time_ms = later_than(self.last_time_ms, entry.time_ms);
+            self.last_time_ms = Some(entry.time_ms);
         }
         self.exemplars = Some(exemplars.clone());
     }

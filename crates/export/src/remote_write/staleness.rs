@@ -2,7 +2,7 @@
 //! receiver that a series has ended. A classic histogram is sent as one series for each bucket, one
 //! for its sum and one for its count, and each of those series needs a marker.
 
-use super::plan::{Part, SeriesFormat};
+use super::plan::{SeriesFormat, SeriesName};
 use tachometer_engine::columns::{Diff, Layout};
 
 /// A remote write series that needs a staleness marker, unless a live series has the same labels.
@@ -22,34 +22,36 @@ pub(super) fn find_ended(
     sent_format: SeriesFormat,
     format: SeriesFormat,
 ) -> Vec<EndedSeries> {
-    let earlier = diff.earlier_layout();
+    let earlier_layout = diff.earlier_layout();
     let mut markers = Vec::new();
-    if earlier.id == layout.id && sent_format.classic_histograms == format.classic_histograms {
+    if earlier_layout.id == layout.id && sent_format.classic_histograms == format.classic_histograms
+    {
         return markers;
     }
+
     let mut positions = diff.ended().iter().map(|ended| ended.position).peekable();
-    for (index, family) in earlier.families.iter().enumerate() {
+    for (index, family) in earlier_layout.families.iter().enumerate() {
         let definition = &family.definition;
         let in_family =
             std::iter::from_fn(|| positions.next_if(|position| position.family == index));
         let mut ended: Vec<_> = in_family.map(|position| position.at).collect();
         // The series of a classic histogram also end if the histogram still exists, but now has
         // other bounds or is sent as a native histogram.
-        let later =
-            layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));
-        let later = later.map(|at| &layout.families[at].definition);
         if let Some(bounds) = sent_format.classic_bounds(definition)
-            && later.is_ok_and(|later| format.classic_bounds(later) != Some(bounds))
+            && let Some(current) = layout.family(&definition.name)
+            && format.classic_bounds(&current.definition) != Some(bounds)
         {
             ended = (0..family.series.len()).collect();
         }
-        let parts = if ended.is_empty() { Vec::new() } else { Part::all(definition, sent_format) };
-        for at in ended {
-            markers.extend(parts.iter().map(|part| {
-                let labels = part.labels(&family.series[at]).into_iter();
-                let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
-                EndedSeries { labels: labels.collect(), is_native: part.is_native }
-            }));
+
+        let names =
+            if ended.is_empty() { Vec::new() } else { SeriesName::all(definition, sent_format) };
+        for series_index in ended {
+            for name in &names {
+                let labels = name.labels(&family.series[series_index]).into_iter();
+                let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
+                markers.push(EndedSeries { labels: labels.collect(), is_native: name.is_native });
+            }
         }
     }
     markers
