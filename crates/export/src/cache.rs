@@ -52,12 +52,7 @@ impl HistogramCache {
     /// Appends the cached encoding of the snapshot's histogram at `index`. Returns `false` if
     /// that encoding is stale or missing.
     #[inline]
-    pub(crate) fn append_cached(
-        &self,
-        snapshot: &Snapshot,
-        index: usize,
-        out: &mut Vec<u8>,
-    ) -> bool {
+    pub(crate) fn try_append(&self, snapshot: &Snapshot, index: usize, out: &mut Vec<u8>) -> bool {
         let entry = &self.histograms[index];
         let is_hit = !entry.bytes.is_empty() && entry.is_current(snapshot, index);
         if is_hit {
@@ -99,7 +94,7 @@ impl HistogramCache {
         out: &mut Vec<u8>,
         encode: impl FnOnce(&mut Vec<u8>),
     ) {
-        if !self.append_cached(snapshot, index, out) {
+        if !self.try_append(snapshot, index, out) {
             let start = out.len();
             encode(out);
             self.insert(snapshot, index, &out[start..]);

@@ -1,11 +1,11 @@
 //! Graphite's plaintext protocol with tags (<https://graphite.readthedocs.io/en/latest/tags.html#carbon>).
 
-use super::quantiles::{PreviousPush, Quantiles, Statistic, with_quantiles};
+use super::quantiles::{Quantiles, Statistic, with_quantiles};
 use super::rows::{Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
-use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
+use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked, is_histogram};
 use tachometer_engine::{Kind, Snapshot};
 
 /// Encodes snapshots in Graphite's tagged plaintext format, such as
@@ -54,7 +54,9 @@ pub struct GraphiteEncoder {
     /// The path of each series, rendered once for each set of series.
     rows: Rows,
     quantiles: Quantiles,
-    previous_push: PreviousPush,
+    /// The previously pushed histograms, which are subtracted from the current ones. `None` unless
+    /// the encoder is used for pushing.
+    previous_push: Option<Cursor>,
     /// For each family of float histograms, the tags of its buckets, such as `;le=0.5`.
     bucket_tags: Vec<Vec<String>>,
     /// The suffix of every line: a space, the snapshot's timestamp and a newline.
@@ -74,7 +76,7 @@ impl Encoder for GraphiteEncoder {
     }
 
     fn prepare_for_push(&mut self) {
-        self.previous_push.enable();
+        self.previous_push.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
     }
 
     fn has_independent_lines(&self) -> bool {
@@ -90,11 +92,9 @@ impl Encoder for GraphiteEncoder {
         }
 
         self.line_end.clear();
-        self.line_end.push(b' ');
-        number::write_integer(&mut self.line_end, snapshot.unix_time().as_secs());
-        self.line_end.push(b'\n');
+        writeln!(self.line_end, " {}", snapshot.unix_time().as_secs())?;
 
-        let diff = self.previous_push.diff(snapshot);
+        let diff = self.previous_push.as_mut().map(|cursor| cursor.diff(snapshot));
         for (path, row) in self.rows.parts() {
             // Split the path, because a suffix such as `.count` goes between the name and the
             // labels.
@@ -140,7 +140,9 @@ impl Encoder for GraphiteEncoder {
             }
             sink.pause()?;
         }
-        self.previous_push.advance(snapshot);
+        if let Some(cursor) = &mut self.previous_push {
+            cursor.advance(snapshot);
+        }
 
         for_each_rejected(snapshot, |series, _, count| {
             write_path(sink.buffer, series);

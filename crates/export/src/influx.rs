@@ -2,12 +2,12 @@
 //! (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), which
 //! InfluxDB 1.x accepts at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
-use super::quantiles::{PreviousPush, Quantiles, Statistic, with_quantiles};
+use super::quantiles::{Quantiles, Statistic, with_quantiles};
 use super::rows::{Row, Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
-use std::io;
-use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
+use std::io::{self, Write as _};
+use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked, is_histogram};
 use tachometer_engine::{Kind, Snapshot};
 
 /// Encodes snapshots in the InfluxDB line protocol.
@@ -63,7 +63,9 @@ pub struct InfluxEncoder {
     /// The measurement and tags of each series, rendered once for each set of series.
     rows: Rows,
     quantiles: Quantiles,
-    previous_push: PreviousPush,
+    /// The previously pushed histograms, which are subtracted from the current ones. `None` unless
+    /// the encoder is used for pushing.
+    previous_push: Option<Cursor>,
     /// See [`InfluxEncoder::with_buckets`].
     writes_buckets: bool,
     /// For each family, the field keys of its buckets, such as `,le_0.005=`. The list is empty if
@@ -99,7 +101,7 @@ impl Encoder for InfluxEncoder {
     }
 
     fn prepare_for_push(&mut self) {
-        self.previous_push.enable();
+        self.previous_push.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
     }
 
     fn has_independent_lines(&self) -> bool {
@@ -117,12 +119,9 @@ impl Encoder for InfluxEncoder {
         }
 
         self.line_end.clear();
-        self.line_end.push(b' ');
-        let time_ns = snapshot.unix_time().as_nanos().min(MAX_TIMESTAMP_NS);
-        number::write_integer(&mut self.line_end, time_ns as u64);
-        self.line_end.push(b'\n');
+        writeln!(self.line_end, " {}", snapshot.unix_time().as_nanos().min(MAX_TIMESTAMP_NS))?;
 
-        let diff = self.previous_push.diff(snapshot);
+        let diff = self.previous_push.as_mut().map(|cursor| cursor.diff(snapshot));
         for (series_key, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
             let line_start = out.len();
@@ -147,7 +146,9 @@ impl Encoder for InfluxEncoder {
             out.extend_from_slice(&self.line_end);
             sink.pause()?;
         }
-        self.previous_push.advance(snapshot);
+        if let Some(cursor) = &mut self.previous_push {
+            cursor.advance(snapshot);
+        }
 
         for_each_rejected(snapshot, |series, _, count| {
             write_series_key(sink.buffer, series);

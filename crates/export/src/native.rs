@@ -134,12 +134,11 @@ impl Workspace {
         }
         self.blocks.clear();
         let mut last_count = 0;
-        for (index, varints) in
-            (0..buckets).step_by(BLOCK_LEN).zip(self.short_varints.chunks_mut(BLOCK_LEN))
-        {
+        let starts = (0..buckets).step_by(BLOCK_LEN);
+        for (start, varints) in starts.zip(self.short_varints.chunks_mut(BLOCK_LEN)) {
             // `counts[0]` keeps the last count of the previous block, for the first delta.
             let mut counts = [last_count; BLOCK_LEN + 1];
-            let block = &cumulative[index..=index + BLOCK_LEN];
+            let block = &cumulative[start..=start + BLOCK_LEN];
             subtract(&mut counts[1..], &block[1..], &block[..BLOCK_LEN]);
             last_count = counts[BLOCK_LEN];
             let has_short_deltas = encode_short_deltas(varints, &counts[1..], &counts[..BLOCK_LEN]);
@@ -169,20 +168,10 @@ impl Workspace {
         out.sint(fields.schema, schema.into());
         out.double(fields.zero_threshold, ZERO_THRESHOLD);
         out.uint_always(fields.zero_count, counts.zero_count);
-        let first_index = counts.first_index;
-        self.write_runs(out, fields, first_index, counts.padded(BLOCK_LEN));
-        out.bytes(fields.deltas, self.deltas.as_slice());
-    }
 
-    /// Writes a span for each run of buckets, and collects the spans' deltas in `self.deltas`.
-    /// `first_index` is the exponential index of the first bucket.
-    fn write_runs<T: WrappingCount>(
-        &mut self,
-        out: &mut Vec<u8>,
-        fields: &FieldNumbers,
-        first_index: i32,
-        cumulative: &[T],
-    ) {
+        // Write a span for each run of buckets, and collect the deltas of all spans.
+        let first_index = counts.first_index;
+        let cumulative = counts.padded(BLOCK_LEN);
         let Workspace { short_varints, blocks, deltas } = self;
         deltas.clear();
         let count = |index: usize| cumulative[index + 1].minus(cumulative[index]);
@@ -218,6 +207,7 @@ impl Workspace {
                 position = block_end;
             }
         }
+        out.bytes(fields.deltas, deltas.as_slice());
     }
 }
 
@@ -270,16 +260,15 @@ fn nonzero_bitmap(counts: &[u32]) -> u64 {
 /// Fills gaps of at most [`MAX_GAP`] bits, by extending every run of set bits upwards by `MAX_GAP`
 /// bits and then shortening each resulting run by the same amount.
 fn close_gaps(blocks: &mut [Block]) {
+    let extend = |bits, shift| bits | bits << shift;
     let mut previous = 0;
     for block in &mut *blocks {
         let adjacent_bitmaps = u128::from(block.bitmap) << 64 | u128::from(previous);
         previous = block.bitmap;
-        block.bitmap =
-            (combine_shifted(adjacent_bitmaps, |bits, shift| bits | bits << shift) >> 64) as u64;
+        block.bitmap = (combine_shifted(adjacent_bitmaps, extend) >> 64) as u64;
     }
     // Shrinking the last block needs the bits that were extended past its end.
-    let mut next =
-        (combine_shifted(previous.into(), |bits, shift| bits | bits << shift) >> 64) as u64;
+    let mut next = (combine_shifted(previous.into(), extend) >> 64) as u64;
     for block in blocks.iter_mut().rev() {
         let adjacent_bitmaps = u128::from(next) << 64 | u128::from(block.bitmap);
         next = block.bitmap;
@@ -327,10 +316,8 @@ mod tests {
             (0..).zip(bits).fold(0, |word, (index, bit)| word | u64::from(*bit) << index)
         };
         let words = |bits: &[bool]| -> Vec<u64> { bits.chunks(BLOCK_LEN).map(word).collect() };
-        let mut blocks: Vec<Block> = words(bits)
-            .into_iter()
-            .map(|bitmap| Block { has_short_deltas: true, bitmap })
-            .collect();
+        let to_block = |bitmap| Block { has_short_deltas: true, bitmap };
+        let mut blocks: Vec<Block> = words(bits).into_iter().map(to_block).collect();
         close_gaps(&mut blocks);
         let bitmaps: Vec<u64> = blocks.iter().map(|block| block.bitmap).collect();
         assert_eq!(bitmaps, words(&close_gaps_reference(bits)));
@@ -341,11 +328,8 @@ mod tests {
         for len in [BLOCK_LEN, 3 * BLOCK_LEN] {
             for first in 0..len {
                 for second in first..len.min(first + 9) {
-                    assert_gaps_closed(
-                        &(0..len)
-                            .map(|index| index == first || index == second)
-                            .collect::<Vec<_>>(),
-                    );
+                    let bits = (0..len).map(|index| index == first || index == second);
+                    assert_gaps_closed(&bits.collect::<Vec<_>>());
                 }
             }
         }

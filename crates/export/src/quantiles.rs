@@ -2,8 +2,8 @@
 //! extremes (minimum and maximum) and selected quantiles.
 
 use crate::number;
-use tachometer_engine::columns::{Cursor, Diff, HistogramExt as _, Tracked};
-use tachometer_engine::{Error, HistogramSnapshot, Snapshot};
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::{Error, HistogramSnapshot};
 
 use crate::limits::MAX_QUANTILES;
 
@@ -126,29 +126,6 @@ impl Statistic {
             Statistic::Float(value) => {
                 out.extend_from_slice(number::non_finite_text(value).as_bytes())
             }
-        }
-    }
-}
-
-/// The histograms of the previously pushed snapshot, which are subtracted from the current ones.
-/// Holds `None` unless the encoder is used for pushing.
-#[derive(Debug, Default)]
-pub(crate) struct PreviousPush(Option<Cursor>);
-
-impl PreviousPush {
-    pub(crate) fn enable(&mut self) {
-        self.0.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
-    }
-
-    /// Compares `snapshot` with the previous push, or returns `None` if tracking is not enabled.
-    pub(crate) fn diff<'a>(&'a mut self, snapshot: &'a Snapshot) -> Option<Diff<'a>> {
-        Some(self.0.as_mut()?.diff(snapshot))
-    }
-
-    /// Makes `snapshot` the previous push.
-    pub(crate) fn advance(&mut self, snapshot: &Snapshot) {
-        if let Some(cursor) = &mut self.0 {
-            cursor.advance(snapshot);
         }
     }
 }

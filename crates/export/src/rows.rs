@@ -116,12 +116,8 @@ impl Rows {
                     render(&mut self.bytes, series_name);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                self.push_placeholder(Row {
-                    kind,
-                    unit,
-                    value_index: series.value_index,
-                    family: index,
-                });
+                let value_index = series.value_index;
+                self.push_placeholder(Row { kind, unit, value_index, family: index });
             }
         }
         true

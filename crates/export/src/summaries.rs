@@ -11,7 +11,7 @@ use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram, is_summary,
 };
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Kind, Snapshot, Unit};
+use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 const QUANTILE: &str = "quantile";
 
@@ -158,11 +158,8 @@ impl SummaryPoint {
 
 impl Scalar {
     fn new(family: &FamilyLayout, series: &SeriesLayout) -> Scalar {
-        Scalar {
-            series: series.clone(),
-            kind: family.definition.kind,
-            unit: family.definition.unit,
-        }
+        let Definition { kind, unit, .. } = *family.definition;
+        Scalar { series: series.clone(), kind, unit }
     }
 
     /// The value, in the exported unit.

@@ -57,11 +57,6 @@ pub(super) struct GroupMessage {
 }
 
 impl GroupMessage {
-    /// Returns the number of alerts in the message.
-    pub(super) fn len(&self) -> usize {
-        self.changed_range.len() + self.still_firing_count
-    }
-
     /// Returns `true` if any alert in the group is firing, even one outside this message.
     pub(super) fn is_group_firing(&self) -> bool {
         let is_firing = |reported: &ReportedAlert| reported.alert.resolved_at_ms.is_none();
@@ -88,7 +83,7 @@ impl Notification {
     /// Returns the number of alerts that count against the queue's capacity.
     pub(super) fn alert_count(&self) -> usize {
         match self {
-            Notification::Group(message) => message.len(),
+            Notification::Group(group) => group.changed_range.len() + group.still_firing_count,
             _ => 1,
         }
     }

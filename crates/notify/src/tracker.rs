@@ -333,9 +333,8 @@ impl RuleContext<'_> {
 fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
     let mut notices = Vec::new();
     for transition in &evaluation.transitions {
-        if matches!(transition.to, AlertState::Pending | AlertState::Inactive)
-            && !transition.is_silenced
-        {
+        let has_fired = !matches!(transition.to, AlertState::Pending | AlertState::Inactive);
+        if !has_fired && !transition.is_silenced {
             notices.push(Arc::new(Notice {
                 time_ms: transition.time_ms,
                 file: file_of(transition, rules),

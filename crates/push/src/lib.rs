@@ -51,7 +51,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_engine::columns::{SumOver, SumTracker};
+use tachometer_engine::columns::{RemovedSeries, SumOver, SumTracker};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, register_own_metrics, spawn_error,
@@ -59,7 +59,9 @@ use tachometer_engine::runtime::{
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::client::Lookup;
 use tachometer_net::settings::check_names;
-use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
+use tachometer_support::limits::{
+    DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_GONE_SERIES, MAX_PUSH_TARGETS,
+};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
 use target::invalid;
@@ -343,7 +345,12 @@ impl PusherBuilder {
         }
 
         let status = targets.iter_mut().map(TargetState::update_status).collect();
-        let latest_snapshot = Mutex::new(LatestSnapshot::new(targets.len(), latest, tracker));
+        let latest_snapshot = Mutex::new(LatestSnapshot {
+            latest,
+            removed_series: vec![RemovedSeries::default(); targets.len()],
+            max_removed: MAX_PUSH_GONE_SERIES,
+            tracker,
+        });
         let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
         let scheduler = Scheduler {
             events: event_receiver,

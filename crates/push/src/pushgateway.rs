@@ -7,17 +7,9 @@ use tachometer_net::url::{Url, base64, percent_encode};
 
 /// A grouping key as pairs of label name and value: `job`, followed by the other labels.
 #[derive(Clone, Debug)]
-pub(super) struct GroupingKey(Vec<(String, String)>);
+pub(super) struct GroupingKey(pub(super) Vec<(String, String)>);
 
 impl GroupingKey {
-    pub(super) fn new(job: String) -> GroupingKey {
-        GroupingKey(vec![("job".to_owned(), job)])
-    }
-
-    pub(super) fn add(&mut self, name: String, value: String) {
-        self.0.push((name, value));
-    }
-
     /// Appends the group's path to the gateway's URL.
     ///
     /// # Errors

@@ -58,18 +58,16 @@ fn version_of(payload: &Payload) -> RemoteWriteVersion {
     if is_v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }
 }
 
-/// Returns the number of rejected samples and histograms if `response` reports a partial write.
+/// Returns the number of rejected samples and histograms if `answer` reports a partial write.
 ///
 /// Only version 2.0 reports partial writes. The response then has status 400, and its headers give
 /// the number of points that were written. The payload's remaining points were rejected.
-fn rejected_points(payload: &Payload, response: &Answer<'_>) -> Option<u64> {
+fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
     let [samples_header, histograms_header, _] = RemoteWriteVersion::COUNTED;
-    let count = |name| response.header(name)?.parse::<u64>().ok();
+    let count = |name| answer.header(name)?.parse::<u64>().ok();
     let counts = [samples_header, histograms_header].map(count);
     let written_points = counts.into_iter().flatten().fold(0, u64::saturating_add);
-    if response.status != 400
-        || written_points == 0
-        || version_of(payload) == RemoteWriteVersion::V1
+    if answer.status != 400 || written_points == 0 || version_of(payload) == RemoteWriteVersion::V1
     {
         return None;
     }
@@ -99,18 +97,13 @@ impl Protocol for RemoteWrite {
         }
     }
 
-    fn answered(
-        &mut self,
-        part: Option<Part>,
-        payload: &Payload,
-        response: &Answer<'_>,
-    ) -> Verdict {
+    fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
         let has_counts =
-            RemoteWriteVersion::COUNTED.iter().any(|name| response.header(name).is_some());
-        match version_of(payload).answer(response.status, has_counts) {
+            RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
+        match version_of(payload).answer(answer.status, has_counts) {
             RemoteWriteAnswer::Written => {
                 if let Some(part) = part {
-                    self.acknowledged(part, response.body);
+                    self.acknowledged(part, answer.body);
                 }
                 Verdict::Taken
             }
@@ -122,7 +115,7 @@ impl Protocol for RemoteWrite {
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
-                let Some(rejected) = rejected_points(payload, response) else {
+                let Some(rejected) = rejected_points(payload, answer) else {
                     return Verdict::Refused;
                 };
                 // The response does not show whether the staleness markers were written, so treat
@@ -130,7 +123,7 @@ impl Protocol for RemoteWrite {
                 if let Some(part) = part {
                     self.lost(part);
                 }
-                let message = String::from_utf8_lossy(response.body).into_owned();
+                let message = String::from_utf8_lossy(answer.body).into_owned();
                 Verdict::Partly { rejected, message }
             }
         }
@@ -140,9 +133,9 @@ impl Protocol for RemoteWrite {
         &mut self,
         _part: Option<Part>,
         payload: &Payload,
-        response: &Answer<'_>,
+        answer: &Answer<'_>,
     ) -> Option<Verdict> {
-        if !response.rejects_native_histograms() {
+        if !answer.rejects_native_histograms() {
             return None;
         }
         let classic = fall_back_to_classic(&mut self.encoder, &payload.body, version_of(payload))?;

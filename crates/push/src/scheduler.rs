@@ -15,7 +15,6 @@ use tachometer_engine::columns::{RemovedSeries, SumTracker};
 use tachometer_engine::resources::{Work, Working};
 use tachometer_net::client::Deadline;
 use tachometer_net::delivery::Delivery;
-use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 use tachometer_support::sync::Mutex;
 
 /// The state shared by the pusher's thread and its handle.
@@ -28,48 +27,30 @@ pub(super) struct Shared {
 /// The latest snapshot, and the final values of the series that were removed before it.
 #[derive(Debug)]
 pub(super) struct LatestSnapshot {
-    latest: Arc<Snapshot>,
+    pub(super) latest: Arc<Snapshot>,
     /// For each target, the series removed since its last push was due.
-    removed_series: Vec<RemovedSeries>,
+    pub(super) removed_series: Vec<RemovedSeries>,
     /// The maximum number of series in each [`RemovedSeries`]. It grows to the size of the largest
     /// snapshot, so that all series can be removed at once.
-    max_removed_series: usize,
+    pub(super) max_removed: usize,
     /// Tracks the removed series that the engine's `export_worst` setting combines into sums.
     /// `None` without that setting.
-    tracker: Option<Arc<SumTracker>>,
-}
-
-impl LatestSnapshot {
-    pub(super) fn new(
-        target_count: usize,
-        latest: Arc<Snapshot>,
-        tracker: Option<Arc<SumTracker>>,
-    ) -> LatestSnapshot {
-        let removed_series = vec![RemovedSeries::default(); target_count];
-        LatestSnapshot { latest, removed_series, max_removed_series: MAX_PUSH_GONE_SERIES, tracker }
-    }
+    pub(super) tracker: Option<Arc<SumTracker>>,
 }
 
 impl Shared {
     /// Stores `snapshot` as the latest, and collects the series removed since the previous one.
     /// Does nothing unless `snapshot` is newer.
     pub(super) fn record_snapshot(&self, snapshot: Arc<Snapshot>) {
-        let LatestSnapshot { latest, removed_series, max_removed_series, tracker } =
+        let LatestSnapshot { latest, removed_series, max_removed, tracker } =
             &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {
-            *max_removed_series = latest.len().max(*max_removed_series);
+            *max_removed = latest.len().max(*max_removed);
             // Skip the series that are exported as part of a sum, because `tracker` keeps those.
             for removed in removed_series.iter_mut() {
-                removed.add_except(
-                    latest,
-                    &snapshot,
-                    *max_removed_series,
-                    |layout, family, series| {
-                        tracker
-                            .as_ref()
-                            .is_some_and(|tracker| tracker.combines(layout, family, series))
-                    },
-                );
+                removed.add_except(latest, &snapshot, *max_removed, |layout, family, series| {
+                    tracker.as_ref().is_some_and(|tracker| tracker.combines(layout, family, series))
+                });
             }
             if let Some(tracker) = tracker {
                 tracker.advance(snapshot.clone());

@@ -220,8 +220,8 @@ impl Target {
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
         let format = Format::from_encoder(TextEncoder::new());
-        let mut target =
-            Self::from_url(url, UrlKind::GroupingKey(GroupingKey::new(job.into())), format);
+        let key = GroupingKey(vec![("job".to_owned(), job.into())]);
+        let mut target = Self::from_url(url, UrlKind::GroupingKey(key), format);
         target.settings.method = Method::Put;
         target.settings.keeps_only_latest = true;
         target
@@ -270,10 +270,11 @@ impl Target {
     /// Graphite and StatsD targets add no label by default: Graphite creates a file per series, and
     /// StatsD sums the counts of all processes.
     pub fn grouping(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
-        match &mut self.address {
-            Address::Url(_, UrlKind::GroupingKey(group)) => group.add(name.into(), value.into()),
-            _ => self.settings.labels.push((name.into(), value.into())),
-        }
+        let labels = match &mut self.address {
+            Address::Url(_, UrlKind::GroupingKey(GroupingKey(labels))) => labels,
+            _ => &mut self.settings.labels,
+        };
+        labels.push((name.into(), value.into()));
         self
     }
 

@@ -48,7 +48,7 @@ pub(super) struct TargetState {
     /// The final values of removed series, to include in the next payloads.
     removed_series: RemovedSeries,
     /// The capacity of `removed_series`. It grows to the size of the largest snapshot.
-    max_removed_series: usize,
+    max_removed: usize,
     /// The gauge values of the last prepared snapshot. If a gauge is removed with the same value,
     /// that value is not sent again. Reset when a payload is lost.
     sent_gauges: Cursor,
@@ -110,7 +110,7 @@ impl TargetState {
             final_snapshot: None,
             sums: start.tracker.cloned().map(LabelSums::with_tracker),
             removed_series: RemovedSeries::default(),
-            max_removed_series: MAX_PUSH_GONE_SERIES,
+            max_removed: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
             queued_removals: VecDeque::new(),
             has_withheld_series: false,
@@ -129,12 +129,7 @@ impl TargetState {
 
     /// Schedules the next push, and prepares the current one from the latest snapshot and the
     /// series that were removed since the previous push.
-    pub(super) fn start_push(
-        &mut self,
-        now: Instant,
-        latest: DueSnapshot,
-        removed_series: RemovedSeries,
-    ) {
+    pub(super) fn start_push(&mut self, now: Instant, latest: DueSnapshot, removed: RemovedSeries) {
         let Some(due_at) = self.next_push_at else { return };
         let interval = self.target.settings.interval;
         // If this push is late by whole intervals, skip them instead of catching up.
@@ -142,18 +137,18 @@ impl TargetState {
             now.saturating_duration_since(due_at).as_nanos() / interval.as_nanos();
         let steps = u32::try_from(missed_intervals).unwrap_or(u32::MAX).saturating_add(1);
         self.next_push_at = interval.checked_mul(steps).and_then(|delay| due_at.checked_add(delay));
-        self.prepare_or_defer(latest, removed_series);
+        self.prepare_or_defer(latest, removed);
     }
 
     /// Stops the regular pushes, and queues the final snapshot.
     pub(super) fn queue_final_snapshot(
         &mut self,
         final_snapshot: DueSnapshot,
-        removed_series: RemovedSeries,
+        removed: RemovedSeries,
     ) {
         self.next_push_at = None;
         self.final_snapshot = Some(final_snapshot.clone());
-        self.prepare_or_defer(final_snapshot, removed_series);
+        self.prepare_or_defer(final_snapshot, removed);
         self.prepare_deferred();
     }
 
@@ -186,15 +181,14 @@ impl TargetState {
         }
     }
 
-    /// Collects `removed_series`, and prepares the snapshot if it has anything new. If the
+    /// Collects the `removed` series, and prepares the snapshot if it has anything new. If the
     /// protocol [waits](Protocol::waits) and earlier payloads are still queued, defers the snapshot
     /// instead.
-    fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, removed_series: RemovedSeries) {
+    fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, removed: RemovedSeries) {
         let snapshot = &due_snapshot.snapshot;
-        self.max_removed_series =
-            self.max_removed_series.max(snapshot.len()).max(removed_series.required_limit());
-        self.removed_series.join(removed_series, self.max_removed_series);
-        // Count the removed series that did not fit within `max_removed_series`.
+        self.max_removed = self.max_removed.max(snapshot.len()).max(removed.required_limit());
+        self.removed_series.join(removed, self.max_removed);
+        // Count the removed series that did not fit within `max_removed`.
         for _ in 0..std::mem::take(&mut self.removed_series.left_out) {
             self.count_drop(DropReason::TooManyEnded);
         }
@@ -221,9 +215,9 @@ impl TargetState {
             // include their removed series.
             let in_flight_count = usize::from(self.spool.is_sending_entry_from_this_process());
             while self.queued_removals.len() > in_flight_count
-                && let Some(removed_series) = self.queued_removals.pop_back()
+                && let Some(removed) = self.queued_removals.pop_back()
             {
-                self.requeue_removed_series(removed_series);
+                self.requeue_removed_series(removed);
             }
         } else {
             // Any remaining entries belong to payloads that have already left the spool.
@@ -231,18 +225,17 @@ impl TargetState {
         }
 
         let is_final = self.final_snapshot.is_some();
-        let mut removed_series = std::mem::take(&mut self.removed_series);
-        removed_series.omit_sent(&self.sent_gauges);
+        let mut removed = std::mem::take(&mut self.removed_series);
+        removed.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
-        let (snapshot, has_withheld_series) =
-            self.outgoing.prepare(snapshot, &removed_series, is_final);
+        let (snapshot, has_withheld_series) = self.outgoing.prepare(snapshot, &removed, is_final);
         self.has_withheld_series = has_withheld_series;
 
         // If the protocol waits for each delivery, or newer payloads replace older ones, keep the
         // removed series so that they can be resent if the payload is lost. Other targets get the
         // removed series only once, with the time of this snapshot.
         if self.target.protocol.waits() || keeps_only_latest {
-            self.queued_removals.push_back(removed_series);
+            self.queued_removals.push_back(removed);
         }
         self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
@@ -291,10 +284,10 @@ impl TargetState {
         }
     }
 
-    /// Queues `removed_series` for the next payloads, ahead of the series that were removed later.
-    fn requeue_removed_series(&mut self, removed_series: RemovedSeries) {
-        let removed_later = std::mem::replace(&mut self.removed_series, removed_series);
-        self.removed_series.join(removed_later, self.max_removed_series);
+    /// Queues `removed` for the next payloads, ahead of the series that were removed later.
+    fn requeue_removed_series(&mut self, removed: RemovedSeries) {
+        let removed_later = std::mem::replace(&mut self.removed_series, removed);
+        self.removed_series.join(removed_later, self.max_removed);
     }
 
     fn count_drop(&mut self, reason: DropReason) {

@@ -86,11 +86,8 @@ impl EndMarkers {
                     count: None,
                 });
                 let definition = definition.clone();
-                markers.metrics.push(ExtraMetric {
-                    definition,
-                    temporality,
-                    points: points.collect(),
-                });
+                let points = points.collect();
+                markers.metrics.push(ExtraMetric { definition, temporality, points });
             }
         }
         markers

@@ -68,8 +68,8 @@ impl Format for Json {
         prefix
     }
 
-    fn open_resource(&self, out: &mut Vec<u8>, is_first: bool) {
-        write_separator(out, is_first);
+    fn open_resource(&self, out: &mut Vec<u8>) {
+        write_separator(out);
         out.extend_from_slice(&self.resource_prefix);
     }
 
@@ -77,8 +77,8 @@ impl Format for Json {
         out.extend_from_slice(b"]}]}");
     }
 
-    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, is_first: bool) {
-        write_separator(out, is_first);
+    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric) {
+        write_separator(out);
         out.extend_from_slice(&self.metrics[metric.rendered_range.clone()]);
     }
 
@@ -86,14 +86,14 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
-    fn write_number(&self, out: &mut Vec<u8>, _: usize, is_first: bool, point: NumberPoint<'_>) {
-        write_separator(out, is_first);
+    fn write_number(&self, out: &mut Vec<u8>, _: usize, point: NumberPoint<'_>) {
+        write_separator(out);
         out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
         end_point(out, point.start_ns, point.time_ns, Some(point.number));
     }
 
-    fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>) {
-        write_separator(out, is_first);
+    fn write_histogram(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>) {
+        write_separator(out);
         out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
         write_times(out, Some(point.start_ns), point.time_ns);
         write_quoted_integer(out, b",\"count\":\"", point.count);
@@ -119,13 +119,12 @@ impl Format for Json {
     fn write_summary(
         &self,
         out: &mut Vec<u8>,
-        is_first: bool,
         time_ns: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     ) {
         let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
-        write_separator(out, is_first);
+        write_separator(out);
         write_metadata(out, &metric.definition);
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         comma_separated(out, &metric.points, |out, point| {
@@ -149,8 +148,8 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
-    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time_ns: u64, metric: &ExtraMetric) {
-        write_separator(out, is_first);
+    fn write_extra(&self, out: &mut Vec<u8>, time_ns: u64, metric: &ExtraMetric) {
+        write_separator(out);
         write_metric_prefix(out, &metric.definition, metric.temporality);
         comma_separated(out, &metric.points, |out, point| {
             open_point(out, &point.labels);
@@ -260,8 +259,10 @@ fn write_exemplar(out: &mut Vec<u8>, time_ns: u64, number: Number, exemplar: &Ex
     out.extend_from_slice(b"\"}");
 }
 
-fn write_separator(out: &mut Vec<u8>, is_first: bool) {
-    if !is_first {
+/// Writes a comma, unless a list has just been opened. The buffer is flushed only after a list
+/// element, so an empty buffer needs a comma too.
+fn write_separator(out: &mut Vec<u8>) {
+    if out.last() != Some(&b'[') {
         out.push(b',');
     }
 }

@@ -64,8 +64,7 @@ pub(super) struct Point {
 }
 
 /// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
-/// written for each snapshot. An `is_first` argument is `true` for the first element of a list,
-/// which JSON writes without a comma.
+/// written for each snapshot.
 pub(super) trait Format {
     /// The prefix and suffix that enclose the `ResourceMetrics` messages of a request.
     const OPEN: &'static [u8] = b"";
@@ -84,24 +83,18 @@ pub(super) trait Format {
     ) -> Range<usize>;
 
     /// Opens a `ResourceMetrics` with one `ScopeMetrics`.
-    fn open_resource(&self, out: &mut Vec<u8>, is_first: bool);
+    fn open_resource(&self, out: &mut Vec<u8>);
 
     /// Closes the `ResourceMetrics` that starts at `offset` in `out`.
     fn close_resource(&self, out: &mut Vec<u8>, offset: usize);
 
-    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, is_first: bool);
+    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric);
 
     /// Closes the metric that starts at `offset` in `out`.
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, offset: usize);
 
     /// Writes a scalar point of the metric that starts at `offset` in `out`.
-    fn write_number(
-        &self,
-        out: &mut Vec<u8>,
-        offset: usize,
-        is_first: bool,
-        point: NumberPoint<'_>,
-    );
+    fn write_number(&self, out: &mut Vec<u8>, offset: usize, point: NumberPoint<'_>);
 
     /// Copies the cached point of an unchanged histogram and updates its timestamps. Returns
     /// `false` on a cache miss.
@@ -110,21 +103,20 @@ pub(super) trait Format {
     }
 
     /// Writes a histogram point.
-    fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>);
+    fn write_histogram(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>);
 
     /// Writes a summary metric with its values in `snapshot`. If `snapshot` is `None`, the points
     /// instead mark their series as ended.
     fn write_summary(
         &self,
         out: &mut Vec<u8>,
-        is_first: bool,
         time_ns: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     );
 
     /// Writes a metric that is not among the series of the snapshot. See [`ExtraMetric`].
-    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time_ns: u64, metric: &ExtraMetric);
+    fn write_extra(&self, out: &mut Vec<u8>, time_ns: u64, metric: &ExtraMetric);
 }
 
 /// Returns the UCUM name of the exported unit. A unitless metric gets an empty name, because `1`

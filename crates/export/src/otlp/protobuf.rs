@@ -106,7 +106,7 @@ impl Format for Protobuf {
         start..self.metrics.len()
     }
 
-    fn open_resource(&self, out: &mut Vec<u8>, _: bool) {
+    fn open_resource(&self, out: &mut Vec<u8>) {
         open_padded(out, field::REQUEST_RESOURCE_METRICS);
         out.extend_from_slice(&self.resource);
         open_padded(out, field::SCOPE_METRICS);
@@ -121,7 +121,7 @@ impl Format for Protobuf {
     }
 
     #[inline]
-    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, _: bool) {
+    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric) {
         if is_histogram(metric.kind) {
             open_padded(out, field::METRICS);
         }
@@ -140,7 +140,7 @@ impl Format for Protobuf {
     }
 
     #[inline]
-    fn write_number(&self, out: &mut Vec<u8>, offset: usize, _: bool, point: NumberPoint<'_>) {
+    fn write_number(&self, out: &mut Vec<u8>, offset: usize, point: NumberPoint<'_>) {
         // `open_metric` has copied the whole metric. Overwrite the placeholders at the end of this
         // point: the start time (if any), the time and the value.
         let end = offset + point.rendered_range.end;
@@ -165,7 +165,7 @@ impl Format for Protobuf {
         time_ns: u64,
     ) -> bool {
         let start = out.len();
-        if !self.cache.append_cached(snapshot, point.value_index, out) {
+        if !self.cache.try_append(snapshot, point.value_index, out) {
             return false;
         }
         // The two timestamps follow the tag, the length and the attributes.
@@ -179,7 +179,7 @@ impl Format for Protobuf {
         true
     }
 
-    fn write_histogram(&mut self, out: &mut Vec<u8>, _: bool, point: &HistogramPoint<'_>) {
+    fn write_histogram(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>) {
         let start = out.len();
         let bucket_bytes = match point.buckets {
             PointBuckets::Exponential(buckets) => {
@@ -223,7 +223,6 @@ impl Format for Protobuf {
     fn write_summary(
         &self,
         out: &mut Vec<u8>,
-        _: bool,
         time_ns: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
@@ -253,7 +252,7 @@ impl Format for Protobuf {
         });
     }
 
-    fn write_extra(&self, out: &mut Vec<u8>, _: bool, time_ns: u64, extra: &ExtraMetric) {
+    fn write_extra(&self, out: &mut Vec<u8>, time_ns: u64, extra: &ExtraMetric) {
         let kind = extra.definition.kind;
         let flags_field =
             if is_histogram(kind) { field::HISTOGRAM_FLAGS } else { field::NUMBER_FLAGS };

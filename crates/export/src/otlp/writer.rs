@@ -156,20 +156,20 @@ impl<F: Format> RequestWriter<'_, F> {
         self.scratch.has_end_markers = !markers.metrics.is_empty() || !markers.summaries.is_empty();
 
         for (index, metric) in plan.metrics.iter().enumerate() {
-            let is_first = self.ensure_resource_is_open(sink.buffer);
-            self.write_metric(sink.buffer, metric, time_ns, is_first);
+            self.ensure_resource_is_open(sink.buffer);
+            self.write_metric(sink.buffer, metric, time_ns);
             self.close_resource_if_at_least(sink, Sink::FULL, index + 1)?;
         }
         let live_summaries = plan.summaries.iter().map(|metric| (metric, Some(snapshot)));
         let summaries = live_summaries.chain(markers.summaries.iter().map(|metric| (metric, None)));
         for (metric, snapshot) in summaries {
-            let is_first = self.ensure_resource_is_open(sink.buffer);
-            self.format.write_summary(sink.buffer, is_first, time_ns, metric, snapshot);
+            self.ensure_resource_is_open(sink.buffer);
+            self.format.write_summary(sink.buffer, time_ns, metric, snapshot);
             self.close_resource_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
         }
         for metric in markers.metrics.iter().chain(&rejected_handles(snapshot)) {
-            let is_first = self.ensure_resource_is_open(sink.buffer);
-            self.format.write_extra(sink.buffer, is_first, time_ns, metric);
+            self.ensure_resource_is_open(sink.buffer);
+            self.format.write_extra(sink.buffer, time_ns, metric);
             self.close_resource_if_at_least(sink, Sink::FULL, plan.metrics.len())?;
         }
         self.close_resource_if_at_least(sink, 0, plan.metrics.len())?;
@@ -177,15 +177,13 @@ impl<F: Format> RequestWriter<'_, F> {
         Ok(())
     }
 
-    /// Opens a `ResourceMetrics` and returns `true`, unless one is already open.
+    /// Opens a `ResourceMetrics`, unless one is already open.
     #[inline]
-    fn ensure_resource_is_open(&mut self, out: &mut Vec<u8>) -> bool {
-        if self.scratch.open_offset.is_some() {
-            return false;
+    fn ensure_resource_is_open(&mut self, out: &mut Vec<u8>) {
+        if self.scratch.open_offset.is_none() {
+            self.scratch.open_offset = Some(out.len());
+            self.format.open_resource(out);
         }
-        self.scratch.open_offset = Some(out.len());
-        self.format.open_resource(out, self.scratch.split_points.is_empty());
-        true
     }
 
     /// Closes the open `ResourceMetrics` if it has at least `min_bytes` bytes, so that the sink can
@@ -205,19 +203,18 @@ impl<F: Format> RequestWriter<'_, F> {
     }
 
     #[inline]
-    fn write_metric(&mut self, out: &mut Vec<u8>, metric: &Metric, time_ns: u64, is_first: bool) {
+    fn write_metric(&mut self, out: &mut Vec<u8>, metric: &Metric, time_ns: u64) {
         let offset = out.len();
-        self.format.open_metric(out, metric, is_first);
-        let points = &self.plan.points[metric.points.clone()];
-        for (index, point) in points.iter().enumerate() {
+        self.format.open_metric(out, metric);
+        for point in &self.plan.points[metric.points.clone()] {
             if is_histogram(metric.kind) {
-                self.write_histogram(out, metric, point, index == 0);
+                self.write_histogram(out, metric, point);
             } else {
                 let (start_ns, number) = self.start_and_value(metric, point);
                 let start_ns = start_ns.map(|start_ns| start_ns.min(time_ns));
                 let rendered_range = &point.rendered_range;
                 let point = NumberPoint { rendered_range, start_ns, time_ns, number };
-                self.format.write_number(out, offset, index == 0, point);
+                self.format.write_number(out, offset, point);
             }
         }
         self.format.close_metric(out, metric, offset);
@@ -258,13 +255,7 @@ impl<F: Format> RequestWriter<'_, F> {
         if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created_ns }
     }
 
-    fn write_histogram(
-        &mut self,
-        out: &mut Vec<u8>,
-        metric: &Metric,
-        point: &Point,
-        is_first: bool,
-    ) {
+    fn write_histogram(&mut self, out: &mut Vec<u8>, metric: &Metric, point: &Point) {
         let RequestWriter { snapshot, diff, .. } = *self;
         let time_ns = nanoseconds(snapshot.unix_time());
         let current = &snapshot.columns().histograms[point.value_index];
@@ -318,7 +309,7 @@ impl<F: Format> RequestWriter<'_, F> {
             exemplars_after_ns: change.is_continued().then_some(start_ns),
             unit: metric.unit,
         };
-        self.format.write_histogram(out, is_first, &point);
+        self.format.write_histogram(out, &point);
     }
 }
 
@@ -326,10 +317,8 @@ impl<F: Format> RequestWriter<'_, F> {
 /// the stream's type does not change when a value happens to be a whole number of seconds.
 #[inline]
 fn exported_count(count: u64, unit: Unit) -> Number {
-    match unit {
-        Unit::Nanoseconds | Unit::Billionths => {
-            Number::Double(count as f64 / unit.divisor() as f64)
-        }
-        _ => count.into(),
+    match unit.divisor() {
+        1 => count.into(),
+        divisor => Number::Double(count as f64 / divisor as f64),
     }
 }

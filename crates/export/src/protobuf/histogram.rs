@@ -128,9 +128,8 @@ const BOUND_TAG: u8 = 2 << 3 | 1;
 fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Unit) {
     let (trace, span) = hex_ids(exemplar);
     out.message(number, |out| {
-        for (name, value) in [(TRACE_ID, &trace[..]), (SPAN_ID, &span)] {
-            out.pair(1, name.as_bytes(), value);
-        }
+        out.pair(1, TRACE_ID.as_bytes(), &trace);
+        out.pair(1, SPAN_ID.as_bytes(), &span);
         out.double(2, exported_value(exemplar.value, Kind::Counter, unit));
         out.message(3, |out| write_timestamp(out, exemplar.unix_time));
     });

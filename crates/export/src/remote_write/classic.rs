@@ -7,7 +7,7 @@
 //! later sends for the same bucket, so the receiver sees no decrease that it would interpret as a
 //! reset.
 
-use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade};
+use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade, request};
 use crate::fields::{Fields, Value};
 use crate::number::canonical_bound;
 use crate::wire::Wire as _;
@@ -148,15 +148,12 @@ impl<'a> Series<'a> {
         labels.push((b"__name__", &name));
         labels.extend(le.map(|le| (&b"le"[..], le.as_bytes())));
         labels.sort_unstable();
-        // A series (1) has labels (1) and a sample (2), which has a value (1) and a time (2).
+        // A series (1) has labels (1) and a sample.
         out.message(1, |out| {
             for (name, value) in labels.iter() {
                 out.pair(1, name, value);
             }
-            out.message(2, |out| {
-                out.double(1, value);
-                out.uint(2, time_ms);
-            });
+            request::write_sample(out, value, time_ms, 0);
         });
     }
 }

@@ -45,12 +45,9 @@ const MAX_CLOCK_STEP_MS: u64 = 1_000;
 /// Moves the timestamp `time_ms` past `previous` if necessary, because a receiver accepts only one
 /// value per timestamp. Both are in Unix milliseconds.
 fn later_than(previous: Option<u64>, time_ms: u64) -> u64 {
-    match previous {
-        Some(previous) if time_ms <= previous && previous - time_ms < MAX_CLOCK_STEP_MS => {
-            previous + 1
-        }
-        _ => time_ms,
-    }
+    let Some(previous) = previous else { return time_ms };
+    let is_slightly_behind = time_ms <= previous && previous - time_ms < MAX_CLOCK_STEP_MS;
+    if is_slightly_behind { previous + 1 } else { time_ms }
 }
 
 /// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
@@ -290,7 +287,7 @@ impl MessageEncoder {
         if is_new_layout || self.last_requests.is_some_and(|last| last.generation != generation) {
             self.advance(snapshot);
             if is_new_layout {
-                self.request.begin_layout(layout);
+                self.request.cache.reset(layout.histograms);
             }
 
             let now = snapshot.unix_time();

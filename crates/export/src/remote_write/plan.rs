@@ -111,7 +111,11 @@ pub(super) struct Item {
     pub(super) value_index: usize,
     /// The index of the item's family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
-    /// The start time in Unix milliseconds, or zero for a gauge.
+    /// The start time in Unix milliseconds, or zero, which is not written, for a gauge and in 1.0.
+    ///
+    /// Release candidates 1 to 3 of the 2.0 specification put the start time in the series, and
+    /// candidate 4 puts it in each sample or histogram. It is sent in both places, which is safe
+    /// because a receiver skips unknown fields.
     pub(super) created_ms: u64,
 }
 
@@ -156,20 +160,18 @@ pub(super) struct SeriesName {
 impl SeriesName {
     /// Returns the series names of a metric, in the order in which they are sent.
     pub(super) fn all(definition: &Definition, format: SeriesFormat) -> Vec<SeriesName> {
-        let series_name = |suffix, le, is_native| SeriesName {
+        let name = |suffix, le, is_native| SeriesName {
             name: format!("{}{suffix}", definition.name),
             le,
             is_native,
         };
         let Some(bounds) = format.classic_bounds(definition) else {
-            return vec![series_name("", None, is_histogram(definition.kind))];
+            return vec![name("", None, is_histogram(definition.kind))];
         };
         let le_values =
             bounds.iter().map(|&bound| canonical_bound(bound)).chain(["+Inf".to_owned()]);
-        let buckets = le_values.map(|le| series_name("_bucket", Some(le), false));
-        buckets
-            .chain([series_name("_sum", None, false), series_name("_count", None, false)])
-            .collect()
+        let buckets = le_values.map(|le| name("_bucket", Some(le), false));
+        buckets.chain([name("_sum", None, false), name("_count", None, false)]).collect()
     }
 
     /// Returns the non-empty labels of `series` together with `__name__` and `le`, sorted by name.
@@ -330,6 +332,7 @@ impl PlanBuilder {
             (_, Kind::StateSet) => (metric_type::STATE_SET, false),
             _ => (metric_type::GAUGE, false),
         };
+        let has_start_time = has_start_time && format.version == RemoteWriteVersion::V2;
         let family_index = self.plan.families.len();
         let name = self.intern(&definition.name);
         let help = self.intern(&definition.help);
@@ -344,16 +347,16 @@ impl PlanBuilder {
                 None if is_histogram(definition.kind) => ItemKind::Native { is_reset: false },
                 None => ItemKind::Scalar(definition.kind, definition.unit),
             };
-            for series_name in &series_names {
-                self.push_series(series_name.labels(series).into_iter());
+            for name in &series_names {
+                self.push_series(name.labels(series).into_iter());
             }
             // Two series may be identical once empty labels are removed. Only the first is sent.
             if !self.seen_labels.insert(self.plan.v1_labels(first_series).to_vec()) {
                 continue;
             }
-            for (index, series_name) in (first_series..).zip(&series_names) {
-                let replaced = self.ended[usize::from(series_name.is_native)]
-                    .remove(self.plan.v1_labels(index));
+            for (index, name) in (first_series..).zip(&series_names) {
+                let replaced =
+                    self.ended[usize::from(name.is_native)].remove(self.plan.v1_labels(index));
                 if let ItemKind::Native { is_reset } = &mut kind {
                     *is_reset = replaced.is_some();
                 }

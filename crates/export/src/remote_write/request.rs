@@ -12,7 +12,7 @@ use crate::number::{exported_value, normalize_nan};
 use crate::wire::{PaddedBuffer, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
-use tachometer_engine::columns::{Layout, SnapshotExt as _};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// The staleness marker: a special NaN that ends a series.
@@ -56,7 +56,7 @@ pub(super) struct Request {
     /// The encoded fields of the current native histogram.
     histogram: Vec<u8>,
     /// Encoded histograms, without their times.
-    cache: HistogramCache,
+    pub(super) cache: HistogramCache,
     template: SampleTemplate,
     /// The labels of the current series.
     labels: PaddedBuffer,
@@ -71,10 +71,9 @@ struct SampleTemplate {
     bytes: Vec<u8>,
 }
 
-impl SampleTemplate {
-    /// The position of the value in `bytes`, after the sample's tag and length and the value's tag.
-    const VALUE: Range<usize> = 3..11;
-}
+/// The position of the value in a [`SampleTemplate`]: after the sample's tag and length, and the
+/// value's tag.
+const SAMPLE_VALUE_RANGE: Range<usize> = 3..11;
 
 /// The inputs shared by all requests for one snapshot.
 #[derive(Debug)]
@@ -87,27 +86,7 @@ pub(super) struct Context<'a> {
     pub(super) limits: Limits,
 }
 
-impl Context<'_> {
-    /// Returns the start time to write into a sample or histogram of `item`, in Unix milliseconds.
-    /// Version 1.0 has no field for it, so there the result is zero, which is not written.
-    ///
-    /// Release candidates 1 to 3 of the 2.0 specification put the start time in the series, and
-    /// candidate 4 puts it in each sample or histogram. It is sent in both places, which is safe
-    /// because a receiver skips unknown fields.
-    fn start_ms(&self, item: &Item) -> u64 {
-        match self.format.version {
-            RemoteWriteVersion::V1 => 0,
-            RemoteWriteVersion::V2 => item.created_ms,
-        }
-    }
-}
-
 impl Request {
-    /// Clears the histogram cache for a new layout (set of series).
-    pub(super) fn begin_layout(&mut self, layout: &Layout) {
-        self.cache.reset(layout.histograms);
-    }
-
     /// Empties the request.
     pub(super) fn begin(&mut self, plan: &SeriesPlan) {
         self.body.clear();
@@ -217,7 +196,7 @@ impl Request {
                 self.write_sample_series(context, item, series, value);
             } else {
                 self.write_series(context, item, series, 0, due, |out, _| {
-                    write_sample(out, value, context.time_ms, context.start_ms(item));
+                    write_sample(out, value, context.time_ms, item.created_ms);
                 });
             }
             series += 1;
@@ -241,12 +220,12 @@ impl Request {
         if template.key != Some(key) {
             template.key = Some(key);
             template.bytes.clear();
-            write_sample(&mut template.bytes, 0.0, context.time_ms, context.start_ms(item));
+            write_sample(&mut template.bytes, 0.0, context.time_ms, item.created_ms);
             if format.version == RemoteWriteVersion::V2 {
                 write_series_tail(&mut template.bytes, plan, symbols, item);
             }
         }
-        template.bytes[SampleTemplate::VALUE].copy_from_slice(&value.to_le_bytes());
+        template.bytes[SAMPLE_VALUE_RANGE].copy_from_slice(&value.to_le_bytes());
 
         let suffix = template.bytes.as_slice();
         match format.version {
@@ -295,7 +274,7 @@ impl Request {
     ) {
         // Field 15 is the timestamp, and field 17 the start time.
         self.histogram.uint(15, context.time_ms);
-        self.histogram.uint(17, context.start_ms(item));
+        self.histogram.uint(17, item.created_ms);
         let field = match context.format.version {
             RemoteWriteVersion::V1 => v1::HISTOGRAMS,
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
@@ -387,7 +366,8 @@ pub(super) fn write_v1_metadata(
     });
 }
 
-fn write_sample(out: &mut Vec<u8>, value: f64, time_ms: u64, start_ms: u64) {
+/// Writes a sample as a field of its series. A `start_ms` of zero is omitted.
+pub(super) fn write_sample(out: &mut Vec<u8>, value: f64, time_ms: u64, start_ms: u64) {
     out.message(SAMPLES, |out| {
         out.double(1, value);
         out.uint(2, time_ms);
@@ -412,9 +392,8 @@ fn write_series_tail(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols
 fn write_v1_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
     let (trace, span) = hex_ids(&entry.exemplar);
     out.message(v1::EXEMPLARS, |out| {
-        for (name, value) in [(SPAN_ID, &span[..]), (TRACE_ID, &trace)] {
-            out.pair(1, name.as_bytes(), value);
-        }
+        out.pair(1, SPAN_ID.as_bytes(), &span);
+        out.pair(1, TRACE_ID.as_bytes(), &trace);
         write_exemplar_tail(out, entry, unit);
     });
 }

@@ -56,17 +56,12 @@ mod tests {
             is_native: index.is_multiple_of(2),
         };
         let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
-        let all_markers: Vec<EndedSeries> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
-        SentOnce { markers: all_markers[..100].to_vec(), has_metadata: false }
-            .send_again(&mut encoder);
-        SentOnce { markers: all_markers[100..].to_vec(), has_metadata: false }
-            .send_again(&mut encoder);
-        assert!(
-            encoder.messages.pending_markers == all_markers[5..],
-            "the oldest markers are dropped"
-        );
+        let markers: Vec<EndedSeries> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
+        SentOnce { markers: markers[..100].to_vec(), has_metadata: false }.send_again(&mut encoder);
+        SentOnce { markers: markers[100..].to_vec(), has_metadata: false }.send_again(&mut encoder);
+        assert!(encoder.messages.pending_markers == markers[5..], "the oldest markers are dropped");
         // A duplicate marker is sent only once.
-        encoder.messages.pending_markers.push(all_markers[7].clone());
+        encoder.messages.pending_markers.push(markers[7].clone());
         let snapshot = Snapshot::none(tachometer_engine::Moment {
             unix: Duration::from_secs(9),
             elapsed: Duration::ZERO,
@@ -75,8 +70,7 @@ mod tests {
         let mut count_series = |snapshot: &Snapshot| {
             let mut count = 0;
             encoder.encode_messages(snapshot, |message| {
-                count +=
-                    Fields::from_encoder(message).filter(|field| field.bytes(1).is_some()).count();
+                count += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
             });
             count
         };

@@ -243,14 +243,14 @@ impl Dialect {
                 };
                 let delta = increase.to / step - increase.from / step;
                 if delta > 0 {
-                    writer.write("c", |out| number::write_decimal(out, delta.into(), divisor));
+                    writer.write("c", 1, |out| number::write_decimal(out, delta.into(), divisor));
                 }
             }
             Kind::FloatCounter => {
                 let increase = diff.float_counter(row.value_index);
                 let delta = self.float_amount(increase.amount(), increase.from, increase.to);
                 if let Some(delta) = delta {
-                    writer.write("c", |out| number::write_float(out, delta));
+                    writer.write("c", 1, |out| number::write_float(out, delta));
                 }
             }
             _ => self.write_gauge(snapshot.columns().scalars[row.value_index], row, writer),
@@ -271,9 +271,9 @@ impl Dialect {
         }
         // A receiver treats a signed value as a relative change, so set the gauge to zero first.
         if value.is_sign_negative() {
-            writer.write("g", |out| out.push(b'0'));
+            writer.write("g", 1, |out| out.push(b'0'));
         }
-        writer.write("g", |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
+        writer.write("g", 1, |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
     }
 
     /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `current` is
@@ -307,9 +307,8 @@ impl Dialect {
 
         // Telegraf computes percentiles from the latest values, so avoid sending them in order.
         for (value, count) in bins::bit_reversed(&lines).filter(|(_, count)| *count > 0) {
-            writer.begin();
-            number::write_decimal(writer.out, value.into(), divisor);
-            writer.end(self.histogram_type, count);
+            let kind = self.histogram_type;
+            writer.write(kind, count, |out| number::write_decimal(out, value.into(), divisor));
         }
     }
 }
@@ -361,7 +360,7 @@ impl Encoder for StatsdEncoder {
                 let mut key = Vec::new();
                 dialect.write_key(&mut key, series);
                 let mut writer = dialect.writer(sink.buffer, &key, series.name.len());
-                writer.write("c", |out| number::write_integer(out, delta));
+                writer.write("c", 1, |out| number::write_integer(out, delta));
             }
         });
         Ok(())
@@ -380,22 +379,13 @@ struct LineWriter<'a> {
 }
 
 impl LineWriter<'_> {
-    /// Writes one line with the StatsD type `kind`, such as `c` or `g`.
-    fn write(&mut self, kind: &str, write_value: impl FnOnce(&mut Vec<u8>)) {
-        self.begin();
-        write_value(self.out);
-        self.end(kind, 1);
-    }
-
-    /// Writes the text that precedes a value.
-    fn begin(&mut self) {
+    /// Writes one line for a value that occurred `count` times. `kind` is the StatsD type, such as
+    /// `c` or `g`.
+    fn write(&mut self, kind: &str, count: u64, write_value: impl FnOnce(&mut Vec<u8>)) {
         self.out.extend_from_slice(self.name);
         self.out.extend_from_slice(self.path);
         self.out.push(b':');
-    }
-
-    /// Writes the text that follows a value that occurred `count` times.
-    fn end(&mut self, kind: &str, count: u64) {
+        write_value(self.out);
         self.out.push(b'|');
         self.out.extend_from_slice(kind.as_bytes());
         if count > 1 {

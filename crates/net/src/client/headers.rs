@@ -12,8 +12,9 @@ pub struct Headers {
     values: Vec<(HeaderName, Reloading<ValueWithSecrets>)>,
     /// The secrets that do not come from headers.
     redactor: Redactor,
-    /// Whether the secret of any header is read from a file.
-    has_secrets_from_files: bool,
+    /// Whether any secret comes from a file. The file can change, so a request whose credentials
+    /// were rejected may succeed later.
+    pub has_secrets_from_files: bool,
 }
 
 /// The value of a header, and the secrets in it that must be redacted from responses.
@@ -45,12 +46,6 @@ impl Headers {
         let has_secrets_from_files =
             headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
         Ok(Headers { values, redactor, has_secrets_from_files })
-    }
-
-    /// Returns `true` if a secret comes from a file. The file can change, so a request whose
-    /// credentials were rejected may succeed later.
-    pub fn has_secrets_from_files(&self) -> bool {
-        self.has_secrets_from_files
     }
 
     /// Inserts the headers into `request` with their current values. Returns a redactor that

@@ -197,7 +197,7 @@ impl Client {
         Ok(ClientResponse {
             response: result?,
             redactor,
-            credentials_can_change: self.headers.has_secrets_from_files(),
+            credentials_can_change: self.headers.has_secrets_from_files,
         })
     }
 

@@ -76,7 +76,6 @@ impl Connector for Route {
             buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
             is_tls: details.needs_tls(),
             origin: authority.map(|authority| format!("http://{authority}")),
-            is_reusable: !is_forwarded,
             has_write_failed: false,
         }))
     }
@@ -147,9 +146,6 @@ pub(super) struct Connection {
     /// If the request goes to a proxy, the `http://host:port` to insert before the request's path,
     /// because a proxy needs the absolute URL. `None` once it has been inserted.
     origin: Option<String>,
-    /// `false` if requests are sent to a proxy, because `origin` is inserted only into the first
-    /// request on a connection.
-    is_reusable: bool,
     /// Whether a write has failed. This happens if a server rejects a request and closes the
     /// connection without reading the body. The error is not reported and later writes are skipped,
     /// so that `ureq` goes on to read the server's response.
@@ -197,7 +193,8 @@ impl Transport for Connection {
     }
 
     fn is_open(&mut self) -> bool {
-        self.is_reusable
+        // A connection to a proxy is not reused, because only its first request gets `origin`.
+        self.route.dialer().and_then(Dialer::forwarding_proxy).is_none()
             && !self.has_write_failed
             && self.route.dialer().map_or(0, Dialer::failure_count) == self.failures_at_open
             && self.stream.socket().is_idle()

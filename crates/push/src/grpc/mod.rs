@@ -108,7 +108,7 @@ impl Client {
         let mut request = request_head(&self.uri, payload, remaining);
         let redactor = self.headers.apply(request.headers_mut());
         let context =
-            CallContext { redactor, credentials_can_change: self.headers.has_secrets_from_files() };
+            CallContext { redactor, credentials_can_change: self.headers.has_secrets_from_files };
         #[cfg(feature = "tls")]
         if let Some(tls) = self.dialer.tls() {
             let (config, server) = tls.config_and_server_name();

@@ -56,8 +56,8 @@ impl OtlpProtocol {
 
     /// Handles an error response. If the receiver does not accept exponential histograms, converts
     /// `payload` to explicit buckets. Otherwise the payload is refused.
-    fn fall_back(&mut self, payload: &Payload, response: &Answer<'_>) -> Verdict {
-        if !response.rejects_native_histograms() {
+    fn fall_back(&mut self, payload: &Payload, answer: &Answer<'_>) -> Verdict {
+        if !answer.rejects_native_histograms() {
             return Verdict::Refused;
         }
         self.use_explicit_buckets();
@@ -106,25 +106,20 @@ impl Protocol for OtlpProtocol {
         &mut self,
         _part: Option<Part>,
         payload: &Payload,
-        response: &Answer<'_>,
+        answer: &Answer<'_>,
     ) -> Option<Verdict> {
-        let is_retryable = matches!(response.status, 429 | 502..=504);
-        if is_retryable { None } else { Some(self.fall_back(payload, response)) }
+        let is_retryable = matches!(answer.status, 429 | 502..=504);
+        if is_retryable { None } else { Some(self.fall_back(payload, answer)) }
     }
 
-    fn answered(
-        &mut self,
-        part: Option<Part>,
-        payload: &Payload,
-        response: &Answer<'_>,
-    ) -> Verdict {
-        if !response.is_success() {
-            return self.fall_back(payload, response);
+    fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
+        if !answer.is_success() {
+            return self.fall_back(payload, answer);
         }
         if let Some(part) = part {
-            self.acknowledged(part, response.body);
+            self.acknowledged(part, answer.body);
         }
-        match partial_success(is_json(payload), response.body) {
+        match partial_success(is_json(payload), answer.body) {
             Some((rejected, message)) if rejected > 0 || !message.is_empty() => {
                 Verdict::Partly { rejected, message }
             }
