@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
 use tachometer_kernel::model::{self, Settings};
 use tachometer_kernel::record::{self, GaugeChange, Group, Update};
-use tachometer_kernel::slots::{Class, Range, Slots};
+use tachometer_kernel::slots::{Class, SlotRange, Slots};
 use tachometer_kernel::sync::barrier::Mode;
 
 /// The pool size, in bytes, that holds a histogram's descriptor (88 bytes) and one
@@ -57,18 +57,18 @@ impl Series {
         static FLOATS: Mutex<()> = Mutex::new(());
         let range = if kind == Kind::Float {
             let _one_at_a_time = FLOATS.lock();
-            slots.allot_sums(1, /* has_float */ true)
+            slots.try_allocate_counters(1, /* has_float */ true)
         } else {
-            slots.allot(Series { kind, slot: 0 }.range().class, 1).ok()
+            slots.allocate(Series { kind, slot: 0 }.range().class, 1).ok()
         };
         Series { kind, slot: range.expect("a free slot").slot as u32 }
     }
 
     /// Returns the range that consists of this series' slot. A histogram has one significant
     /// figure.
-    pub fn range(self) -> Range {
+    pub fn range(self) -> SlotRange {
         let class = if self.kind == Kind::Histogram { Class::Histogram(1) } else { Class::Scalar };
-        Range { class, slot: self.slot as usize, len: 1 }
+        SlotRange { class, slot: self.slot as usize, len: 1 }
     }
 
     /// The update that adds one.

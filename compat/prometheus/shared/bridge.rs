@@ -106,8 +106,8 @@ impl Export {
             let description = Description {
                 name: decoration.prefixed_name(&desc.fq_name),
                 help: desc.help.clone(),
-                constant: constant.chain(decoration.labels.iter().cloned()).collect(),
-                keys: desc.variable_labels.clone(),
+                constant_labels: constant.chain(decoration.labels.iter().cloned()).collect(),
+                label_names: desc.variable_labels.clone(),
             };
             return Export::Native(Inclusion::new(target, native.metric.clone(), description));
         }

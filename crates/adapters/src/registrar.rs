@@ -19,7 +19,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tachometer_engine::adapter::{
-    ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, register_slot,
+    ADAPTER_REFUSALS, SlotGuard, attached, configured_family_limit, register_slot,
     scope_without_overridden, unbind,
 };
 use tachometer_engine::columns::is_histogram;
@@ -40,17 +40,17 @@ pub(crate) trait NativeMetric: Sized + 'static {
     const KIND: Kind;
 
     /// Converts a series' slot, which is its storage in the engine, to a typed handle.
-    fn from_slot(slot: HeldSlot) -> Option<Self>;
+    fn from_slot(slot: SlotGuard) -> Option<Self>;
 }
 
-/// Implements `NativeMetric` for each `$metric`. `$convert` is the method of `HeldSlot` that
+/// Implements `NativeMetric` for each `$metric`. `$convert` is the method of `SlotGuard` that
 /// returns a handle of that type.
 macro_rules! impl_native_metric {
     ($($metric:ident $convert:ident,)*) => { $(
         impl NativeMetric for $metric {
             const KIND: Kind = Kind::$metric;
 
-            fn from_slot(slot: HeldSlot) -> Option<Self> {
+            fn from_slot(slot: SlotGuard) -> Option<Self> {
                 slot.$convert()
             }
         }
@@ -287,7 +287,7 @@ impl Registrar {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         bounds: Option<&[f64]>,
-    ) -> Option<ResolvedSeries<HeldSlot>> {
+    ) -> Option<ResolvedSeries<SlotGuard>> {
         let registry = self.registry.upgrade()?;
         let key = self.normalized_name(name);
         let name = if self.uses_exporter_names() { &key } else { name };
@@ -336,7 +336,7 @@ impl Registrar {
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-        slot: &HeldSlot,
+        slot: &SlotGuard,
     ) -> bool {
         let Some(registry) = self.registry.upgrade() else { return false };
         let Some(mut table) = self.table.try_lock() else { return false };

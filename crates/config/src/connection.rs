@@ -126,7 +126,7 @@ impl ConnectionKeys {
 
         // An OTLP target may already have certificate files from the environment. Keep them unless
         // the table sets its own.
-        http.ca = self.ca_file.or(http.ca.take());
+        http.ca_file = self.ca_file.or(http.ca_file.take());
         http.identity = self.client_certificate.zip(self.client_key).or(http.identity.take());
         if let (Some(proxy), Inputs::Read) = (self.proxy, inputs) {
             // An empty `proxy` selects a direct connection. Handle it here, because `reveal`

@@ -25,7 +25,7 @@ impl RulesConfig {
         let mut files = Vec::new();
         for path in self.paths() {
             let file = read_rule_file(&path).map_err(invalid)?;
-            if allowance.take(expanded_bytes(&file)).is_err() {
+            if allowance.charge(expanded_bytes(&file)).is_err() {
                 return Err(invalid(format!(
                     "with {}, the rule files expand to more than {MAX_RULE_FILES_EXPANDED_BYTES} \
                      bytes; use fewer aliases or simpler regular expressions",

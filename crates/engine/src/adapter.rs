@@ -2,7 +2,8 @@
 //!
 //! - [`register_slot`] registers a series whose type is known only at run time, and gives it a
 //!   slot: its position in each thread's storage. A [`Lease`] records updates in that slot. The
-//!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is [`Idle`].
+//!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is
+//!   [`IdleState`].
 //! - [`Summaries`] records summaries.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.
@@ -15,8 +16,8 @@ pub use crate::registry::attached::attached;
 pub use crate::registry::collectors::{add_named_collector, add_weak_collector, when_running};
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
 pub use crate::registry::expiry::{add_sweeper, unbind};
-pub use crate::registry::idle::{Idle, Step, Sweep, SweepContext};
-pub use crate::registry::{HeldSlot, declare_bundle, scope_without_overridden};
+pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
+pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
 pub use crate::time::timer_clock::{TimerInstant, wall_time};

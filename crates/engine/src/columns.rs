@@ -7,8 +7,8 @@
 //! A [`Cursor`] remembers the last snapshot that a reader has processed, and reports which series
 //! have started, changed, reset or ended since then.
 //!
-//! [`Outgoing`] and [`LabelSums`] derive snapshots that have a different set of series. [`Parts`],
-//! [`HistogramCells`] and [`Gain`] give access to histogram buckets.
+//! [`SnapshotPreparer`] and [`LabelSums`] derive snapshots that have a different set of series.
+//! [`Parts`], [`HistogramCells`] and [`BucketDelta`] give access to histogram buckets.
 
 pub use crate::sums::{LabelSums, SumOver, SumState, SumTracker};
 pub use tachometer_kernel::histogram::{Cells, Extremes};
@@ -22,17 +22,17 @@ pub use tachometer_model::layout::{
 };
 pub use tachometer_model::snapshot::Columns;
 pub use tachometer_model::snapshot::SnapshotExt;
+pub use tachometer_model::snapshot::bucket_delta::{BucketDelta, BucketDeltas};
 pub use tachometer_model::snapshot::cursor::{
-    Change, CounterIncrease, Cursor, Diff, Ended, HistogramIncrease, Tracked,
+    Change, CounterIncrease, Cursor, Diff, EndedSeries, HistogramIncrease, Tracked,
 };
-pub use tachometer_model::snapshot::gain::{Gain, Gains};
 #[cfg(feature = "hdr-v2")]
 pub use tachometer_model::snapshot::hdr_v2;
+pub use tachometer_model::snapshot::histogram::HistogramExt;
 #[cfg(feature = "hdr-v2")]
 pub use tachometer_model::snapshot::histogram::parts::octaves_of;
 pub use tachometer_model::snapshot::histogram::parts::{
     HistogramCells, Parts, Sums, bucket_count_of, bucket_range,
 };
-pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds};
-pub use tachometer_model::snapshot::outgoing::{Outgoing, RemovedSeries};
+pub use tachometer_model::snapshot::outgoing::{RemovedSeries, SnapshotPreparer};
 pub use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};

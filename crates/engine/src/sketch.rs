@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::Precision;
 
 /// The 12 bits of a float's sign and exponent select the buckets of one power-of-two range in a

@@ -50,7 +50,7 @@ impl LabelSums {
     pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
         let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);
-        engine.subscribe_without_gains(subscriber);
+        engine.subscribe_without_increases(subscriber);
         Some(LabelSums::with_tracker(tracker))
     }
 
@@ -63,14 +63,14 @@ impl LabelSums {
 
     /// Returns `snapshot` with the chosen metrics combined. If the tracker has already seen a later
     /// snapshot, the result may be based on that snapshot instead.
-    pub fn of(&mut self, snapshot: &Arc<Snapshot>) -> Arc<Snapshot> {
+    pub fn combine(&mut self, snapshot: &Arc<Snapshot>) -> Arc<Snapshot> {
         self.cached(snapshot)
-            .unwrap_or_else(|| self.of_state(&self.tracker.advance(snapshot.clone())))
+            .unwrap_or_else(|| self.combine_state(&self.tracker.advance(snapshot.clone())))
     }
 
-    /// Like [`LabelSums::of`], but for the snapshot in `state`, which may be older than the
+    /// Like [`LabelSums::combine`], but for the snapshot in `state`, which may be older than the
     /// tracker's latest.
-    pub fn of_state(&mut self, state: &SumState) -> Arc<Snapshot> {
+    pub fn combine_state(&mut self, state: &SumState) -> Arc<Snapshot> {
         let snapshot = &state.latest;
         let rules = &self.tracker.rules;
         if let Some(last) = self.cached(snapshot) {

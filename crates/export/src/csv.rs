@@ -118,7 +118,7 @@ impl Encoder for CsvEncoder {
                 }
                 #[cfg(feature = "json")]
                 if let Some(hdr) = &mut self.hdr
-                    && tachometer_engine::columns::HistogramExt::is_detail_complete(histogram)
+                    && tachometer_engine::columns::HistogramExt::is_hdr_complete(histogram)
                 {
                     begin_row(out, "hdr");
                     hdr.write_base64(histogram, out);

@@ -123,7 +123,7 @@ impl<'a> Value<'a> {
 
 impl<'a> Fields<'a> {
     /// Iterates over the fields of `message`.
-    pub fn of(message: &'a [u8]) -> Fields<'a> {
+    pub fn new(message: &'a [u8]) -> Fields<'a> {
         Fields { rest: message, error: None }
     }
 
@@ -216,7 +216,7 @@ mod tests {
         message.double(2, 0.5);
         message.bytes(3, b"text");
         message.message(70_000, |out| out.sint(1, -150));
-        let fields: Vec<Field<'_>> = Fields::of(&message).collect();
+        let fields: Vec<Field<'_>> = Fields::new(&message).collect();
         assert_eq!(fields.len(), 4);
         let first = fields[0];
         assert_eq!((first.uint(1), first.uint(2), first.bytes(1)), (Some(u64::MAX), None, None));
@@ -225,7 +225,7 @@ mod tests {
         assert_eq!(raw, message);
         assert_eq!(fields[2].bytes(3), Some(&b"text"[..]));
         let inner = fields[3].bytes(70_000).unwrap();
-        assert_eq!(Fields::of(inner).next().unwrap().value.sint(), Ok(-150));
+        assert_eq!(Fields::new(inner).next().unwrap().value.sint(), Ok(-150));
     }
 
     #[test]
@@ -241,7 +241,7 @@ mod tests {
             (b"\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02", 0),
             (b"\x12\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01abc", 0),
         ] {
-            let mut fields = Fields::of(message);
+            let mut fields = Fields::new(message);
             assert_eq!(fields.by_ref().count(), valid_fields, "{message:?}");
             assert!(fields.end().is_err(), "{message:?}");
         }

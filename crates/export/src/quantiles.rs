@@ -89,7 +89,7 @@ impl Quantiles {
         }
         let delta = earlier.and_then(|earlier| histogram.since(earlier).ok());
         let histogram = delta.as_ref().unwrap_or(histogram);
-        if !histogram.is_detail_complete() {
+        if !histogram.is_hdr_complete() {
             return;
         }
         let extremes = [("min", histogram.min()), ("max", histogram.max())];

@@ -14,7 +14,7 @@ const OTHER_KEYWORDS: [&str; 10] =
     ["and", "or", "unless", "bool", "offset", "atan2", "nan", "inf", "start", "end"];
 
 /// Returns the PromQL `expression` with `matchers` (`a="b",c="d"`) added to each selector.
-pub fn filtered(expression: &str, matchers: &str) -> String {
+pub fn add_matchers(expression: &str, matchers: &str) -> String {
     // The extra capacity is a rough allowance for the added matchers.
     let mut out = String::with_capacity(expression.len() + 64);
     let mut rest = expression;
@@ -167,7 +167,7 @@ mod tests {
                 "label_replace(a{i=\"1\"}, \"x\", \"$1\", \"b\", \"(.*)\") + Inf",
             ),
         ] {
-            assert_eq!(filtered(plain, "i=\"1\""), expected);
+            assert_eq!(add_matchers(plain, "i=\"1\""), expected);
         }
     }
 
@@ -178,7 +178,7 @@ mod tests {
             ("{'a' OR 'b' or c='3'}", "{i='1','a' or i='1','b' or i='1',c='3'}"),
             ("up{a='x or y', or='2'}", "up{i='1',a='x or y', or='2'}"),
         ] {
-            assert_eq!(filtered(plain, "i='1'"), expected);
+            assert_eq!(add_matchers(plain, "i='1'"), expected);
         }
     }
 
@@ -188,7 +188,7 @@ mod tests {
             for series in bundle.series() {
                 for target in series.panels().into_iter().flat_map(|panel| panel.targets) {
                     let text =
-                        filtered(&target.expression("1m"), "instance=~\"a.*\",group=~\".*\"");
+                        add_matchers(&target.expression("1m"), "instance=~\"a.*\",group=~\".*\"");
                     let query =
                         Query::parse(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
                     assert!(query.is_vector(), "{text}");

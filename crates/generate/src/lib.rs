@@ -2,7 +2,7 @@
 //! is a set of metrics that is declared together with its panels and alerts.
 //!
 //! Applications use this crate through `tachometer::generate`, whose documentation gives an
-//! overview. That module does not re-export [`filtered`], which is for `tacho top`.
+//! overview. That module does not re-export [`add_matchers`], which is for `tacho top`.
 
 #![warn(missing_docs)]
 
@@ -17,7 +17,7 @@ pub use built_in::grafana;
 pub use dashboard::Dashboard;
 pub use scrape::{Scrape, ScrapeError};
 
-pub use filter::filtered;
+pub use filter::add_matchers;
 use name::Name;
 use std::collections::HashSet;
 use tachometer_engine::declare::Bundle;

@@ -1,6 +1,6 @@
 //! Converts declared panels to Grafana's JSON.
 
-use super::filter::filtered;
+use super::filter::add_matchers;
 use serde_json::{Map, Value, json};
 use tachometer_engine::declare::{Bound, Panel, PanelKind, PanelUnit, Severity, Threshold};
 
@@ -70,7 +70,7 @@ impl GrafanaPanel<'_> {
                 "refId": ref_id(index),
                 "datasource": data_source(),
                 "editorMode": "code",
-                "expr": filtered(expression, VARIABLE_MATCHERS),
+                "expr": add_matchers(expression, VARIABLE_MATCHERS),
                 "legendFormat": if legend.is_empty() { "__auto" } else { legend },
                 "format": format,
                 "range": true,

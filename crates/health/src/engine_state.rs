@@ -5,7 +5,7 @@ use super::check::unix_ms;
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::diagnostics::Degradation;
-use tachometer_engine::resources::Processor;
+use tachometer_engine::resources::CpuUsage;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus, LATE_INTERVALS};
 
 /// The state of the engine at one moment.
@@ -47,7 +47,7 @@ impl EngineState {
         }
 
         let min_rules_interval =
-            if has_manual_clock { Duration::ZERO } else { Processor::now().rules_step };
+            if has_manual_clock { Duration::ZERO } else { CpuUsage::now().rules_step };
         EngineState {
             now,
             status,
@@ -88,7 +88,7 @@ impl EngineState {
                 age.as_secs_f64(),
                 self.interval.as_secs_f64()
             )),
-            _ => self.status.why(self.interval),
+            _ => self.status.problem(self.interval),
         }
     }
 
@@ -101,9 +101,10 @@ impl EngineState {
                 "the data is stale: no snapshot for more than three intervals of {:?}",
                 self.interval
             )),
-            EngineStatus::Died | EngineStatus::Stopped => {
-                self.status.why(self.interval).map(|reason| format!("the data is stale: {reason}"))
-            }
+            EngineStatus::Died | EngineStatus::Stopped => self
+                .status
+                .problem(self.interval)
+                .map(|reason| format!("the data is stale: {reason}")),
             EngineStatus::Running | EngineStatus::Manual => None,
         }
     }

@@ -5,7 +5,7 @@ use super::check::Check;
 use super::rollup::PreparedReport;
 use std::collections::BTreeMap;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::{in_scope, register_own_metrics};
+use tachometer_engine::runtime::{in_scope, register_self_metrics};
 use tachometer_engine::{Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit};
 use tachometer_support::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 use tachometer_support::sync::Mutex;
@@ -65,7 +65,7 @@ impl HealthMetrics {
         registry: &Registry,
         checks: &mut [Check],
     ) -> Result<Option<HealthMetrics>, Error> {
-        register_own_metrics(registry, |internal| {
+        register_self_metrics(registry, |internal| {
             let report = ReportMetrics::register(internal)?;
             for check in checks {
                 let scope = [("component", &check.component), ("check", &check.report.name)];

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 #[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
-use tachometer_engine::resources::{Claim, MemoryPart, Pace, Work, within_cgroup};
+use tachometer_engine::resources::{Claim, MemoryPart, Throttle, Work, within_cgroup};
 use tachometer_engine::runtime::{EngineExt as _, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::{
@@ -131,7 +131,7 @@ impl HistoryBuilder {
             log: OnceLock::new(),
             is_manual: handle.is_manual(),
             claim,
-            pace: Pace::new(Work::History),
+            throttle: Throttle::new(Work::History),
         });
 
         // Each tier stores one snapshot per step, so consecutive rows are less than two steps

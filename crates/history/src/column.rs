@@ -11,7 +11,7 @@ use crate::encoding::plain;
 use crate::float_histogram;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::{Gain, HistogramExt as _};
+use tachometer_engine::columns::{BucketDelta, HistogramExt as _};
 
 /// The overhead of an allocation, in bytes.
 pub(crate) const ALLOCATION_OVERHEAD: usize = 16;
@@ -165,12 +165,12 @@ impl Base {
     }
 
     /// Compresses the cumulative value of a histogram, given as one delta from zero.
-    pub(crate) fn compress(cumulative: &Gain) -> Base {
+    pub(crate) fn compress(cumulative: &BucketDelta) -> Base {
         Base::Compressed(plain::encode_cumulative(cumulative).into())
     }
 
     /// Returns the cumulative value as one delta from zero, or `None` for [`Base::None`].
-    pub(crate) fn delta(&self) -> Option<Gain> {
+    pub(crate) fn delta(&self) -> Option<BucketDelta> {
         match self {
             Base::None => None,
             Base::Uncompressed(histogram) => Some(float_histogram::cumulative_delta(histogram)),

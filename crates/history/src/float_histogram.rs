@@ -3,15 +3,15 @@
 //! A float histogram has an `f64` sum and two sets of buckets: explicit buckets, whose bounds are
 //! in its definition, and the fine-grained buckets of an HDR (high dynamic range) histogram.
 //!
-//! In a [`Gain`], the explicit buckets, including `+Inf`, have the first indices, and the HDR
-//! buckets follow.
+//! In a [`BucketDelta`], the explicit buckets, including `+Inf`, have the first indices, and the
+//! HDR buckets follow.
 //!
 //! A delta's `sum` field holds the change in the bit pattern of the `f64` sum. Adding up that field
 //! over all deltas up to a row thus gives the exact sum in that row. The increase over a range of
 //! rows is the difference of two such sums; see
 //! [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
 
-use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, bucket_count_of};
+use tachometer_engine::columns::{BucketDelta, HistogramExt as _, Parts, Sums, bucket_count_of};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Precision};
 
@@ -28,7 +28,7 @@ pub(crate) fn max_bucket_count(precision: Precision) -> usize {
 }
 
 /// Returns the number of values in a delta of the histogram `definition`.
-pub(crate) fn count(delta: &Gain, definition: &Definition) -> u64 {
+pub(crate) fn count(delta: &BucketDelta, definition: &Definition) -> u64 {
     // A float histogram's HDR buckets count the same values again, so add only the explicit ones.
     let end = explicit_bucket_count(definition).unwrap_or(usize::MAX);
     let counted = delta.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
@@ -46,8 +46,8 @@ pub(crate) fn encode_sum(sum: f64) -> u128 {
 }
 
 /// Returns the cumulative value of a histogram of either kind as a single delta.
-pub(crate) fn cumulative_delta(histogram: &HistogramSnapshot) -> Gain {
-    let mut delta = Gain::whole(histogram);
+pub(crate) fn cumulative_delta(histogram: &HistogramSnapshot) -> BucketDelta {
+    let mut delta = BucketDelta::whole(histogram);
     if let Some(now) = histogram.explicit() {
         prepend(&mut delta, now, per_bucket(now));
         delta.sum = encode_sum(now.sum());
@@ -64,7 +64,7 @@ pub(crate) fn is_zero(histogram: &HistogramSnapshot) -> bool {
 /// buckets. `now` and `before` are the explicit buckets in the current and the previous row.
 /// Returns `false` and leaves `delta` unchanged if any bucket's count has decreased.
 pub(crate) fn add_explicit_increase(
-    delta: &mut Gain,
+    delta: &mut BucketDelta,
     now: &ExplicitBuckets,
     before: &ExplicitBuckets,
 ) -> bool {
@@ -88,7 +88,7 @@ fn per_bucket(explicit: &ExplicitBuckets) -> impl Iterator<Item = u64> {
 }
 
 /// Puts the `counts` of the explicit buckets before the HDR buckets of `delta`.
-fn prepend(delta: &mut Gain, explicit: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
+fn prepend(delta: &mut BucketDelta, explicit: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
     let hdr_len = delta.buckets.len();
     let offset = explicit.bounds().len() as u32 + 1;
     for bucket in &mut delta.buckets {
@@ -136,7 +136,7 @@ impl SplitBuckets {
         // The last entry is the `+Inf` bucket, which is passed separately as `count`.
         cumulative.pop();
         let (precision, unit, buckets) = (definition.precision, definition.unit, &self.hdr_buckets);
-        let hdr_buckets = Parts { precision, unit, buckets, sums: Sums::Middles, extremes: None };
+        let hdr_buckets = Parts { precision, unit, buckets, sums: Sums::Midpoints, extremes: None };
         hdr_buckets.assemble().with_explicit(definition, cumulative.into(), count, sum)
     }
 }

@@ -3,7 +3,9 @@
 //! A `precision_index` selects the precision of a histogram: 0, 1 and 2 stand for one, two and
 //! three significant figures. Larger values wrap around, so that any byte is valid.
 
-pub use crate::encoding::numbers::{compress as pack_numbers, decompress as unpack_numbers};
+pub use crate::encoding::numbers::{
+    compress as compress_numbers, decompress as decompress_numbers,
+};
 
 use crate::encoding::dense::{Compressor, DenseReader};
 use crate::encoding::plain;
@@ -14,14 +16,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::resources::{Claim, MemoryPart};
-use tachometer_records::{Checksum, FRAME, seal};
+use tachometer_records::{Checksum, HEADER_BYTES, seal};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// A histogram's value or increase: its non-empty buckets as ascending `(bucket_index, count)`
 /// pairs, and the sum.
-pub type Part = (Vec<(u32, u64)>, u128);
+pub type SparseHistogram = (Vec<(u32, u64)>, u128);
 
 fn precision(precision_index: u8) -> Precision {
     [Precision::One, Precision::Two, Precision::Three][usize::from(precision_index) % 3]
@@ -37,18 +39,21 @@ pub fn buckets(precision_index: u8) -> u32 {
 ///
 /// `dense` selects the smallest encoding, and the result is `None` if the counts are too large for
 /// that encoding. Otherwise the plain encoding is used, which ignores `base`.
-pub fn pack(
+pub fn compress_histograms(
     precision_index: u8,
-    base: Option<&Part>,
-    rows: &[(u32, Part)],
+    base: Option<&SparseHistogram>,
+    rows: &[(u32, SparseHistogram)],
     dense: bool,
 ) -> Option<Vec<u8>> {
-    let delta = |part: &Part| Gain { buckets: part.0.clone(), sum: part.1 };
+    let delta = |histogram: &SparseHistogram| BucketDelta {
+        buckets: histogram.0.clone(),
+        sum: histogram.1,
+    };
     let base = base.map(delta);
     let mut plain_rows = Vec::new();
     let mut previous_row = 0;
-    for (row, part) in rows {
-        plain::push(&mut plain_rows, row - previous_row, &delta(part));
+    for (row, histogram) in rows {
+        plain::push(&mut plain_rows, row - previous_row, &delta(histogram));
         previous_row = *row;
     }
     if !dense {
@@ -59,15 +64,19 @@ pub fn pack(
     Some(compressor.finish())
 }
 
-/// Reads the base value and the rows that [`pack`] wrote.
-pub fn unpack(precision_index: u8, bytes: &[u8], dense: bool) -> (Option<Part>, Vec<(u32, Part)>) {
-    let part = |delta: &Gain| (delta.buckets.clone(), delta.sum);
+/// Reads the base value and the rows that [`compress_histograms`] wrote.
+pub fn decompress_histograms(
+    precision_index: u8,
+    bytes: &[u8],
+    dense: bool,
+) -> (Option<SparseHistogram>, Vec<(u32, SparseHistogram)>) {
+    let to_sparse = |delta: &BucketDelta| (delta.buckets.clone(), delta.sum);
     let mut rows = Vec::new();
     let end_row = HISTORY_BLOCK_ROWS as u32;
-    let mut each = |row: u32, delta: &Gain| rows.push((row, part(delta)));
+    let mut each = |row: u32, delta: &BucketDelta| rows.push((row, to_sparse(delta)));
     let base = if dense {
         let compressed = DenseReader::open(bytes, precision(precision_index));
-        let base = compressed.base.as_ref().map(part);
+        let base = compressed.base.as_ref().map(to_sparse);
         compressed.rows(0..end_row, false, &mut each);
         base
     } else {
@@ -77,8 +86,8 @@ pub fn unpack(precision_index: u8, bytes: &[u8], dense: bool) -> (Option<Part>, 
     (base, rows)
 }
 
-/// Returns the total delta of `rows` in a densely encoded result of [`pack`].
-pub fn gained(precision_index: u8, bytes: &[u8], rows: Range<u32>) -> Part {
+/// Returns the total delta of `rows` in a densely encoded result of [`compress_histograms`].
+pub fn histogram_increase(precision_index: u8, bytes: &[u8], rows: Range<u32>) -> SparseHistogram {
     let mut buckets = BTreeMap::new();
     let mut sum = 0u128;
     DenseReader::open(bytes, precision(precision_index)).rows(rows, true, |_, delta| {
@@ -109,7 +118,7 @@ pub fn segment(step_ms: i64, is_finest: bool, number: u64, payloads: &[Vec<u8>])
     let mut bytes = Header { step_ms, span_ms: step_ms, is_finest, number, registry_id: 0 }.write();
     let mut checksum = Checksum::chained(&bytes);
     for payload in payloads {
-        let mut record = [&[0; FRAME], &payload[..]].concat();
+        let mut record = [&[0; HEADER_BYTES], &payload[..]].concat();
         seal(&mut record, &mut checksum);
         bytes.extend(record);
     }

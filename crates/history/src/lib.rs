@@ -74,7 +74,7 @@ use store::series::Series;
 use store::timeline::{duration_from_millis, millis};
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
-use tachometer_engine::resources::{Claim, Pace, Work};
+use tachometer_engine::resources::{Claim, Throttle, Work};
 use tachometer_engine::runtime::Subscriber;
 use tachometer_engine::{Error, SlowOperation, Snapshot};
 use tachometer_support::limits::HISTORY_PATIENCE;
@@ -102,16 +102,16 @@ struct SharedStore {
     /// The history's share of the memory budget.
     claim: Claim,
     /// Limits how often the history stores a snapshot.
-    pace: Pace,
+    throttle: Throttle,
 }
 
 impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
-        self.pace.record_due();
+        self.throttle.record_due();
         // Values are cumulative, so skipping a snapshot loses nothing unless a series ends with it.
-        // While `pace` throttles the history, a snapshot is therefore skipped if the set of series
-        // is unchanged. Only its slowest operations are kept, for the next row.
-        if !self.pace.time_until_next_run().is_zero() {
+        // While `throttle` throttles the history, a snapshot is therefore skipped if the set of
+        // series is unchanged. Only its slowest operations are kept, for the next row.
+        if !self.throttle.time_until_next_run().is_zero() {
             let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {
                 return store.add_slowest(snapshot.slowest());
@@ -124,7 +124,7 @@ impl Subscriber for SharedStore {
             log.queue.wait_for_capacity(HISTORY_PATIENCE);
         }
         let start = Instant::now();
-        let _working = self.pace.begin();
+        let _cpu_guard = self.throttle.begin();
         let (mut store, dropped_snapshots) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
         let stats_before = store.stats;
@@ -167,9 +167,16 @@ impl History {
         let owner = Arc::new(StoreOwner::new(store));
         let metrics = SelfMetrics::default();
         let log = OnceLock::new();
-        let pace = Pace::new(Work::History);
-        let shared =
-            SharedStore { owner, metrics, conditions: None, log, is_manual: false, claim, pace };
+        let throttle = Throttle::new(Work::History);
+        let shared = SharedStore {
+            owner,
+            metrics,
+            conditions: None,
+            log,
+            is_manual: false,
+            claim,
+            throttle,
+        };
         History { shared: Arc::new(shared) }
     }
 

@@ -5,7 +5,7 @@ use super::log;
 use super::store::{Store, StoreStats};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::register_own_metrics;
+use tachometer_engine::runtime::register_self_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Histogram, Registry, Unit};
 use tachometer_support::sync::Mutex;
 
@@ -84,7 +84,7 @@ pub(super) struct SelfMetrics {
 
 impl SelfMetrics {
     pub(super) fn register(registry: &Registry, has_log: bool) -> Result<SelfMetrics, Error> {
-        let metrics = register_own_metrics(registry, |registry| {
+        let metrics = register_self_metrics(registry, |registry| {
             let on_disk = if has_log { Some(OnDisk::register(registry)?) } else { None };
             let in_memory = Some(InMemory::register(registry)?);
             Ok(SelfMetrics { in_memory, on_disk, last_log_stats: Mutex::default() })

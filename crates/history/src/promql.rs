@@ -36,7 +36,7 @@ use merged::MergedSeries;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, OnceLock};
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::{Kind, SlowOperation};
 use tachometer_query::bound::Bind;
 use tachometer_query::current::{charge, counts_from_zero};
@@ -305,7 +305,7 @@ impl QuerySeries {
         &self,
         from_ms: i64,
         to_ms: i64,
-        add: impl Fn(&mut T, &Gain),
+        add: impl Fn(&mut T, &BucketDelta),
         mut each: impl FnMut(i64, &T),
     ) {
         if !self.data.key.is_histogram() {

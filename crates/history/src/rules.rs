@@ -1,7 +1,7 @@
 //! The interface that a rule manager uses, apart from queries.
 
 pub use crate::promql::recorded::Record;
-pub use crate::promql::rule_inputs::{Interest, Priority};
+pub use crate::promql::rule_inputs::{PriorityGuard, RuleSelectors};
 
 use crate::History;
 use crate::owner::BacklogItem;
@@ -30,7 +30,7 @@ pub fn retention_ms(history: &History) -> i64 {
 
 /// Gives priority to the series that `selectors` match: if memory is short, the history admits them
 /// first and retains them longest. This applies from the next snapshot until the result is dropped.
-pub fn prioritize(history: &History, selectors: Interest) -> Priority {
+pub fn prioritize(history: &History, selectors: RuleSelectors) -> PriorityGuard {
     history.shared.owner.lock().admission.rule_inputs.add(selectors)
 }
 

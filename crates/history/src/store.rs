@@ -39,7 +39,7 @@ use crate::store::timeline::{Timeline, millis};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::columns::{Gain, Gains, Layout, SnapshotExt as _, prefetch};
+use tachometer_engine::columns::{BucketDelta, BucketDeltas, Layout, SnapshotExt as _, prefetch};
 use tachometer_engine::{HistogramSnapshot, Snapshot};
 
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
@@ -143,7 +143,7 @@ pub(crate) struct Store {
     pub(crate) compression_jobs: VecDeque<CompressionJob>,
     pub(crate) stats: StoreStats,
     /// A scratch buffer, kept to reuse its allocation.
-    pub(crate) delta: Gain,
+    pub(crate) delta: BucketDelta,
 }
 
 impl Store {
@@ -194,7 +194,7 @@ impl Store {
                 && (step_ended || has_reset || is_baseline)
             {
                 self.stats.early_rows += u64::from(!step_ended && has_reset);
-                let has_deferred = self.push_row(tier, previous_ms, &Gains::default());
+                let has_deferred = self.push_row(tier, previous_ms, &BucketDeltas::default());
                 skips_compression |= !has_deferred && self.tiers[tier].should_defer_histograms();
             }
         }
@@ -210,7 +210,7 @@ impl Store {
 
         self.set_current_values(snapshot, &changed);
         self.add_slowest(snapshot.slowest());
-        self.push_row(0, time, &columns.gains);
+        self.push_row(0, time, &columns.bucket_deltas);
         self.release_ended();
 
         // A coarser tier defers writing the histograms of its last row to their columns. Write one

@@ -6,7 +6,7 @@ use crate::encoding::plain::SmallDelta;
 use crate::float_histogram::{self, SplitBuckets};
 use std::ops::Range;
 use tachometer_engine::columns::{
-    Gain, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
+    BucketDelta, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
 };
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 
@@ -23,12 +23,12 @@ pub(crate) struct HistogramTotal {
 }
 
 impl HistogramTotal {
-    pub(crate) fn add(&mut self, delta: &Gain) {
+    pub(crate) fn add(&mut self, delta: &BucketDelta) {
         self.combine(delta, u64::wrapping_add);
         self.sum = self.sum.wrapping_add(delta.sum);
     }
 
-    pub(crate) fn sub(&mut self, delta: &Gain) {
+    pub(crate) fn sub(&mut self, delta: &BucketDelta) {
         self.combine(delta, u64::wrapping_sub);
         self.sum = self.sum.wrapping_sub(delta.sum);
     }
@@ -68,7 +68,7 @@ impl HistogramTotal {
     }
 
     /// For each bucket of `delta`, sets the total's count to `operation(total count, delta count)`.
-    fn combine(&mut self, delta: &Gain, operation: impl Fn(u64, u64) -> u64) {
+    fn combine(&mut self, delta: &BucketDelta, operation: impl Fn(u64, u64) -> u64) {
         let Some((first, last)) = delta.buckets.first().zip(delta.buckets.last()) else { return };
         self.grow(last.0 as usize + 1);
         self.mark_used(first.0 as usize..last.0 as usize + 1);
@@ -89,17 +89,17 @@ impl HistogramTotal {
         buckets.filter(|(_, count)| *count > 0)
     }
 
-    /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
-    pub(crate) fn to_delta(&self) -> Gain {
+    /// Converts the total to a sparse [`BucketDelta`], which has only the populated buckets.
+    pub(crate) fn to_delta(&self) -> BucketDelta {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times
         // slower.
         self.populated().for_each(|(index, count)| buckets.push((index as u32, count)));
-        Gain { buckets, sum: self.sum }
+        BucketDelta { buckets, sum: self.sum }
     }
 
     /// Moves the populated buckets and the sum to `delta`, and leaves the total empty.
-    pub(crate) fn drain_into(&mut self, delta: &mut Gain) {
+    pub(crate) fn drain_into(&mut self, delta: &mut BucketDelta) {
         let used = std::mem::take(&mut self.used);
         delta.buckets.clear();
         for (count, bucket_index) in self.counts[used.clone()].iter_mut().zip(used) {

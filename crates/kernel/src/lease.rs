@@ -16,7 +16,7 @@
 //! not see the flip and is in the cut. Any other update finds the lease revoked. Then either the
 //! update's `claim` or the aggregator's `end` succeeds, but not both.
 
-use crate::record::Inside;
+use crate::record::InUpdate;
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU32, Ordering};
 
@@ -38,7 +38,7 @@ impl Lease {
     /// Returns the value to pass to a fast path: the slot if the lease is live, and otherwise a
     /// number greater than any slot. The argument proves that the thread is inside an update.
     #[inline(always)]
-    pub fn peek(&self, _: &impl Inside) -> u32 {
+    pub fn peek(&self, _: &impl InUpdate) -> u32 {
         self.word()
     }
 

@@ -16,7 +16,7 @@ use crate::platform;
 use crate::retired::RETIRED;
 use crate::slots::Slots;
 use crate::sync::fork_lock::{AcrossForks, ForkLock};
-use crate::sync::held::{Busy, Held};
+use crate::sync::reentrancy::{Busy, BusyMutexGuard};
 use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -42,13 +42,13 @@ thread_local! {
 
 /// Locks the state of external series, whose values are copied in before a snapshot. This keeps
 /// `fork` from running during an update of that state. The holder may wait for a cut.
-pub fn external() -> Held<'static, ()> {
+pub fn external() -> BusyMutexGuard<'static, ()> {
     install_fork_handlers();
     EXTERNAL.lock()
 }
 
 /// Locks the cutter of this process. The first call in a forked child resets the totals.
-pub fn cutter() -> Held<'static, Cutter> {
+pub fn cutter() -> BusyMutexGuard<'static, Cutter> {
     install_fork_handlers();
     let mut cutter = CUTTER.lock();
     if CUTTER_FORKS.swap(forks(), Ordering::Relaxed) != forks() {
@@ -58,7 +58,7 @@ pub fn cutter() -> Held<'static, Cutter> {
 }
 
 /// Locks the slots of this process. Registries change only while this lock is held.
-pub fn setup() -> Held<'static, Slots> {
+pub fn setup() -> BusyMutexGuard<'static, Slots> {
     install_fork_handlers();
     SETUP.lock()
 }

@@ -1,13 +1,13 @@
 //! *Retired* slots and memory: no new update can reach them, but updates in progress may still use
 //! them. A [cut](crate::cut) frees them after those updates have ended.
 
-use crate::slots::Range;
+use crate::slots::SlotRange;
 use crate::sync::fork_lock::ForkLock;
 use std::any::Any;
 
 #[derive(Debug, Default)]
 pub(crate) struct Retired {
-    pub(crate) slots: Vec<Range>,
+    pub(crate) slots: Vec<SlotRange>,
     pub(crate) memory: Vec<Box<dyn Any + Send>>,
 }
 
@@ -34,7 +34,7 @@ impl PerModel {
         *self.lock() = Retired::new();
     }
 
-    pub(crate) fn lock(&self) -> crate::sync::held::Held<'static, Retired> {
+    pub(crate) fn lock(&self) -> crate::sync::reentrancy::BusyMutexGuard<'static, Retired> {
         thread_local! {
             static LIST: &'static ForkLock<Retired> = Box::leak(Box::new(ForkLock::new(Retired::new())));
         }
@@ -43,7 +43,7 @@ impl PerModel {
 }
 
 /// Retires a range of slots. No update that begins after this call may use them.
-pub fn retire(range: Range) {
+pub fn retire(range: SlotRange) {
     RETIRED.lock().slots.push(range);
 }
 

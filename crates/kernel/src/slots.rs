@@ -25,7 +25,7 @@ use std::sync::atomic::Ordering;
 /// histograms.
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
-pub const NOWHERE: usize = 1;
+pub const DISCARD_SLOT: usize = 1;
 /// A registering thread makes this many bytes of its journal resident for each histogram. That is
 /// enough for 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
@@ -41,7 +41,7 @@ pub enum Class {
 
 /// Neighbouring slots of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Range {
+pub struct SlotRange {
     /// The class of the slots.
     pub class: Class,
     /// The first slot.
@@ -52,7 +52,7 @@ pub struct Range {
 
 /// The reason that slots could not be allocated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Full {
+pub enum AllocError {
     /// All slots of a class are taken.
     TooMany {
         /// The name of the requested resource.
@@ -68,7 +68,7 @@ pub enum Full {
 #[derive(Debug)]
 pub struct Slots {
     /// The number of slots that were ever allocated. The reserved histogram slots, [`SINK`] and
-    /// [`NOWHERE`], are included once any other histogram has been allocated.
+    /// [`DISCARD_SLOT`], are included once any other histogram has been allocated.
     used: SlotCounts,
     /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
     worst_case_pool_bytes: usize,
@@ -94,16 +94,20 @@ impl Slots {
 
     /// Allocates `len` neighbouring slots whose values are zero, and prepares the calling thread to
     /// use them.
-    pub fn allot(&mut self, class: Class, len: usize) -> Result<Range, Full> {
-        self.allot_unprepared(class, len).inspect(|range| self.prepare_for(*range))
+    pub fn allocate(&mut self, class: Class, len: usize) -> Result<SlotRange, AllocError> {
+        self.allocate_unprepared(class, len).inspect(|range| self.prepare_for(*range))
     }
 
-    /// Like [`Slots::allot`], but makes no memory of the calling thread resident.
-    pub fn allot_unprepared(&mut self, class: Class, len: usize) -> Result<Range, Full> {
-        let shared = domain().create_shared().ok_or(Full::NoMemory)?;
+    /// Like [`Slots::allocate`], but makes no memory of the calling thread resident.
+    pub fn allocate_unprepared(
+        &mut self,
+        class: Class,
+        len: usize,
+    ) -> Result<SlotRange, AllocError> {
+        let shared = domain().create_shared().ok_or(AllocError::NoMemory)?;
         match self.take_free(class, len) {
             Some(range) => Ok(range),
-            None => self.allot_new(shared, class, len).or_else(|full| {
+            None => self.allocate_new(shared, class, len).or_else(|full| {
                 self.repartition_free(class, len);
                 self.take_free(class, len).ok_or(full)
             }),
@@ -111,7 +115,7 @@ impl Slots {
     }
 
     /// Prepares the calling thread to use `range`.
-    pub fn prepare_for(&self, Range { class, slot, len }: Range) {
+    pub fn prepare_for(&self, SlotRange { class, slot, len }: SlotRange) {
         // Only the new scalars are made resident: a thread that adds one series to a large process
         // should not pay for all the others.
         let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
@@ -123,16 +127,16 @@ impl Slots {
 
     /// Makes the scalars in `range` resident in the shared buffers, so that [sparse
     /// updates](crate::record::apply_shared) cause no page faults.
-    pub fn prepare_shared(&self, Range { slot, len, .. }: Range) {
+    pub fn prepare_shared(&self, SlotRange { slot, len, .. }: SlotRange) {
         for buffer in domain().shared().into_iter().flat_map(|shared| shared.arena.buffers) {
             buffer.prefault(cell_offset(slot)..cell_offset(slot + len));
         }
     }
 
     /// Allocates `len` neighbouring counters, the first of which is a [float
-    /// cell](Slots::allot_sums).
-    pub fn allot_float(&mut self, len: usize) -> Result<Range, Full> {
-        self.allot(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
+    /// cell](Slots::try_allocate_counters).
+    pub fn allocate_float(&mut self, len: usize) -> Result<SlotRange, AllocError> {
+        self.allocate(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
     }
 
     /// Allocates `len` neighbouring counters for a caller that has a fallback if the allocation
@@ -143,10 +147,10 @@ impl Slots {
     /// takes float additions only.
     ///
     /// The calling thread is not [prepared](Slots::prepare_for).
-    pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {
+    pub fn try_allocate_counters(&mut self, len: usize, has_float: bool) -> Option<SlotRange> {
         let capacity = domain().create_shared()?.arena.plan.capacity.scalars;
         let range = if self.used.scalars.saturating_add(len) <= capacity - capacity / 4 {
-            self.allot_unprepared(Class::Scalar, len).ok()?
+            self.allocate_unprepared(Class::Scalar, len).ok()?
         } else {
             self.take_free(Class::Scalar, len)?
         };
@@ -155,7 +159,12 @@ impl Slots {
     }
 
     /// Allocates `len` slots that have never been used, and makes their memory writable.
-    fn allot_new(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
+    fn allocate_new(
+        &mut self,
+        shared: &Shared,
+        class: Class,
+        len: usize,
+    ) -> Result<SlotRange, AllocError> {
         let plan = shared.arena.plan;
         let mut used = self.used;
         let mut worst_case_pool_bytes = self.worst_case_pool_bytes;
@@ -164,15 +173,16 @@ impl Slots {
                 let limit = plan.capacity.scalars;
                 if len > limit - used.scalars {
                     let what = "counters and gauges in the process";
-                    return Err(Full::TooMany { what, limit });
+                    return Err(AllocError::TooMany { what, limit });
                 }
                 used.scalars += len;
                 self.used.scalars
             }
             Class::Histogram(figures) => {
-                // The first allocation also accounts for the reserved slots `SINK` and `NOWHERE`.
+                // The first allocation also accounts for the reserved slots `SINK` and
+                // `DISCARD_SLOT`.
                 if used.histograms == 0 {
-                    used.histograms = NOWHERE + 1;
+                    used.histograms = DISCARD_SLOT + 1;
                     worst_case_pool_bytes = used.histograms * worst_case_bytes(Shape::new(1));
                 }
                 let slot = used.histograms;
@@ -182,7 +192,10 @@ impl Slots {
                 worst_case_pool_bytes = worst_case_pool_bytes.saturating_add(added_bytes);
                 if len > plan.capacity.histograms - slot || worst_case_pool_bytes > plan.pool_bytes
                 {
-                    return Err(Full::TooMany { what: "histograms in the process", limit: slot });
+                    return Err(AllocError::TooMany {
+                        what: "histograms in the process",
+                        limit: slot,
+                    });
                 }
                 used.histograms += len;
                 for slot in slot..used.histograms {
@@ -192,30 +205,30 @@ impl Slots {
             }
         };
         if !domain().commit_slots(shared, used, worst_case_pool_bytes) {
-            return Err(Full::NoMemory);
+            return Err(AllocError::NoMemory);
         }
         self.used = used;
         self.worst_case_pool_bytes = worst_case_pool_bytes;
         self.wake_watchers();
-        Ok(Range { class, slot, len })
+        Ok(SlotRange { class, slot, len })
     }
 
     /// Prepares the calling thread for every slot. From now on, enough of the shared pools is also
     /// kept writable for every bucket of every histogram.
-    pub fn prepare_thread(&mut self) -> Result<(), Full> {
-        let shared = domain().create_shared().ok_or(Full::NoMemory)?;
+    pub fn prepare_thread(&mut self) -> Result<(), AllocError> {
+        let shared = domain().create_shared().ok_or(AllocError::NoMemory)?;
         domain().commits_worst_case.store(true, Ordering::Relaxed);
         self.wake_watchers();
         if !domain().commit_slots(shared, self.used, self.worst_case_pool_bytes) {
-            return Err(Full::NoMemory);
+            return Err(AllocError::NoMemory);
         }
 
         let Some(shard) = prepare_thread() else {
             let limit = crate::sizes::max_shards();
             if domain().shards.len() >= limit {
-                return Err(Full::TooMany { what: "recording threads", limit });
+                return Err(AllocError::TooMany { what: "recording threads", limit });
             }
-            return Err(Full::NoMemory);
+            return Err(AllocError::NoMemory);
         };
         shard.prefault(0..self.used.scalars, usize::MAX);
         shard.prefault_pools(self.used.histograms, busy_pool_bytes(self.used.histograms));
@@ -245,9 +258,9 @@ impl Slots {
         self.watchers.push(wake);
     }
 
-    fn take_free(&mut self, class: Class, len: usize) -> Option<Range> {
+    fn take_free(&mut self, class: Class, len: usize) -> Option<SlotRange> {
         let slot = self.free.get_mut(&(class, len))?.pop()?;
-        Some(Range { class, slot, len })
+        Some(SlotRange { class, slot, len })
     }
 
     /// Joins the neighbouring free slots of a class and splits them into ranges of `len`, so that
@@ -279,7 +292,7 @@ impl Slots {
     }
 
     /// Makes a range available again, after a cut has reset its values.
-    pub(crate) fn recycle(&mut self, range: Range) {
+    pub(crate) fn recycle(&mut self, range: SlotRange) {
         self.last_partition = None;
         self.free.entry((range.class, range.len)).or_default().push(range.slot);
     }

@@ -5,13 +5,13 @@
 //! mispredicted branch and a cache line.
 //!
 //! Writers take a mutex, and publish each new entry or array with a release store after
-//! initializing it. A reader that takes no lock must be [inside an update](Inside). A removed entry
-//! or a replaced array is dropped only after a [cut](crate::cut) has waited for all updates in
-//! progress, and thus for those readers.
+//! initializing it. A reader that takes no lock must be [inside an update](InUpdate). A removed
+//! entry or a replaced array is dropped only after a [cut](crate::cut) has waited for all updates
+//! in progress, and thus for those readers.
 
-use crate::record::Inside;
+use crate::record::InUpdate;
 use crate::retired::drop_later;
-use crate::sync::held::lock;
+use crate::sync::reentrancy::lock;
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, Ordering};
 use std::marker::PhantomData;
@@ -92,7 +92,7 @@ impl<V: Hashed> Table<V> {
     #[inline(always)]
     pub fn get<'a>(
         &'a self,
-        _: &'a impl Inside,
+        _: &'a impl InUpdate,
         hash: u64,
         is_match: impl Fn(&V) -> bool,
     ) -> Option<&'a V> {
@@ -104,7 +104,7 @@ impl<V: Hashed> Table<V> {
     #[inline(always)]
     pub fn share(
         &self,
-        _: &impl Inside,
+        _: &impl InUpdate,
         hash: u64,
         is_match: impl Fn(&V) -> bool,
     ) -> Option<Arc<V>> {

@@ -1,6 +1,6 @@
 //! The description of one update, which is the input of the slow recording path.
 
-pub use crate::buffer::exemplars::Traced;
+pub use crate::buffer::exemplars::TracedValue;
 
 /// An update of one series, which is identified by its [slot](crate::slots).
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -8,14 +8,14 @@ pub use crate::buffer::exemplars::Traced;
 pub enum Update {
     /// Adds to a counter, wrapping.
     Add { slot: u32, n: u64 },
-    /// Adds to a [float cell](crate::slots::Slots::allot_sums).
+    /// Adds to a [float cell](crate::slots::Slots::try_allocate_counters).
     AddFloat { slot: u32, value: f64 },
     /// Changes a gauge.
     Gauge { slot: u32, change: GaugeChange },
     /// Records a value `n` times in a histogram.
     Record { slot: u32, value: u64, n: u64 },
     /// Records a value once in a histogram, and keeps it with its trace ID as an exemplar.
-    Traced { slot: u32, traced: Traced },
+    Traced { slot: u32, traced: TracedValue },
 }
 
 /// A change to the 64 bits of a gauge.

@@ -50,7 +50,7 @@ impl ReceivedBounds {
 /// Returns the union of the bounds of `current` and `additional`. Returns `None` if `additional`
 /// adds nothing, if the union is not a valid list of bounds, or if too many lists are already
 /// stored.
-pub fn extended(current: Buckets, additional: Buckets, unit: Unit) -> Option<Buckets> {
+pub fn union_if_larger(current: Buckets, additional: Buckets, unit: Unit) -> Option<Buckets> {
     if current == additional {
         return None;
     }

@@ -27,7 +27,7 @@ const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 ///
 /// The unit's divisor depends only on `bounds`. `name` just chooses between nanoseconds and
 /// billionths, which have the same divisor.
-pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
+pub fn hdr_unit(name: &str, bounds: &[f64]) -> Unit {
     let stem = name.strip_suffix("_total").unwrap_or(name);
     if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
         Unit::None
@@ -39,9 +39,9 @@ pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
 }
 
 /// Returns the definition of a float histogram with the explicit `bounds`, the default precision
-/// and the unit from [`detail_unit`].
+/// and the unit from [`hdr_unit`].
 pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
-    let unit = detail_unit(name, bounds);
+    let unit = hdr_unit(name, bounds);
     let buckets = Buckets::computed(bounds);
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
@@ -233,7 +233,7 @@ pub trait DefinitionExt {
 
     /// Returns the names of the samples that the metric exports, such as `NAME_bucket`,
     /// `NAME_count` and `NAME_sum` for a histogram. No other metric may use these names.
-    fn claims(&self) -> impl Iterator<Item = String> + '_;
+    fn sample_names(&self) -> impl Iterator<Item = String> + '_;
 
     /// Converts an exported value to the `u64` that a snapshot stores: the count in the recorded
     /// unit for an integer counter, and otherwise the bits of the `f64`.
@@ -288,7 +288,7 @@ impl DefinitionExt for Definition {
         self.buckets.bounds(self.unit)
     }
 
-    fn claims(&self) -> impl Iterator<Item = String> + '_ {
+    fn sample_names(&self) -> impl Iterator<Item = String> + '_ {
         let suffixes: &[&str] = if is_histogram(self.kind) { &HISTOGRAM_SUFFIXES } else { &[""] };
         suffixes.iter().map(|suffix| format!("{}{suffix}", self.name))
     }

@@ -3,7 +3,7 @@
 use crate::Unit;
 use std::fmt;
 use std::time::Duration;
-use tachometer_kernel::slots::Full;
+use tachometer_kernel::slots::AllocError;
 use tachometer_support::worker::SpawnError;
 
 /// An error during setup or while reading metrics. Recording does not return errors.
@@ -153,15 +153,15 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {}
 
-impl From<Full> for Error {
-    fn from(full: Full) -> Error {
+impl From<AllocError> for Error {
+    fn from(full: AllocError) -> Error {
         let advice = "drop registries and families that are no longer used, bound their labels, or \
                       let idle series expire";
         match full {
-            Full::TooMany { what, limit } => {
+            AllocError::TooMany { what, limit } => {
                 Error::TooMany { what: what.to_owned(), limit, advice }
             }
-            Full::NoMemory => Error::OutOfAddressSpace,
+            AllocError::NoMemory => Error::OutOfAddressSpace,
         }
     }
 }

@@ -87,7 +87,7 @@ impl HistogramSnapshot {
     /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
     /// its explicit counts for reuse.
     pub(crate) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {
-        static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::COMMON).into());
+        static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::DEFAULT).into());
         self.counts = EMPTY.clone();
         self.explicit.take().map(|explicit| explicit.cumulative)
     }
@@ -274,13 +274,13 @@ pub trait HistogramExt {
 
     /// Returns `true` if the HDR buckets hold all values. Only
     /// a float histogram can return `false`, and its HDR buckets may then still hold some values.
-    fn is_detail_complete(&self) -> bool;
+    fn is_hdr_complete(&self) -> bool;
 
     /// Returns a copy that has only the HDR buckets.
-    fn detail(&self) -> HistogramSnapshot;
+    fn hdr_only(&self) -> HistogramSnapshot;
 
     /// Returns a view of [`HistogramExt::counts`] for iterating over the counts of the HDR buckets.
-    /// They omit some values if [`HistogramExt::is_detail_complete`] returns `false`.
+    /// They omit some values if [`HistogramExt::is_hdr_complete`] returns `false`.
     fn bucket_counts(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.
@@ -368,11 +368,11 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     #[inline]
-    fn is_detail_complete(&self) -> bool {
+    fn is_hdr_complete(&self) -> bool {
         self.explicit_if_hdr_incomplete().is_none()
     }
 
-    fn detail(&self) -> HistogramSnapshot {
+    fn hdr_only(&self) -> HistogramSnapshot {
         HistogramSnapshot { counts: self.counts.clone(), explicit: None, ..*self }
     }
 
@@ -413,10 +413,4 @@ pub fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> b
         }
         _ => false,
     }
-}
-
-/// Returns the smallest and largest value of bucket `index` in the power-of-two range `octave`.
-#[inline]
-pub fn bucket_bounds(shape: Shape, octave: usize, index: usize) -> (u64, u64) {
-    shape.bounds(octave, index)
 }

@@ -127,7 +127,7 @@ impl Labels {
 
     /// Returns the heap memory of the set without its [parts](Labels::parts), in bytes. `overhead`
     /// is the number of bytes to add for each allocation.
-    pub fn own_bytes(&self, overhead: usize) -> usize {
+    pub fn shallow_bytes(&self, overhead: usize) -> usize {
         let list_bytes = |len: usize| overhead + len * size_of::<Pair>();
         let text_bytes = |(name, value): &Pair| 2 * overhead + name.capacity() + value.capacity();
         let contents = match &*self.0 {

@@ -10,13 +10,13 @@ mod constants;
 mod list;
 
 pub use crate::labels::Labels;
-pub use constants::Constants;
+pub use constants::ConstantLabels;
 pub use list::{SeriesIter, SeriesList};
 
 use super::{Definition, Kind};
 use crate::HistogramSnapshot;
 use crate::definition::{DefinitionExt as _, is_histogram, recorded_bounds};
-use crate::page::{Baseline, ExternalSeries, Role};
+use crate::external::{Baseline, ExternalSeries, Role};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -40,7 +40,7 @@ pub enum ValueSource {
         /// The first of the scalar slots that hold the histogram's sum and bucket counts.
         slot: usize,
         /// The slot of the HDR histogram that holds the same values in finer buckets.
-        detail: u32,
+        hdr_slot: u32,
     },
     /// A gauge whose slot holds an integer.
     Integer {
@@ -56,7 +56,7 @@ pub enum ValueSource {
     One,
     /// A callback of the application, called after the cut.
     Callback(Arc<GaugeCallback>),
-    /// An external series, whose value is stored in a [`Page`](crate::page::Page).
+    /// An external series, whose value is stored in a [`ValueStore`](crate::external::ValueStore).
     External(Arc<ExternalSeries>),
     /// A series that continues an earlier registration, given as the source of its value (see
     /// [`ValueSource::storage`]) and that registration.
@@ -186,7 +186,7 @@ pub struct Position {
     /// The index of the family.
     pub family: usize,
     /// The index of the series in its family.
-    pub at: usize,
+    pub series: usize,
 }
 
 /// The series of one metric.
@@ -281,14 +281,14 @@ impl SeriesLayout {
 
     /// Returns a number that identifies, within this layout, the target that the series was scraped
     /// from, or `None` if the series is not scraped.
-    pub fn scraped_page(&self) -> Option<usize> {
+    pub fn scrape_target_id(&self) -> Option<usize> {
         let ValueSource::External(external) = &self.source else { return None };
-        let page = crate::page::Page::of(external);
-        page.is_scraped().then(|| std::ptr::from_ref(page).addr())
+        let store = crate::external::ValueStore::of(external);
+        store.is_scraped().then(|| std::ptr::from_ref(store).addr())
     }
 
-    /// Returns `true` if this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) gauge of a scrape
-    /// target.
+    /// Returns `true` if this is the [`SCRAPE_TIME`](crate::external::SCRAPE_TIME) gauge of a
+    /// scrape target.
     pub fn is_scrape_time(&self) -> bool {
         self.has_role(Role::ScrapeTime)
     }

@@ -11,6 +11,7 @@ pub mod bounds;
 pub mod definition;
 pub mod durations;
 pub mod error;
+pub mod external;
 pub mod histogram;
 mod kind;
 pub mod labels;
@@ -19,7 +20,6 @@ pub mod limits;
 pub mod logging;
 mod moment;
 pub mod names;
-pub mod page;
 pub mod snapshot;
 mod unit;
 

@@ -7,7 +7,7 @@ mod forward;
 use std::fmt::Display;
 use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::sync::reentrancy::Busy;
 
 /// The severity of a log message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,7 +13,7 @@ pub fn encode_basic_credentials(user: &str, password: &str) -> String {
     base64::prelude::BASE64_STANDARD.encode(format!("{user}:{password}"))
 }
 
-/// A string that `Debug` does not show. [`Secret::is`] compares it in constant time.
+/// A string that `Debug` does not show. [`Secret::constant_time_eq`] compares it in constant time.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -30,7 +30,7 @@ impl Secret {
 
     /// Returns `true` if `candidate` equals the secret. The running time depends only on the length
     /// of `candidate`.
-    pub fn is(&self, candidate: &[u8]) -> bool {
+    pub fn constant_time_eq(&self, candidate: &[u8]) -> bool {
         let secret = self.0.as_bytes();
         let mut differences = u8::from(candidate.len() != secret.len());
         for (index, byte) in candidate.iter().enumerate() {

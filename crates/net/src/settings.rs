@@ -10,7 +10,7 @@ pub struct Settings {
     /// The headers to send with each request. If a name appears twice, the last one is sent.
     pub headers: Vec<Header>,
     /// A PEM file with the certificate authorities to trust instead of the system's.
-    pub ca: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
     /// The PEM files of the client certificate and its key.
     pub identity: Option<(PathBuf, PathBuf)>,
     /// The URL of a proxy, or an empty string for a direct connection. With `None`, environment
@@ -59,7 +59,7 @@ impl Settings {
 
     /// Returns the name of the first TLS setting that has a value, for use in an error message.
     pub fn tls_setting(&self) -> Option<&'static str> {
-        match (&self.ca, &self.identity) {
+        match (&self.ca_file, &self.identity) {
             (Some(_), _) => Some("ca_file"),
             (None, Some(_)) => Some("client_certificate"),
             (None, None) => None,
@@ -165,7 +165,7 @@ macro_rules! http_settings {
             /// validity period are always verified.
             #[must_use]
             pub fn ca_file(mut self, path: impl Into<std::path::PathBuf>) -> Self {
-                self.http.ca = Some(path.into());
+                self.http.ca_file = Some(path.into());
                 self
             }
 

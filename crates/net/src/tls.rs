@@ -35,7 +35,7 @@ fn read_pem(file_kind: &str, path: &Path) -> Result<Vec<u8>, Error> {
 }
 
 /// Reads all certificates from a PEM file. Fails if there are none, or if any cannot be parsed.
-pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
+pub fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let text = read_pem("certificate", path)?;
     let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     let parsed = parsed.map_err(|error| read_error("certificate", path, &error))?;
@@ -60,13 +60,13 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> 
 const BEGIN_MARKER: &str = "-----BEGIN CERTIFICATE-----";
 
 /// Reads the first private key from a PEM file.
-pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
+pub fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     let text = read_pem("key", path)?;
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| read_error("key", path, &error))
 }
 
 /// Returns the error for a certificate and key that rustls rejects.
-pub fn unusable(certificate: &Path, key: &Path, error: &rustls::Error) -> Error {
+pub fn key_pair_error(certificate: &Path, key: &Path, error: &rustls::Error) -> Error {
     let (certificate, key) = (certificate.display(), key.display());
     let reason = match error {
         rustls::Error::InconsistentKeys(_) => format!(

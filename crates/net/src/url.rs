@@ -22,7 +22,7 @@ pub struct Authority {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
     /// Whether the scheme is `https://`.
-    pub encrypted: bool,
+    pub is_https: bool,
     /// The host and port.
     pub authority: Authority,
     /// The path, which begins with `/` and excludes the query.
@@ -42,7 +42,7 @@ impl Url {
     pub fn parse(text: &str) -> Result<Url, String> {
         const HINT: &str = "write it as http://host:port/path";
         let scheme = text.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
-        let encrypted = match scheme.as_deref() {
+        let is_https = match scheme.as_deref() {
             Some("http") => false,
             Some("https") => true,
             Some(_) => return Err(format!("its scheme is neither http nor https; {HINT}")),
@@ -62,9 +62,9 @@ impl Url {
             format!("its host or port is invalid; {HINT}, with an IPv6 address in brackets: [::1]")
         })?;
         let authority = uri.authority().ok_or(format!("it has no host; {HINT}"))?;
-        let authority = Authority::validate(authority, Some(if encrypted { 443 } else { 80 }))?;
+        let authority = Authority::validate(authority, Some(if is_https { 443 } else { 80 }))?;
         let query = uri.query().map(str::to_owned);
-        Ok(Url { encrypted, authority, path: uri.path().to_owned(), query })
+        Ok(Url { is_https, authority, path: uri.path().to_owned(), query })
     }
 
     /// Parses the setting `url`.
@@ -77,7 +77,7 @@ impl Url {
 
     /// Returns the scheme, host and port.
     pub fn origin(&self) -> String {
-        format!("http{}://{}", if self.encrypted { "s" } else { "" }, self.authority)
+        format!("http{}://{}", if self.is_https { "s" } else { "" }, self.authority)
     }
 
     /// Returns the URL as text, and omits the port if it is the scheme's default.
@@ -87,7 +87,7 @@ impl Url {
     pub fn without_default_port(&self) -> String {
         let origin = self.origin();
         let path_and_query = &self.to_string()[origin.len()..];
-        let default_port = if self.encrypted { ":443" } else { ":80" };
+        let default_port = if self.is_https { ":443" } else { ":80" };
         format!("{}{path_and_query}", origin.strip_suffix(default_port).unwrap_or(&origin))
     }
 }
@@ -176,7 +176,7 @@ pub fn percent_encode(text: &str, out: &mut String) {
 }
 
 /// Encodes pairs as a query string or form body: `a=1&b=x%20y`.
-pub fn form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+pub fn encode_form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     let mut out = String::new();
     for (name, value) in pairs {
         if !out.is_empty() {

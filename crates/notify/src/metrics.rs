@@ -3,7 +3,7 @@
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
-use tachometer_engine::runtime::{EngineHandle, in_scope, register_own_metrics};
+use tachometer_engine::runtime::{EngineHandle, in_scope, register_self_metrics};
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Registry, Unit};
 use tachometer_net::delivery::{self, LogPhrases, Metrics, Reason};
 
@@ -85,7 +85,7 @@ pub(super) fn reporter(
     handler: &str,
     endpoint: &str,
 ) -> Result<Reporter, Error> {
-    let metrics = register_own_metrics(registry, |registry| {
+    let metrics = register_self_metrics(registry, |registry| {
         let scope = registry.scope([("handler", handler), ("endpoint", endpoint)])?;
         let Endpoint { sent, failures, dropped, queue, last_success } = Endpoint::register(&scope)?;
         Ok(Metrics { queue_length: queue, sent, failures, dropped, last_success })

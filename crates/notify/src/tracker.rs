@@ -13,7 +13,7 @@ use super::notification::{
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_net::url::form;
+use tachometer_net::url::encode_form;
 use tachometer_query::Labels;
 use tachometer_rules::status::{duration_to_ms, groups};
 use tachometer_rules::{Alert, AlertState, Evaluation, Rules, Transition};
@@ -229,7 +229,8 @@ impl RuleContext<'_> {
         let build = || {
             let base = self.rules.settings().external_url.trim_end_matches('/');
             // Prometheus uses Go's form encoding, which writes a space as `+`.
-            let query = form([("g0.expr", self.expression), ("g0.tab", "1")]).replace("%20", "+");
+            let query =
+                encode_form([("g0.expr", self.expression), ("g0.tab", "1")]).replace("%20", "+");
             format!("{base}/graph?{query}").into()
         };
         self.generator_url.get_or_init(build).clone()

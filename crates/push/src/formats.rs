@@ -14,7 +14,7 @@ use tachometer_export::{RemoteWriteEncoder, RemoteWriteVersion};
 use tachometer_net::identity::instance;
 use tachometer_net::secret::Credential;
 use tachometer_net::settings::Scheme;
-use tachometer_net::url::{Url, form};
+use tachometer_net::url::{Url, encode_form};
 
 const INFLUX_V2_PATH: &str = "/api/v2/write";
 
@@ -133,7 +133,7 @@ pub(super) struct Endpoint {
 
 impl Endpoint {
     pub(super) fn new(path: &'static str, parameters: &[(&str, &str)]) -> Endpoint {
-        Endpoint { path, query: form(parameters.iter().copied()) }
+        Endpoint { path, query: encode_form(parameters.iter().copied()) }
     }
 
     /// Appends the endpoint to `base`, which may have a path prefix.

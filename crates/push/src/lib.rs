@@ -54,7 +54,7 @@ use std::time::{Duration, Instant};
 use tachometer_engine::columns::{RemovedSeries, SumOver, SumTracker};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::{
-    EngineExt as _, EngineHandle, Subscriber, register_own_metrics, spawn_error,
+    EngineExt as _, EngineHandle, Subscriber, register_self_metrics, spawn_error,
 };
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::client::Lookup;
@@ -325,7 +325,7 @@ impl PusherBuilder {
                     invalid("spool_file", reason)
                 })?;
             }
-            let metrics = register_own_metrics(&self.registry, |registry| {
+            let metrics = register_self_metrics(&self.registry, |registry| {
                 metrics::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
 
@@ -367,7 +367,7 @@ impl PusherBuilder {
         let inner = Arc::new(Inner { engine: self.engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&inner);
         // The pusher does not need snapshots to precompute each histogram's increase.
-        inner.engine.subscribe_without_gains(subscriber);
+        inner.engine.subscribe_without_increases(subscriber);
         // Pick up a snapshot that was published before the subscription began.
         inner.shared.record_snapshot(inner.engine.latest());
         Ok(Pusher(inner))

@@ -3,7 +3,7 @@
 
 #[cfg(feature = "grpc")]
 pub use crate::grpc::details::{message as grpc_message, retry_delay as grpc_retry_delay};
-pub use crate::otlp::partial_success as otlp_answer;
+pub use crate::otlp::partial_success as otlp_partial_success;
 
 /// Decodes up to `max_chars` characters of a `grpc-message` header. No secrets are redacted.
 #[cfg(feature = "grpc")]

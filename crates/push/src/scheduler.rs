@@ -12,7 +12,7 @@ use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{RemovedSeries, SumTracker};
-use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_net::client::Deadline;
 use tachometer_net::delivery::Delivery;
 use tachometer_support::sync::Mutex;
@@ -104,7 +104,7 @@ impl Scheduler {
                 wake_at.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
             let event = self.events.recv_timeout(timeout);
 
-            let _cpu_timer = Working::begin(Work::Pushes);
+            let _cpu_timer = CpuGuard::begin(Work::Pushes);
             match event {
                 Ok(Event::Finished(index, attempt)) => self.finish_attempt(index, attempt),
                 Ok(Event::Stop) => flush_deadline = Some(self.begin_flush()),

@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
-use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::spawn_error;
 use tachometer_net::delivery::{self, Backoff, Delivery, Outcome, Queue, Reason};
 use tachometer_support::limits::MAX_PUSH_RETRY_AFTER;
@@ -90,7 +90,7 @@ fn make_attempt(
     // The next request to this server may start as soon as this one has connected.
     transport.dialer().drop_on_connect(Some(release_next));
 
-    let _cpu_timer = Working::begin(Work::Pushes);
+    let _cpu_timer = CpuGuard::begin(Work::Pushes);
     let mut udp_bytes_sent = 0;
     let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut udp_bytes_sent));
     let result = catch_unwind(send)

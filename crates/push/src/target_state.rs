@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{
-    Cursor, LabelSums, Outgoing, RemovedSeries, SumState, SumTracker, Tracked,
+    Cursor, LabelSums, RemovedSeries, SnapshotPreparer, SumState, SumTracker, Tracked,
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
@@ -44,7 +44,7 @@ pub(super) struct TargetState {
     /// exports the worst-ranked groups and sums the rest. `None` without that setting.
     sums: Option<LabelSums>,
     /// Adds the target's labels and the removed series to each snapshot before it is encoded.
-    outgoing: Outgoing,
+    preparer: SnapshotPreparer,
     /// The final values of removed series, to include in the next payloads.
     removed_series: RemovedSeries,
     /// The capacity of `removed_series`. It grows to the size of the largest snapshot.
@@ -102,7 +102,7 @@ impl TargetState {
         let mut state = TargetState {
             reporter: metrics::reporter(start.engine, &target.name, metrics.as_ref()),
             next_push_at: start.now.checked_add(target.settings.interval),
-            outgoing: Outgoing::new(target.labels(start.labels)),
+            preparer: SnapshotPreparer::new(target.labels(start.labels)),
             target,
             spool,
             metrics,
@@ -176,7 +176,7 @@ impl TargetState {
     /// group is deselected.
     fn select_series(&mut self, due_snapshot: &DueSnapshot) -> Arc<Snapshot> {
         match (&mut self.sums, &due_snapshot.sum_state) {
-            (Some(sums), Some(sum_state)) => sums.of_state(sum_state),
+            (Some(sums), Some(sum_state)) => sums.combine_state(sum_state),
             _ => due_snapshot.snapshot.clone(),
         }
     }
@@ -189,7 +189,7 @@ impl TargetState {
         self.max_removed = self.max_removed.max(snapshot.len()).max(removed.required_limit());
         self.removed_series.join(removed, self.max_removed);
         // Count the removed series that did not fit within `max_removed`.
-        for _ in 0..std::mem::take(&mut self.removed_series.left_out) {
+        for _ in 0..std::mem::take(&mut self.removed_series.omitted_count) {
             self.count_drop(DropReason::TooManyEnded);
         }
 
@@ -228,7 +228,7 @@ impl TargetState {
         let mut removed = std::mem::take(&mut self.removed_series);
         removed.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
-        let (snapshot, has_withheld_series) = self.outgoing.prepare(snapshot, &removed, is_final);
+        let (snapshot, has_withheld_series) = self.preparer.prepare(snapshot, &removed, is_final);
         self.has_withheld_series = has_withheld_series;
 
         // If the protocol waits for each delivery, or newer payloads replace older ones, keep the

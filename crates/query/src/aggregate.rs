@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 /// Evaluates an aggregation, such as `sum by (job) (up)`.
 pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Aggregate) -> Result<Vec<StepSeries>> {
-    let param = expr.param.as_ref().map(Node::bare);
+    let param = expr.param.as_ref().map(Node::unwrap_parens);
     if let (AggregateOp::CountValues, Some(Node::Text(label))) = (expr.op, param) {
         return count_values(evaluator, expr, label);
     }

@@ -47,7 +47,7 @@ pub enum Node {
     Matrix(Selector, i64),
     /// A subquery, such as `up[1h:1m]`.
     Subquery(Box<Subquery>),
-    /// An expression in parentheses. [`Node::bare`] returns the inner expression.
+    /// An expression in parentheses. [`Node::unwrap_parens`] returns the inner expression.
     Paren(Box<Node>),
     /// A unary minus.
     Negate(Box<Node>),
@@ -76,14 +76,14 @@ impl Type {
     /// Returns the name of the type in error messages.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Type::Scalar | Type::Text => self.word(),
+            Type::Scalar | Type::Text => self.api_name(),
             Type::Vector => "instant vector",
             Type::Matrix => "range vector",
         }
     }
 
     /// Returns the name of the type in the Prometheus API.
-    pub fn word(self) -> &'static str {
+    pub fn api_name(self) -> &'static str {
         match self {
             Type::Scalar => "scalar",
             Type::Text => "string",
@@ -95,7 +95,7 @@ impl Type {
 
 impl Node {
     /// Returns the type of the expression's value.
-    pub fn returns(&self) -> Type {
+    pub fn value_type(&self) -> Type {
         match self {
             Node::Number(_) => Type::Scalar,
             Node::Text(_) => Type::Text,
@@ -111,7 +111,7 @@ impl Node {
     }
 
     /// Returns the expression without any enclosing parentheses.
-    pub fn bare(&self) -> &Node {
+    pub fn unwrap_parens(&self) -> &Node {
         let mut node = self;
         while let Node::Paren(inner) = node {
             node = inner;
@@ -125,7 +125,7 @@ impl Node {
     /// creates duplicate series. This therefore requires that no operator has two vector operands,
     /// and that each selector names a single metric. The check is conservative.
     pub(crate) fn is_infallible(&self) -> bool {
-        match self.bare() {
+        match self.unwrap_parens() {
             Node::Number(_) => true,
             Node::Selector(expr) | Node::Matrix(expr, _) => {
                 expr.or_matchers.is_empty()
@@ -134,7 +134,7 @@ impl Node {
             Node::Aggregate(expr) => expr.param.is_none() && expr.inner.is_infallible(),
             Node::Binary(expr) => {
                 let sides = [&expr.lhs, &expr.rhs];
-                sides.iter().any(|side| side.returns() == Type::Scalar)
+                sides.iter().any(|side| side.value_type() == Type::Scalar)
                     && sides.iter().all(|side| side.is_infallible())
             }
             Node::Call(_, _, args) => {
@@ -167,19 +167,24 @@ impl Node {
     /// Appends the [`Node::selectors`] to `out`. `outer_ms` is the sum of the offsets and ranges of
     /// the enclosing subqueries.
     fn add_selectors<'a>(&'a self, outer_ms: i64, out: &mut Vec<(&'a [Matcher], i64)>) {
-        let total_ms = |shift: Shift, range_ms| {
-            outer_ms.saturating_add(shift.offset_ms).saturating_add(range_ms)
+        let total_ms = |time_modifiers: TimeModifiers, range_ms| {
+            outer_ms.saturating_add(time_modifiers.offset_ms).saturating_add(range_ms)
         };
         match self {
             Node::Number(_) | Node::Text(_) => {}
             Node::Selector(expr) => {
-                out.extend(expr.alternatives().map(|list| (list, total_ms(expr.shift, 0))));
+                out.extend(
+                    expr.alternatives().map(|list| (list, total_ms(expr.time_modifiers, 0))),
+                );
             }
             Node::Matrix(expr, range_ms) => {
-                out.extend(expr.alternatives().map(|list| (list, total_ms(expr.shift, *range_ms))));
+                out.extend(
+                    expr.alternatives()
+                        .map(|list| (list, total_ms(expr.time_modifiers, *range_ms))),
+                );
             }
             Node::Subquery(expr) => {
-                expr.inner.add_selectors(total_ms(expr.shift, expr.range_ms), out);
+                expr.inner.add_selectors(total_ms(expr.time_modifiers, expr.range_ms), out);
             }
             Node::Paren(inner) | Node::Negate(inner) => inner.add_selectors(outer_ms, out),
             Node::Binary(binary) => {
@@ -202,7 +207,7 @@ impl Node {
     /// Returns the operator and the number that the expression's values are compared with. For
     /// `a > 5`, `5 < a` and `a > 5 and b`, this is `(">", 5.0)`.
     pub(crate) fn threshold(&self) -> Option<(&'static str, f64)> {
-        let Node::Binary(binary) = self.bare() else { return None };
+        let Node::Binary(binary) = self.unwrap_parens() else { return None };
         match (binary.op, binary.lhs.number(), binary.rhs.number()) {
             (Op::And | Op::Unless, ..) => binary.lhs.threshold(),
             (op, None, Some(number)) if binary.is_filter() => Some((op.name(), number)),
@@ -213,7 +218,7 @@ impl Node {
 
     /// Returns the value of a number literal, which may be negated or in parentheses.
     fn number(&self) -> Option<f64> {
-        match self.bare() {
+        match self.unwrap_parens() {
             Node::Number(number) => Some(*number),
             Node::Negate(inner) => inner.number().map(|number| -number),
             _ => None,
@@ -232,7 +237,7 @@ pub struct Selector {
     /// Whether the first matcher is a metric name that was written before the braces.
     pub is_named: bool,
     /// The `offset` and `@` modifiers.
-    pub shift: Shift,
+    pub time_modifiers: TimeModifiers,
     /// The `anchored` or `smoothed` modifier.
     pub boundary: Boundary,
     /// The selector's position in the query.
@@ -273,14 +278,14 @@ impl Boundary {
 
 /// The `offset` and `@` modifiers.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Shift {
+pub struct TimeModifiers {
     /// The offset into the past, in milliseconds.
     pub offset_ms: i64,
     /// The time that replaces the evaluation time.
     pub at: Option<At>,
 }
 
-impl Shift {
+impl TimeModifiers {
     /// Returns `true` if neither modifier is set.
     pub(crate) fn is_none(&self) -> bool {
         self.offset_ms == 0 && self.at.is_none()
@@ -305,7 +310,7 @@ pub struct Subquery {
     pub range_ms: i64,
     /// `None` selects the default step of the settings.
     pub step_ms: Option<i64>,
-    pub shift: Shift,
+    pub time_modifiers: TimeModifiers,
 }
 
 /// A binary operation.

@@ -2,7 +2,7 @@
 
 use super::aggregate;
 use super::annotations::{Annotations, Annotator};
-use super::ast::{At, HistogramNeeds, Node, Position, Shift, Subquery};
+use super::ast::{At, HistogramNeeds, Node, Position, Subquery, TimeModifiers};
 use super::binary;
 use super::context::Context;
 use super::distribution::Distribution;
@@ -177,7 +177,7 @@ impl<'a> Evaluator<'a> {
     /// Evaluates an expression that is neither a range vector nor a string.
     pub(crate) fn eval(&mut self, node: &Node) -> Result<Value> {
         let bytes_before = self.request.bytes();
-        let value = match node.bare() {
+        let value = match node.unwrap_parens() {
             Node::Number(number) => Value::Scalar(vec![*number; self.steps.count]),
             Node::Selector(selector) => {
                 Value::Vector(self.instant_selector(selector, SampleField::Value)?)
@@ -187,7 +187,7 @@ impl<'a> Evaluator<'a> {
             Node::Aggregate(expr) => Value::Vector(aggregate::eval(self, expr)?),
             Node::Call(_, function, args) => functions::call(self, *function, args)?,
             Node::Text(_) | Node::Matrix(..) | Node::Subquery(_) | Node::Paren(_) => {
-                let found = node.returns().name();
+                let found = node.value_type().name();
                 return Err(QueryError::invalid(format!("a {found} cannot be evaluated here")));
             }
         };
@@ -210,7 +210,7 @@ impl<'a> Evaluator<'a> {
         needs: HistogramNeeds,
     ) -> Result<(Vec<StepSeries>, bool)> {
         // `needs` only applies to a direct selector. Any other expression may use the histograms.
-        let is_selector = matches!(node.bare(), Node::Selector(_));
+        let is_selector = matches!(node.unwrap_parens(), Node::Selector(_));
         self.histogram_needs = if is_selector { needs } else { HistogramNeeds::All };
         let vector = self.vector(node);
         self.histogram_needs = HistogramNeeds::All;
@@ -250,8 +250,8 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns the time of the `@` modifier, if there is one.
-    pub(crate) fn fixed_time_ms(&self, shift: &Shift) -> Option<i64> {
-        shift.at.map(|at| match at {
+    pub(crate) fn fixed_time_ms(&self, time_modifiers: &TimeModifiers) -> Option<i64> {
+        time_modifiers.at.map(|at| match at {
             At::Start => self.start_ms,
             At::End => self.end_ms,
             At::Time(time) => time,

@@ -1,6 +1,6 @@
 //! Formats expressions as the Prometheus API does.
 
-use super::ast::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, Shift};
+use super::ast::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, TimeModifiers};
 use super::matcher::Matcher;
 use super::{duration, is_label_name, number::number_text};
 use std::fmt::{Display, Formatter, Result};
@@ -11,16 +11,21 @@ impl Display for Node {
             Node::Number(number) => f.write_str(&number_text(*number)),
             Node::Text(text) => f.write_str(&quoted(text)),
             Node::Selector(selector) => {
-                write!(f, "{selector}{}{}", selector.shift, boundary_modifier(selector))
+                write!(f, "{selector}{}{}", selector.time_modifiers, boundary_modifier(selector))
             }
             Node::Matrix(selector, range_ms) => {
                 let range = format_duration(*range_ms);
-                write!(f, "{selector}[{range}]{}{}", selector.shift, boundary_modifier(selector))
+                write!(
+                    f,
+                    "{selector}[{range}]{}{}",
+                    selector.time_modifiers,
+                    boundary_modifier(selector)
+                )
             }
             Node::Subquery(subquery) => {
                 let step = subquery.step_ms.map(format_duration).unwrap_or_default();
                 let range = format_duration(subquery.range_ms);
-                write!(f, "{}[{range}:{step}]{}", subquery.inner, subquery.shift)
+                write!(f, "{}[{range}:{step}]{}", subquery.inner, subquery.time_modifiers)
             }
             Node::Paren(inner) => write!(f, "({inner})"),
             Node::Negate(inner) => write!(f, "-{inner}"),
@@ -67,7 +72,7 @@ fn boundary_modifier(selector: &Selector) -> String {
     }
 }
 
-impl Display for Shift {
+impl Display for TimeModifiers {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self.at {
             Some(At::Start) => f.write_str(" @ start()")?,

@@ -3,7 +3,7 @@
 /// Parses the string literal at the start of `rest`. Returns its value, and the number of bytes
 /// that it occupies in `rest`, including the quotes. Escape sequences are not interpreted between
 /// backticks.
-pub fn quoted(rest: &str) -> Result<(String, usize), String> {
+pub fn unquote(rest: &str) -> Result<(String, usize), String> {
     let unterminated = || "unterminated quoted string".to_owned();
     let quote = rest.chars().next().ok_or_else(unterminated)?;
     if quote == '`' {

@@ -6,13 +6,13 @@ use std::fmt::Write as _;
 
 /// Appends samples as comma-separated `[time,"value"]` pairs, until `out` has at least `target_len`
 /// bytes. Returns the number of samples written, which is at least one unless `samples` is empty.
-pub fn points(out: &mut String, samples: &[(i64, f64)], target_len: usize) -> usize {
+pub fn write_points(out: &mut String, samples: &[(i64, f64)], target_len: usize) -> usize {
     for (index, &(time_ms, value)) in samples.iter().enumerate() {
         if index > 0 && out.len() >= target_len {
             return index;
         }
         out.push_str(if index > 0 { ",[" } else { "[" });
-        seconds(out, time_ms);
+        write_seconds(out, time_ms);
         out.push_str(",\"");
         number(out, value);
         out.push_str("\"]");
@@ -21,7 +21,7 @@ pub fn points(out: &mut String, samples: &[(i64, f64)], target_len: usize) -> us
 }
 
 /// Appends milliseconds as seconds: 1500 becomes `1.500`, and 2000 becomes `2`.
-pub fn seconds(out: &mut String, ms: i64) {
+pub fn write_seconds(out: &mut String, ms: i64) {
     let (whole, rest) = (ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
     out.push_str(if ms < 0 { "-" } else { "" });
     out.push_str(itoa::Buffer::new().format(whole));
@@ -38,7 +38,7 @@ pub fn number(out: &mut String, value: f64) {
     if !value.is_finite() || magnitude == 0.0 || (1e-6..1e21).contains(&magnitude) {
         return write_number(out, value);
     }
-    scientific(out, value);
+    write_scientific(out, value);
 }
 
 /// Formats a number like Go's `'f'` format, which has no exponent. The result is `+Inf`, `-Inf`,
@@ -68,7 +68,7 @@ pub fn write_number(out: &mut String, value: f64) {
 }
 
 /// Appends a finite number in Go's `%e` format, with the fewest digits that represent it.
-pub fn scientific(out: &mut String, value: f64) {
+pub fn write_scientific(out: &mut String, value: f64) {
     let exponent = write_mantissa(out, value, None);
     write_exponent(out, exponent);
 }

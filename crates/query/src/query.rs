@@ -166,7 +166,7 @@ impl Query {
         if let Some(answer) = source.evaluate(self, Times::Instant(time_ms), &context.settings) {
             return answer;
         }
-        if let Node::Text(value) = self.root.bare() {
+        if let Node::Text(value) = self.root.unwrap_parens() {
             return Ok(Answer::Text { time_ms, value: value.clone() });
         }
 
@@ -174,7 +174,7 @@ impl Query {
         let root = self.resolve(0, 0)?;
         let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
         let mut evaluator = Evaluator::new(source, context, steps, None);
-        if root.returns() == Type::Matrix {
+        if root.value_type() == Type::Matrix {
             return Ok(Answer::Matrix(raw_samples(&mut evaluator, &root)?));
         }
         Ok(match evaluator.eval(&root)? {
@@ -233,7 +233,7 @@ impl Query {
                 advice: "use a longer step or a shorter time range",
             });
         }
-        let result_type = self.root.returns();
+        let result_type = self.root.value_type();
         if matches!(result_type, Type::Text | Type::Matrix) {
             return Err(QueryError::invalid(format!(
                 "expected a scalar or an instant vector for a range query, got {}",

@@ -66,13 +66,13 @@ impl Evaluator<'_> {
         selector: &Selector,
         field: SampleField,
     ) -> Result<Vec<StepSeries>> {
-        let fixed_time_ms = self.fixed_time_ms(&selector.shift);
+        let fixed_time_ms = self.fixed_time_ms(&selector.time_modifiers);
         // The times at which to look up a sample. With `@`, all steps share a single lookup.
         let lookups = match fixed_time_ms {
             Some(time) => Steps { start_ms: time, step_ms: 1, count: 1 },
             None => self.steps,
         };
-        let offset_ms = selector.shift.offset_ms;
+        let offset_ms = selector.time_modifiers.offset_ms;
         let first_ms = lookups.start_ms.saturating_sub(offset_ms);
         let last_ms = lookups.end_ms().saturating_sub(offset_ms);
         let from_ms = self.settings.oldest_ms(first_ms, self.settings.lookback_ms());
@@ -204,31 +204,35 @@ impl Evaluator<'_> {
 
     /// Selects the series of a range selector or subquery, for the windows of all steps.
     pub(crate) fn range_vector(&mut self, node: &Node) -> Result<RangeVector> {
-        let (shift, range_ms, boundary) = match node.bare() {
-            Node::Matrix(selector, range_ms) => (selector.shift, *range_ms, selector.boundary),
-            Node::Subquery(subquery) => (subquery.shift, subquery.range_ms, Boundary::Samples),
+        let (time_modifiers, range_ms, boundary) = match node.unwrap_parens() {
+            Node::Matrix(selector, range_ms) => {
+                (selector.time_modifiers, *range_ms, selector.boundary)
+            }
+            Node::Subquery(subquery) => {
+                (subquery.time_modifiers, subquery.range_ms, Boundary::Samples)
+            }
             _ => {
-                let found = node.returns().name();
+                let found = node.value_type().name();
                 return Err(QueryError::invalid(format!("expected a range vector, got {found}")));
             }
         };
         let mut range_vector = RangeVector {
             series: Vec::new(),
             range_ms,
-            offset_ms: shift.offset_ms,
-            fixed_time_ms: self.fixed_time_ms(&shift),
+            offset_ms: time_modifiers.offset_ms,
+            fixed_time_ms: self.fixed_time_ms(&time_modifiers),
             boundary,
             margin: self.margin(boundary),
             is_prometheus_2: self.settings.is_prometheus_2(),
         };
-        if let Node::Subquery(subquery) = node.bare() {
+        if let Node::Subquery(subquery) = node.unwrap_parens() {
             let [first, last] = [self.steps.start_ms, self.steps.end_ms()]
                 .map(|time| range_vector.span(time).to_ms);
             let (inner_steps, vector) = self.subquery(subquery, first, last)?;
             let to_series =
                 |series: StepSeries| Arc::new(SubquerySeries(series.into_range(&inner_steps))) as _;
             range_vector.series = vector.into_iter().map(to_series).collect();
-        } else if let Node::Matrix(selector, _) = node.bare() {
+        } else if let Node::Matrix(selector, _) = node.unwrap_parens() {
             let (from, to) = range_vector.extent(&self.steps);
             range_vector.series = self.select(selector, from, to)?;
         }
@@ -242,8 +246,8 @@ impl Evaluator<'_> {
         if selector.boundary != Boundary::Samples || !selector.or_matchers.is_empty() {
             return None;
         }
-        let time = self.fixed_time_ms(&selector.shift).unwrap_or(self.steps.start_ms);
-        let to_ms = time.saturating_sub(selector.shift.offset_ms);
+        let time = self.fixed_time_ms(&selector.time_modifiers).unwrap_or(self.steps.start_ms);
+        let to_ms = time.saturating_sub(selector.time_modifiers.offset_ms);
         Some(Span::ending_at(to_ms, length_ms, self.settings.is_prometheus_2()))
     }
 

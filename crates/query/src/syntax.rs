@@ -1,6 +1,8 @@
 //! The syntax tree of a query.
 
-pub use crate::ast::{At, Binary, Boundary, Grouping, ManySide, Node, Op, Selector, Shift, Type};
+pub use crate::ast::{
+    At, Binary, Boundary, Grouping, ManySide, Node, Op, Selector, TimeModifiers, Type,
+};
 
 use crate::{Matcher, Query};
 
@@ -17,15 +19,15 @@ pub trait Inspect {
 
     /// Returns `true` if the result is an instant vector.
     fn is_vector(&self) -> bool {
-        self.root().returns() == Type::Vector
+        self.root().value_type() == Type::Vector
     }
 
     /// Returns `true` if the query's text can be embedded in a larger expression without
     /// parentheses. That holds for a call, an aggregation, and an instant selector that has no
     /// `offset` or `@`.
     fn is_operand(&self) -> bool {
-        match self.root().bare() {
-            Node::Selector(selector) => selector.shift.is_none(),
+        match self.root().unwrap_parens() {
+            Node::Selector(selector) => selector.time_modifiers.is_none(),
             Node::Call(..) | Node::Aggregate(_) => true,
             _ => false,
         }
@@ -35,7 +37,7 @@ pub trait Inspect {
     /// the selector has alternatives, as in `{a="1" or b="2"}`, returns only the matchers of the
     /// first alternative.
     fn matchers(&self) -> Option<&[Matcher]> {
-        match self.root().bare() {
+        match self.root().unwrap_parens() {
             Node::Selector(selector) if self.is_operand() => Some(&selector.matchers),
             _ => None,
         }

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 
 /// The size in bytes of the header that precedes each payload: a length and a checksum.
-pub const FRAME: usize = 8;
+pub const HEADER_BYTES: usize = 8;
 
 /// The data that each record's checksum covers.
 #[derive(Clone, Copy, Debug)]
@@ -40,10 +40,10 @@ impl Checksum {
     }
 }
 
-/// Writes the header of a record into its first [`FRAME`] bytes. The rest of `record` is the
+/// Writes the header of a record into its first [`HEADER_BYTES`] bytes. The rest of `record` is the
 /// payload.
 pub fn seal(record: &mut [u8], checksum: &mut Checksum) {
-    let (frame, payload) = record.split_at_mut(FRAME);
+    let (frame, payload) = record.split_at_mut(HEADER_BYTES);
     frame[..4].copy_from_slice(&(payload.len() as u32).to_le_bytes());
     let checksum = checksum.next(&frame[..4], payload);
     frame[4..].copy_from_slice(&checksum);
@@ -53,7 +53,7 @@ pub fn seal(record: &mut [u8], checksum: &mut Checksum) {
 /// Returns the result of `write`.
 pub fn push<R>(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> R) -> R {
     let start = out.len();
-    out.extend_from_slice(&[0; FRAME]);
+    out.extend_from_slice(&[0; HEADER_BYTES]);
     let written = write(out);
     seal(&mut out[start..], &mut Checksum::Payload);
     written
@@ -61,16 +61,16 @@ pub fn push<R>(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> R) -> R {
 
 /// The result of [`scan`].
 #[derive(Debug)]
-pub struct Scanned {
+pub struct ScanResult {
     /// The offset at which the last valid record ends.
     pub end: u64,
     /// The reason why the scan stopped, or `None` if it reached the end of the file.
-    pub stopped: Option<Stopped>,
+    pub stopped: Option<StopReason>,
 }
 
 /// The reason why a scan stopped before the end of the file.
 #[derive(Debug)]
-pub enum Stopped {
+pub enum StopReason {
     /// The file ends inside a record, as it does after a crash during a write.
     Torn,
     /// A record is corrupt, or the caller rejected it.
@@ -79,12 +79,12 @@ pub enum Stopped {
     Unreadable(io::Error),
 }
 
-impl fmt::Display for Stopped {
+impl fmt::Display for StopReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Stopped::Torn => f.write_str("the file ends in the middle of a record"),
-            Stopped::Damaged(reason) => f.write_str(reason),
-            Stopped::Unreadable(error) => error.fmt(f),
+            StopReason::Torn => f.write_str("the file ends in the middle of a record"),
+            StopReason::Damaged(reason) => f.write_str(reason),
+            StopReason::Unreadable(error) => error.fmt(f),
         }
     }
 }
@@ -100,45 +100,45 @@ pub fn scan(
     mut checksum: Checksum,
     max_payload_len: usize,
     mut each: impl FnMut(&[u8]) -> Result<(), &'static str>,
-) -> Scanned {
+) -> ScanResult {
     let mut payload = Vec::new();
     let mut read_record = |remaining: u64| {
-        let mut frame = [0; FRAME];
+        let mut frame = [0; HEADER_BYTES];
         reader.read_exact(&mut frame)?;
         let [a, b, c, d, stored_checksum @ ..] = frame;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         // A length of zero is invalid because, after a power failure, data that was appended but
         // not synced can read as zeros.
         if length == 0 || length > max_payload_len {
-            return Err(Stopped::Damaged("a record has an invalid length"));
+            return Err(StopReason::Damaged("a record has an invalid length"));
         }
-        if (FRAME + length) as u64 > remaining {
-            return Err(Stopped::Torn);
+        if (HEADER_BYTES + length) as u64 > remaining {
+            return Err(StopReason::Torn);
         }
         payload.resize(length, 0);
         reader.read_exact(&mut payload)?;
         if checksum.next(&frame[..4], &payload) != stored_checksum {
-            return Err(Stopped::Damaged("a record has an incorrect checksum"));
+            return Err(StopReason::Damaged("a record has an incorrect checksum"));
         }
-        each(&payload).map_err(Stopped::Damaged)?;
-        Ok((FRAME + length) as u64)
+        each(&payload).map_err(StopReason::Damaged)?;
+        Ok((HEADER_BYTES + length) as u64)
     };
 
     let mut end = bytes.start;
     while end < bytes.end {
         match read_record(bytes.end - end) {
             Ok(record_len) => end += record_len,
-            Err(stopped) => return Scanned { end, stopped: Some(stopped) },
+            Err(stopped) => return ScanResult { end, stopped: Some(stopped) },
         }
     }
-    Scanned { end, stopped: None }
+    ScanResult { end, stopped: None }
 }
 
-impl From<io::Error> for Stopped {
-    fn from(error: io::Error) -> Stopped {
+impl From<io::Error> for StopReason {
+    fn from(error: io::Error) -> StopReason {
         match error.kind() {
-            ErrorKind::UnexpectedEof => Stopped::Torn,
-            _ => Stopped::Unreadable(error),
+            ErrorKind::UnexpectedEof => StopReason::Torn,
+            _ => StopReason::Unreadable(error),
         }
     }
 }

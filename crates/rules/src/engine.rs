@@ -145,7 +145,7 @@ pub struct RuleState {
     /// The rule's alerts, by their labels.
     pub alerts: BTreeMap<Labels, Alert>,
     /// The number of alerts that the last evaluation omitted because of a limit.
-    pub left_out: usize,
+    pub omitted_alerts: usize,
     /// Whether the last evaluation of an alerting rule found none of the series that it selects.
     pub has_no_data: bool,
     /// The time at which alerts were restored from an earlier process.
@@ -189,7 +189,7 @@ pub struct GroupState {
     /// due again when this number changes.
     pub(crate) interval_number: Option<i64>,
     /// The time of the last evaluation, in milliseconds since the Unix epoch, and its duration.
-    pub last: Option<(i64, Duration)>,
+    pub last_evaluation: Option<(i64, Duration)>,
 }
 
 impl GroupState {
@@ -205,7 +205,7 @@ impl GroupState {
                 rules: vec![RuleState::default(); group.rules.len()],
                 group: Arc::new(group),
                 interval_number: None,
-                last: None,
+                last_evaluation: None,
             })
         };
         files.into_iter().flat_map(groups_in).collect()
@@ -359,7 +359,7 @@ impl Rules {
                 state.status.record(now_ms, elapsed().saturating_sub(started), error);
 
                 let Ok(RuleOutput { samples, changes, omitted }) = result else { continue };
-                state.left_out = omitted;
+                state.omitted_alerts = omitted;
                 state.status.series = samples.len();
                 for (from, alert) in changes {
                     let (group, rule) = (group.name.clone(), rule.name.clone());
@@ -368,7 +368,7 @@ impl Rules {
                 let stale = replace_series(&mut state.last_series, &samples);
                 evaluation.record(recorded, query_time_ms, samples, stale);
             }
-            group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
+            group_state.last_evaluation = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
 
         evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));

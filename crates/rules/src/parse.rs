@@ -82,14 +82,14 @@ impl Parser<'_> {
 
     /// Counts `bytes` towards the limit on text. Returns `None` if any limit has been exceeded.
     fn count_text(&mut self, position: Position, bytes: usize) -> Option<()> {
-        if !self.is_over_limit() && self.text_allowance.take(bytes).is_err() {
+        if !self.is_over_limit() && self.text_allowance.charge(bytes).is_err() {
             self.push_error(position, yaml::too_large());
         }
         (!self.is_over_limit()).then_some(())
     }
 
     fn count_regexes(&mut self, position: Position, query: &Query) {
-        if !self.is_over_limit() && self.regex_allowance.take(query.regex_bytes()).is_err() {
+        if !self.is_over_limit() && self.regex_allowance.charge(query.regex_bytes()).is_err() {
             let reason = format!(
                 "the file's regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes; \
                  split the file, or simplify them"

@@ -92,7 +92,7 @@ impl Rules {
             let mut new_states: &mut [RuleState] = &mut [];
             if let Some(new) = self.groups.iter_mut().find(is_same_group) {
                 new.interval_number = old.interval_number;
-                new.last = old.last;
+                new.last_evaluation = old.last_evaluation;
                 for (index, rule) in new.group.rules.iter().enumerate() {
                     indices.entry(identity(rule)).or_default().push_back(index);
                 }

@@ -80,9 +80,9 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
     // range. Such an offset must grow with its range.
     visit(&mut root, &mut |node| {
         if let Node::Selector(selector) | Node::Matrix(selector, _) = node
-            && short_ranges.contains(&selector.shift.offset_ms)
+            && short_ranges.contains(&selector.time_modifiers.offset_ms)
         {
-            selector.shift.offset_ms = min_range_ms;
+            selector.time_modifiers.offset_ms = min_range_ms;
         }
     });
 
@@ -117,8 +117,9 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
 
 /// Whether `node` has the form `time() - x`.
 fn is_age(node: &Node) -> bool {
-    let Node::Binary(binary) = node.bare() else { return false };
-    binary.op == Op::Sub && matches!(binary.lhs.bare(), Node::Call(name, ..) if name == "time")
+    let Node::Binary(binary) = node.unwrap_parens() else { return false };
+    binary.op == Op::Sub
+        && matches!(binary.lhs.unwrap_parens(), Node::Call(name, ..) if name == "time")
 }
 
 /// Calls `visitor` with `node` and all of its descendants.

@@ -3,7 +3,9 @@
 pub use crate::engine::{GroupState, RuleState};
 pub use crate::evaluate::duration_to_ms;
 #[cfg(feature = "history")]
-pub use crate::manager::{EvaluationSubscriber, Evaluator, Round, self_monitoring_declarations};
+pub use crate::manager::{
+    EvaluationEvent, EvaluationSubscriber, Evaluator, self_monitoring_declarations,
+};
 pub use crate::max_age::beyond_retention;
 pub use crate::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
 

@@ -37,7 +37,9 @@ impl Auth {
             _ => return false,
         };
         // Compare with every secret, so that timing does not reveal which one matched.
-        secrets.iter().fold(false, |matched, secret| matched | secret.get().is(credentials))
+        secrets
+            .iter()
+            .fold(false, |matched, secret| matched | secret.get().constant_time_eq(credentials))
     }
 
     /// Returns the response to a request without valid credentials.

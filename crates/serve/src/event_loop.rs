@@ -26,7 +26,7 @@ use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::limits::{
     HTTP_ACCEPT_PAUSE, HTTP_IDLE_TIMEOUT, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_GRACE,
@@ -122,7 +122,7 @@ impl EventLoop {
             }
 
             // Attribute this thread's CPU time to serving HTTP requests.
-            let _working = Working::begin(Work::Pages);
+            let _cpu_guard = CpuGuard::begin(Work::Responses);
             let now = Instant::now();
             let mut ready_ids = mem::take(&mut self.runnable_ids);
             for event in &events {

@@ -56,7 +56,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     let latest = latest_snapshot(engine);
     let latest = latest.as_ref();
     let interval = engine.if_alive().map(EngineHandle::interval);
-    let reason = engine_status.why(interval.unwrap_or_default());
+    let reason = engine_status.problem(interval.unwrap_or_default());
 
     // A deliberately stopped engine is not ready, but the process is still live.
     let (is_healthy, state, reason) = match engine_status {

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
-use tachometer_engine::runtime::{EngineExt as _, register_own_metrics};
+use tachometer_engine::runtime::{EngineExt as _, register_self_metrics};
 use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 
 tachometer_engine::labels! {
@@ -114,7 +114,7 @@ pub fn self_monitoring_declarations() -> Vec<Bundle> {
 
 impl ListenerMetrics {
     pub(super) fn register(engine: &Engine) -> Result<ListenerMetrics, Error> {
-        let handles = register_own_metrics(engine.registry(), Handles::register)?;
+        let handles = register_self_metrics(engine.registry(), Handles::register)?;
         let scrape_failures = engine.handle().condition(Part::Http, "scrapes no longer fail");
         Ok(ListenerMetrics { handles, totals: Totals::default(), scrape_failures })
     }

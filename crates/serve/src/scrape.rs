@@ -11,7 +11,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{LabelSums, Outgoing, RemovedSeries};
+use tachometer_engine::columns::{LabelSums, RemovedSeries, SnapshotPreparer};
 use tachometer_engine::resources::{Cache, Reservation, register_cache};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_export::Encoder;
@@ -88,7 +88,7 @@ pub(super) struct ScrapeRenderer {
     formats: Formats,
     /// Prepares a snapshot for encoding, by omitting the self-monitoring counters that are still
     /// zero.
-    outgoing: Outgoing,
+    preparer: SnapshotPreparer,
     /// Keyed by format index. Each encoder is created on first use.
     encoders: HashMap<usize, Box<dyn Encoder>>,
     /// Sums series over the labels in the listener's `sum_over` settings, if there are any.
@@ -116,7 +116,7 @@ impl ScrapeRenderer {
         register_cache(Arc::<ScrapeCache>::downgrade(&cache));
         ScrapeRenderer {
             formats: config.formats.clone(),
-            outgoing: Outgoing::default(),
+            preparer: SnapshotPreparer::default(),
             encoders: HashMap::new(),
             sums: LabelSums::new(engine, &config.sum_over),
             cache,
@@ -131,7 +131,7 @@ impl ScrapeRenderer {
         key: &ScrapeKey,
     ) -> Result<Scrape, ScrapeError> {
         let snapshot = match &mut self.sums {
-            Some(sums) => sums.of(&input.snapshot),
+            Some(sums) => sums.combine(&input.snapshot),
             None => input.snapshot.clone(),
         };
         let summed = TimedSnapshot { snapshot, taken_at: input.taken_at };
@@ -184,8 +184,8 @@ impl ScrapeRenderer {
             let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
             let mut bytes = self.take_buffer(key.format);
             // A scrape includes no removed series, so the `is_final` argument has no effect.
-            let (outgoing, _) = self.outgoing.prepare(snapshot, &RemovedSeries::default(), false);
-            encoder.encode(&outgoing, &mut bytes);
+            let (preparer, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
+            encoder.encode(&preparer, &mut bytes);
             let content_type = encoder.content_type().into();
             self.encoders.insert(key.format, encoder);
             (bytes, content_type)

@@ -9,7 +9,7 @@ use crate::service::Service;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
-use tachometer_engine::resources::{Memory, Processor, ShardUse};
+use tachometer_engine::resources::{CpuUsage, MemoryUsage, ShardUse};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{LabelEnum, Snapshot};
 use tachometer_support::limits::{HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_PAGES};
@@ -62,8 +62,8 @@ pub(super) fn report(service: &Service) -> impl Value {
             "renders": limits.renders,
             "pages": MAX_HTTP_PAGES,
         },
-        "memory": memory(Memory::now()),
-        "processor": cpu(Processor::now()),
+        "memory": memory(MemoryUsage::now()),
+        "processor": cpu(CpuUsage::now()),
         "degraded": degradations_json(service.engine.degradations(), with_text),
         "not_written": list(write_errors),
     }
@@ -74,7 +74,7 @@ fn label_value<L: LabelEnum>(value: L) -> &'static str {
 }
 
 /// The memory usage and limits of histories, queues and requests.
-fn memory(usage: Memory) -> impl Value {
+fn memory(usage: MemoryUsage) -> impl Value {
     let parts = usage.parts.into_iter().map(|(part, bytes, limit)| {
         (label_value(part), object! { "bytes": bytes, "limit_bytes": limit })
     });
@@ -82,7 +82,7 @@ fn memory(usage: Memory) -> impl Value {
 }
 
 /// The CPU time of the engine's threads, and the throttling that keeps it within the budget.
-fn cpu(usage: Processor) -> impl Value {
+fn cpu(usage: CpuUsage) -> impl Value {
     let kinds_of_work = usage
         .work
         .into_iter()

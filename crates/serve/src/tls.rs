@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_net::reload::Reloading;
-use tachometer_net::tls::{certificates, key, provider, unusable};
+use tachometer_net::tls::{key_pair_error, provider, read_certificates, read_key};
 
 /// Returns a function that wraps connections in TLS, with the certificate chain and key in the
 /// given files. The files are reloaded when they change, and new connections use the new contents.
@@ -26,12 +26,12 @@ pub(super) fn encryption(certificate: &Path, key_path: &Path) -> Result<Encrypti
 
 /// Reads the certificate chain and its key, and builds a server configuration from them.
 fn config(certificate: &Path, key_path: &Path) -> Result<ServerConfig, Error> {
-    let chain = certificates(certificate)?;
-    let key = key(key_path)?;
+    let chain = read_certificates(certificate)?;
+    let key = read_key(key_path)?;
     let config = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
-    let mut config = config.map_err(|error| unusable(certificate, key_path, &error))?;
+    let mut config = config.map_err(|error| key_pair_error(certificate, key_path, &error))?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
 }

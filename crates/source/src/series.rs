@@ -148,7 +148,7 @@ impl SourceSeries {
                 continue;
             }
             let reason = match cause {
-                Cause::Conflict | Cause::Bounds | Cause::Shape => LeftOutReason::Conflict,
+                Cause::Conflict | Cause::Bounds | Cause::BucketLayout => LeftOutReason::Conflict,
                 Cause::Duplicate => LeftOutReason::Duplicate,
                 Cause::Invalid => LeftOutReason::Invalid,
             };

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::external::needs_scrape_times;
-use tachometer_engine::runtime::{EngineExt as _, EngineHandle, register_own_metrics};
+use tachometer_engine::runtime::{EngineExt as _, EngineHandle, register_self_metrics};
 use tachometer_engine::{Engine, Error, Moment, Registry};
 use tachometer_net::caller::Caller;
 use tachometer_support::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
@@ -99,7 +99,7 @@ impl SourcesBuilder {
             entries: Mutex::default(),
             receivers: self.receivers,
             caller_reports_failures: self.caller_reports_failures,
-            metrics: register_own_metrics(engine.registry(), metrics::Sources::register)?,
+            metrics: register_self_metrics(engine.registry(), metrics::Sources::register)?,
             watchdog: OnceLock::new(),
         });
         let guard = Arc::new(StopGuard { shared: shared.clone(), pollers: Mutex::default() });

@@ -5,7 +5,7 @@ use super::diff::sum_text;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::{HistogramExt as _, bucket_bounds, shape_of};
+use tachometer_engine::columns::{HistogramExt as _, shape_of};
 
 /// The values that a histogram recorded between two snapshots. Returned by
 /// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).
@@ -117,7 +117,7 @@ impl RecordedHistogram {
     #[track_caller]
     fn require_hdr_buckets(&self) {
         if let Some(buckets) = self.histogram.explicit()
-            && !self.histogram.is_detail_complete()
+            && !self.histogram.is_hdr_complete()
         {
             panic!(
                 "{} has no extremes or quantiles, because some of its {} values are known only by \
@@ -161,7 +161,7 @@ impl RecordedHistogram {
         let quantiles = [("min", 0.0), ("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
         let mut summary = String::new();
         for (name, q) in quantiles {
-            if histogram.is_detail_complete()
+            if histogram.is_hdr_complete()
                 && let Some(value) = histogram.quantile(q)
             {
                 summary += &format!(", {name} {value}");
@@ -181,5 +181,5 @@ pub(super) fn bucket_range_of(histogram: &HistogramSnapshot, value: u64) -> (u64
     // the position of the range's first bucket gives the bucket's index within the range.
     let octave = shape.octave(value);
     let first_position = if octave == 0 { 0 } else { 1 << shape.half_bits() };
-    bucket_bounds(shape, octave as usize, (value >> octave) as usize - first_position)
+    shape.bounds(octave as usize, (value >> octave) as usize - first_position)
 }

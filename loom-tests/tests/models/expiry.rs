@@ -12,7 +12,7 @@ use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
-use tachometer_kernel::record::{Access, Entry};
+use tachometer_kernel::record::{Access, FastAccess};
 use tachometer_kernel::retire;
 use tachometer_kernel::table::{Hashed, Table};
 
@@ -53,10 +53,10 @@ impl TableEntry {
 /// does not have the key.
 fn increment(table: &Table<TableEntry>, key: u8) -> bool {
     let is_match = |entry: &TableEntry| entry.key == key;
-    if let Some(entry) = Entry::try_enter()
+    if let Some(access) = FastAccess::try_enter()
         && table
-            .get(&entry, 0, is_match)
-            .is_some_and(|found| entry.try_apply(found.series().update()))
+            .get(&access, 0, is_match)
+            .is_some_and(|found| access.try_apply(found.series().update()))
     {
         return true;
     }

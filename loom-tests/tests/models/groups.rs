@@ -148,7 +148,7 @@ fn flips_without_a_barrier() {
     assert!(values[0] == 2 || values[1] == 0, "an update without an earlier group");
     assert_reachable(
         "a flip has no barrier",
-        cut.banks_read == 3 && cut.barriers == 2 && values[1] == 1,
+        cut.buffers_read == 3 && cut.barriers == 2 && values[1] == 1,
     );
     finish(thread);
     process.assert_totals(&[(grouped, 2), (plain, 1)]);

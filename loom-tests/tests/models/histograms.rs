@@ -13,7 +13,7 @@ use loom_tests::{
 };
 use std::time::Duration;
 use tachometer_kernel::model::Settings;
-use tachometer_kernel::record::{Traced, Update, apply, record_all};
+use tachometer_kernel::record::{TracedValue, Update, apply, record_all};
 use tachometer_kernel::{Statistic, statistic};
 
 /// A value, which must be below 8, and its weight: the number of times that it is recorded.
@@ -159,7 +159,7 @@ fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
         Process::new(Settings { pool: 2 * ONE_BLOCK, ..JOURNAL }, [Histogram]);
     let thread = Thread::new(&mut process, Warm).spawn(move || {
         for id in [4, 5] {
-            let traced = Traced::new(id.into(), [id; 16], [id; 8]);
+            let traced = TracedValue::new(id.into(), [id; 16], [id; 8]);
             update(Update::Traced { slot: series.slot, traced });
         }
     });

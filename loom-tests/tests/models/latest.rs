@@ -7,7 +7,7 @@ use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
 use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, close, finish};
-use tachometer_kernel::cut::{Banks, Cut, latest};
+use tachometer_kernel::cut::{Buffers, Cut, latest};
 use tachometer_kernel::record::apply_shared;
 
 /// A thread makes two updates while the counter is read before and after a cut.
@@ -54,7 +54,7 @@ fn during_a_cut(start: Start) {
     let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
     Thread::new(&mut process, start).run(|| counter.increment());
     let slot = counter.slot as usize;
-    let reader = loom::thread::spawn(move || latest(slot..slot + 1, Banks::All));
+    let reader = loom::thread::spawn(move || latest(slot..slot + 1, Buffers::All));
     process.cut();
     assert_eq!(reader.join().unwrap(), 1, "an update is missing or doubled");
 }
@@ -74,7 +74,7 @@ fn sparse(start: Start) {
     assert_reachable("the cut ends with the shared update", totals == (1, 1));
     finish(thread);
     let slot = sparse.slot as usize;
-    assert_eq!(latest(slot..slot + 1, Banks::Shared), 1, "an update is missing or doubled");
+    assert_eq!(latest(slot..slot + 1, Buffers::Shared), 1, "an update is missing or doubled");
     process.assert_totals(&[(dense, 2), (sparse, 1)]);
 }
 

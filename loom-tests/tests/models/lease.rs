@@ -13,13 +13,13 @@ use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, fini
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::lease::Lease;
-use tachometer_kernel::record::{Access, Entry, try_add_leased};
+use tachometer_kernel::record::{Access, FastAccess, try_add_leased};
 
 /// Increments the leased series, by the fast path if possible. Returns `false` if the lease has
 /// ended.
 fn increment(lease: &Lease, kind: Kind) -> bool {
     let update = |slot| Series { kind, slot }.update();
-    if Entry::try_enter().is_some_and(|entry| entry.try_apply(update(lease.peek(&entry)))) {
+    if FastAccess::try_enter().is_some_and(|access| access.try_apply(update(lease.peek(&access)))) {
         return true;
     }
     let access = Access::enter();

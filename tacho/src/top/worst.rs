@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tachometer::query::{InstantSample, METRIC_NAME};
-use tachometer_generate::filtered;
+use tachometer_generate::add_matchers;
 
 use super::bundles::PanelSpec;
 use super::view::Line;
@@ -130,7 +130,7 @@ pub(super) fn restrict(
         format!("{name}=~{}", serde_json::Value::from(pattern))
     };
     let matchers: Vec<String> = values.iter().map(matcher).collect();
-    (!matchers.is_empty()).then(|| filtered(expression, &matchers.join(",")))
+    (!matchers.is_empty()).then(|| add_matchers(expression, &matchers.join(",")))
 }
 
 /// Escapes the metacharacters of regular expressions.

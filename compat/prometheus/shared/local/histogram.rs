@@ -5,7 +5,7 @@ use super::map::{LocalMap, local_vec};
 use crate::shared::histogram::{TimerStart, timer, timer_methods};
 use crate::{Histogram, HistogramVec};
 use std::cell::{Cell, RefCell};
-use tachometer_engine::standalone::LocalDetail;
+use tachometer_engine::standalone::LocalHdrBuckets;
 
 /// A histogram for use by one thread. It is flushed when it is dropped.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub struct LocalHistogram {
     ///
     /// Borrowing fails only on reentry, when a global allocator records in this histogram. The
     /// allocator's values are then counted in `counts`, but not in the HDR buckets.
-    detail: RefCell<LocalDetail>,
+    detail: RefCell<LocalHdrBuckets>,
 }
 
 /// Local histograms by label values.

@@ -3,8 +3,8 @@
 //! acquires a slot again.
 //!
 //! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
-//! [`Idle`]). The first step revokes the [`Lease`], which is the handle's permission to write to
-//! the slot. The second step unregisters the series. An update that finds the lease revoked
+//! [`IdleState`]). The first step revokes the [`Lease`], which is the handle's permission to write
+//! to the slot. The second step unregisters the series. An update that finds the lease revoked
 //! restores the series before recording, so no update is lost. The restored series keeps its slot
 //! if it was still registered, and otherwise gets a new slot that starts at zero. Gauges do not
 //! expire.
@@ -16,7 +16,9 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer_engine::adapter::{HeldSlot, Idle, Lease, LeasedBuckets, Step, SweepContext};
+use tachometer_engine::adapter::{
+    ExpiryAction, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext,
+};
 use tachometer_engine::{Counter, FloatHistogram, Histogram, Kind};
 use tachometer_support::sync::Mutex;
 
@@ -41,8 +43,8 @@ pub(super) struct Handle<M> {
 #[derive(Debug)]
 struct Registration {
     /// `None` once the series is unregistered.
-    slot: Option<HeldSlot>,
-    idle: Idle,
+    slot: Option<SlotGuard>,
+    idle: IdleState,
 }
 
 impl<M> fmt::Debug for Handle<M> {
@@ -54,10 +56,10 @@ impl<M> fmt::Debug for Handle<M> {
 impl<M: NativeMetric> Handle<M> {
     pub(super) fn new(
         key: AnyKey,
-        resolved: ResolvedSeries<HeldSlot>,
+        resolved: ResolvedSeries<SlotGuard>,
         registrar: Arc<Registrar>,
     ) -> Self {
-        let idle = Idle::default();
+        let idle = IdleState::default();
         Handle {
             lease: Lease::new(&resolved.metric),
             buckets: (M::KIND == Kind::FloatHistogram)
@@ -90,7 +92,8 @@ impl<M: NativeMetric> Handle<M> {
             let resolved = self.registrar.find_or_register_slot(M::KIND, name, labels, bounds);
             let Some(resolved) = resolved else { return false };
             let total_at_expiry = registration.idle.last_count();
-            *registration = Registration { slot: Some(resolved.metric), idle: Idle::default() };
+            *registration =
+                Registration { slot: Some(resolved.metric), idle: IdleState::default() };
             self.renew(&registration);
             // Restore the old total of a counter that is set with `absolute`, because later calls
             // add only the increase over that total. The load is relaxed, because it only tests
@@ -129,10 +132,10 @@ impl<M: NativeMetric> Handle<M> {
         let count = context.count_of(slot);
         let was_updated = registration.idle.update_count(count);
         match registration.idle.step(context, was_updated, |idle_time| idle_time >= timeout) {
-            Step::Keep => {}
-            Step::Revoke => self.lease.revoke(),
-            Step::Renew => self.renew(&registration),
-            Step::Unregister => {
+            ExpiryAction::Keep => {}
+            ExpiryAction::Revoke => self.lease.revoke(),
+            ExpiryAction::Renew => self.renew(&registration),
+            ExpiryAction::Unregister => {
                 let slot = registration.slot.take().expect("the slot was checked above");
                 if self.lease.end()
                     && self.registrar.try_unregister(self.key.name(), self.key.labels(), &slot)

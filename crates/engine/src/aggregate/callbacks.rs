@@ -10,7 +10,7 @@ use super::heartbeat::Heartbeat;
 use super::losses::format_names;
 use super::periodic::{IS_PERIODIC, is_periodic_snapshot};
 use crate::Definition;
-use crate::budget::cpu::{Work, Working};
+use crate::budget::cpu::{CpuGuard, Work};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
@@ -339,7 +339,7 @@ fn helper_loop(mailbox: &Mailbox<Calls>) {
         IS_PERIODIC.set(batch.is_periodic);
         state.is_calling = true;
         drop(state);
-        cpu_guard.get_or_insert_with(|| Working::begin(Work::Cuts));
+        cpu_guard.get_or_insert_with(|| CpuGuard::begin(Work::Cuts));
         let value = callback.call();
         drop(callback);
         state = mailbox.lock();

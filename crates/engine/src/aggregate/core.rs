@@ -15,7 +15,7 @@ use super::self_metrics::SelfMetrics;
 use super::sleeper::{Sleeper, WakeState};
 use super::snapshot::{BuiltSnapshot, SnapshotBuilder};
 use super::subscribe::{Subscriber, Subscribers};
-use crate::budget::cpu::{self, Processor, WORK_KINDS, Work, Working};
+use crate::budget::cpu::{self, CpuGuard, CpuUsage, WORK_KINDS, Work};
 use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
 use crate::logging::{Level, log_message};
@@ -129,7 +129,7 @@ impl Core {
         let has_thread = HAS_THREADS && clock.is_none();
         let clock = Arc::new(EngineClock::new(clock));
         let jumps = clock.jumps().0;
-        let recorded_cpu_time = Processor::now().work.map(|(_, cpu_time, _)| cpu_time);
+        let recorded_cpu_time = CpuUsage::now().work.map(|(_, cpu_time, _)| cpu_time);
         let heartbeat = has_thread.then(|| Arc::new(Heartbeat::new()));
         let conditions = Arc::new(Conditions::new(clock.clone(), interval, Some(&registry)));
         let builder = SnapshotBuilder {
@@ -301,7 +301,7 @@ impl Core {
     /// Builds and publishes one snapshot.
     fn take_snapshot(&self, mut state: MutexGuard<'_, State>) -> Arc<Snapshot> {
         let start = Instant::now();
-        let _cpu_guard = Working::begin(Work::Cuts);
+        let _cpu_guard = CpuGuard::begin(Work::Cuts);
         // Relaxed: the cut's heavy barrier orders this before the cut's reads. Pairs with
         // `refresh`.
         let cut_number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;

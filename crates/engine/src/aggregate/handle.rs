@@ -201,7 +201,7 @@ impl EngineHandle {
     ///
     /// Unlike [`subscribe`](EngineHandle::subscribe), this does not wait for a snapshot that is in
     /// progress, and does not make snapshots precompute the increase of each histogram.
-    pub fn subscribe_without_gains(&self, subscriber: Weak<dyn Subscriber>) {
+    pub fn subscribe_without_increases(&self, subscriber: Weak<dyn Subscriber>) {
         if let Some(core) = self.core.upgrade() {
             core.subscribers.add(subscriber);
         }

@@ -46,7 +46,7 @@ impl EngineStatus {
     }
 
     /// Describes the problem, if there is one. `interval` is the engine's snapshot interval.
-    pub fn why(self, interval: Duration) -> Option<String> {
+    pub fn problem(self, interval: Duration) -> Option<String> {
         match self {
             EngineStatus::Running | EngineStatus::Manual => None,
             EngineStatus::Late(delay) => {

@@ -16,10 +16,10 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::histogram::{Extremes, SharedCounts};
 use tachometer_kernel::prefetch;
 use tachometer_model::definition::is_histogram;
+use tachometer_model::external::{StoreIndex, StoreReader, VersionedHistogram};
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
-use tachometer_model::page::{PageReader, Place, Versioned};
+use tachometer_model::snapshot::bucket_delta::BucketDeltas;
 use tachometer_model::snapshot::columns::{Columns, HistogramRow, SpareRows};
-use tachometer_model::snapshot::gain::Gains;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// The version of a row that has not been read yet.
@@ -84,10 +84,10 @@ fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
 pub(super) fn read(
     sources: &Sources,
     cutter: &mut Cutter,
-    external_values: &mut PageReader,
+    external_values: &mut StoreReader,
     now: Duration,
     columns: &mut Columns,
-    mut increases: Option<&mut Gains>,
+    mut increases: Option<&mut BucketDeltas>,
 ) {
     let mut changed = Vec::new();
     for (index, source) in sources.histograms.iter().enumerate() {
@@ -99,7 +99,7 @@ pub(super) fn read(
                 changed.push(ChangedRow { index, hdr_slot: *slot, first_cell: None, family });
             }
             // A float histogram. Its cells have no version, so compare them with the row.
-            ValueSource::Buckets { slot, detail } => {
+            ValueSource::Buckets { slot, hdr_slot } => {
                 if let Some(upcoming) = columns.histograms.get(index + prefetch::BATCH) {
                     prefetch::shared(upcoming);
                 }
@@ -107,7 +107,7 @@ pub(super) fn read(
                 if last_version == UNREAD
                     || float_histogram::has_changed(cells, &columns.histograms[index])
                 {
-                    let hdr_slot = *detail as usize;
+                    let hdr_slot = *hdr_slot as usize;
                     changed.push(ChangedRow { index, hdr_slot, first_cell: Some(*slot), family });
                 }
             }
@@ -115,7 +115,7 @@ pub(super) fn read(
                 columns.set(index, paired::row(cutter, family, *slot, now));
             }
             ValueSource::External(external) => {
-                if let Place::Histogram(external_index) = external.place {
+                if let StoreIndex::Histogram(external_index) = external.index {
                     let histogram = &external_values.values(external).histograms[external_index];
                     read_external(family, histogram, index, columns);
                 }
@@ -152,7 +152,7 @@ fn read_changed(
     cutter: &mut Cutter,
     now: Duration,
     columns: &mut Columns,
-    mut increases: Option<&mut Gains>,
+    mut increases: Option<&mut BucketDeltas>,
 ) {
     // Prefetch one level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
@@ -209,7 +209,12 @@ fn read_changed(
 }
 
 /// Updates the row at `index` from a histogram that was recorded outside the engine.
-fn read_external(family: &FamilyLayout, external: &Versioned, index: usize, columns: &mut Columns) {
+fn read_external(
+    family: &FamilyLayout,
+    external: &VersionedHistogram,
+    index: usize,
+    columns: &mut Columns,
+) {
     // The row can be stale even if its version is unchanged: the metric's unit changes when one of
     // its native series records a duration, and another source may have added bucket bounds to the
     // metric.

@@ -5,8 +5,8 @@
 //!
 //! A snapshot begins with a cut, which reads the storage (the shard) of each recording thread.
 
-use crate::budget::cpu::{Processor, WORK_KINDS, Work};
-use crate::budget::memory::{Memory, MemoryPart};
+use crate::budget::cpu::{CpuUsage, WORK_KINDS, Work};
+use crate::budget::memory::{MemoryPart, MemoryUsage};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
@@ -137,7 +137,7 @@ impl<const INDEX: usize> BundleField for StatisticCounter<INDEX> {
 ///
 /// # Errors
 /// Returns the error of `register`.
-pub fn register_own_metrics<B>(
+pub fn register_self_metrics<B>(
     registry: &Registry,
     register: impl FnOnce(&Registry) -> Result<B, Error>,
 ) -> Result<Option<B>, Error> {
@@ -155,7 +155,7 @@ impl SelfMetrics {
         let usage = Usage::now();
         self.shards.set(usage.shards as f64);
         self.shards_in_use.set(usage.owned as f64);
-        self.shards_read.set(cut.banks_read as f64);
+        self.shards_read.set(cut.buffers_read as f64);
         self.arena_bytes.set(usage.reserved_bytes as f64);
         self.series.set(snapshot.len() as f64);
         self.rejected_registrations.set(snapshot.rejected_records().len() as f64);
@@ -187,11 +187,11 @@ impl SelfMetrics {
     /// Records the CPU time and memory of all engines in the process. `recorded` is the CPU time
     /// that has already been recorded for each kind of work, and is updated to the new totals.
     pub(crate) fn record_usage(&self, recorded: &mut [Duration; WORK_KINDS]) {
-        for (recorded, (work, spent, _)) in recorded.iter_mut().zip(Processor::now().work) {
+        for (recorded, (work, spent, _)) in recorded.iter_mut().zip(CpuUsage::now().work) {
             let increase = spent.saturating_sub(std::mem::replace(recorded, spent));
             self.cpu_time.at(work).add(increase.as_nanos() as u64);
         }
-        for (part, bytes, _) in Memory::now().parts {
+        for (part, bytes, _) in MemoryUsage::now().parts {
             self.memory_bytes.at(part).set(bytes as f64);
         }
     }

@@ -4,7 +4,7 @@
 //! fills up, the thread switches to dense arrays of bucket counts. The aggregator sleeps between
 //! snapshots, but wakes up to drain the journals where that switch should be avoided.
 
-use crate::budget::cpu::{Work, Working};
+use crate::budget::cpu::{CpuGuard, Work};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
@@ -105,7 +105,7 @@ impl Sleeper {
             let timeout = if will_poll { self.poll_period } else { remaining };
             drop(self.mailbox.wait_timeout(state, timeout));
             if will_poll {
-                let _cpu_guard = Working::begin(Work::Cuts);
+                let _cpu_guard = CpuGuard::begin(Work::Cuts);
                 self.poll_period = next_period(self.poll_period, locks::cutter().poll());
             }
         }

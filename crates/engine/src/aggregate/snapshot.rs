@@ -25,8 +25,8 @@ use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
 use tachometer_kernel::{locks, statistic};
 use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::external::{StoreIndex, StoreReader};
 use tachometer_model::layout::{Labels, Layout, ValueSource};
-use tachometer_model::page::{PageReader, Place};
 use tachometer_model::snapshot::columns::{Columns, Demand};
 use tachometer_model::snapshot::straggler::stragglers_of;
 use tachometer_model::snapshot::{Header, SnapshotExt as _};
@@ -129,7 +129,7 @@ impl SnapshotBuilder {
         // Precompute what encoders need only for a requested snapshot, because most periodic
         // snapshots are never encoded.
         if !is_periodic_snapshot() {
-            columns.meet_demand();
+            columns.precompute_for_encoders();
         }
 
         let snapshot = Arc::new(Snapshot::new(header, columns));
@@ -176,14 +176,15 @@ impl SnapshotBuilder {
     ) -> Vec<(usize, Callback)> {
         let sources = &self.sources;
         let layout = &sources.layout;
-        let mut externals = PageReader::default();
+        let mut externals = StoreReader::default();
         histograms::adapt_to_layout(sources, columns);
-        let mut increases = self.tracks_increases.then_some(std::mem::take(&mut columns.gains));
+        let mut increases =
+            self.tracks_increases.then_some(std::mem::take(&mut columns.bucket_deltas));
         if let Some(increases) = &mut increases {
-            increases.reset(layout.histograms, &last_complete.columns().gains);
+            increases.reset(layout.histograms, &last_complete.columns().bucket_deltas);
         }
         histograms::read(sources, cutter, &mut externals, moment.unix, columns, increases.as_mut());
-        columns.gains = increases.unwrap_or_default();
+        columns.bucket_deltas = increases.unwrap_or_default();
 
         sources.read_slots(cutter, columns.cut_number, &mut columns.scalars);
         let mut callbacks = Vec::new();
@@ -205,11 +206,11 @@ impl SnapshotBuilder {
                     // A placeholder, until `read_gauges` stores the value.
                     0
                 }
-                ValueSource::External(external) => match external.place {
-                    Place::Scalar(external_index) => {
+                ValueSource::External(external) => match external.index {
+                    StoreIndex::Scalar(external_index) => {
                         definition.bits_of(externals.values(external).scalars[external_index])
                     }
-                    Place::Histogram(_) => continue,
+                    StoreIndex::Histogram(_) => continue,
                 },
                 ValueSource::Histogram(_)
                 | ValueSource::Pair(_)

@@ -118,7 +118,7 @@ impl Sources {
         let layout = self.layout.clone();
         grow(&mut self.slot_by_scalar, layout.scalars, || NONE);
         grow(&mut self.histograms, layout.histograms, || None);
-        for &Position { family: index, at } in &changes.added {
+        for &Position { family: index, series: at } in &changes.added {
             let family = &layout.families[index];
             self.add(index, family.definition.kind, &family.series[at]);
         }
@@ -169,7 +169,7 @@ impl Sources {
     }
 }
 
-fn index_of(layout: &Layout, Position { family, at }: Position) -> ValueIndex {
+fn index_of(layout: &Layout, Position { family, series: at }: Position) -> ValueIndex {
     let family = &layout.families[family];
     let index = family.series[at].value_index as u32;
     if is_histogram(family.definition.kind) {

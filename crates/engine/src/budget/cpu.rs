@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
-use tachometer_kernel::sync::held::Held;
+use tachometer_kernel::sync::reentrancy::BusyMutexGuard;
 use tachometer_kernel::thread_time;
 use tachometer_kernel::time::Instant;
 use tachometer_support::sync::Mutex;
@@ -27,7 +27,7 @@ crate::labels! {
         /// Evaluating queries that came over HTTP.
         Queries = "queries",
         /// Serving all other HTTP requests.
-        Pages = "pages",
+        Responses = "pages",
         /// Encoding and sending to push targets.
         Pushes = "pushes",
     }
@@ -79,17 +79,17 @@ fn switch_to(next: Option<Work>) -> Option<Work> {
 /// A guard that charges this thread's CPU time to one kind of work. Dropping it restores the
 /// previous kind.
 #[derive(Debug)]
-pub struct Working(Option<Work>);
+pub struct CpuGuard(Option<Work>);
 
-impl Working {
+impl CpuGuard {
     /// Starts charging this thread's CPU time to `work`.
-    pub fn begin(work: Work) -> Working {
+    pub fn begin(work: Work) -> CpuGuard {
         RUNS_STARTED[work as usize].fetch_add(1, Ordering::Relaxed);
-        Working(switch_to(Some(work)))
+        CpuGuard(switch_to(Some(work)))
     }
 }
 
-impl Drop for Working {
+impl Drop for CpuGuard {
     fn drop(&mut self) {
         switch_to(self.0);
     }
@@ -115,15 +115,15 @@ pub fn query_wait() -> Option<Duration> {
 
 /// Throttles periodic work to keep it within the CPU budget.
 #[derive(Debug)]
-pub struct Pace {
+pub struct Throttle {
     work: Work,
     last_run: Mutex<Option<Instant>>,
 }
 
-impl Pace {
+impl Throttle {
     /// Creates a throttle for `work`, which is either rule evaluation or appending to a history.
-    pub fn new(work: Work) -> Pace {
-        Pace { work, last_run: Mutex::default() }
+    pub fn new(work: Work) -> Throttle {
+        Throttle { work, last_run: Mutex::default() }
     }
 
     /// Records that a run is due, whether or not it is then throttled.
@@ -148,9 +148,9 @@ impl Pace {
     }
 
     /// Starts a run.
-    pub fn begin(&self) -> Working {
+    pub fn begin(&self) -> CpuGuard {
         *self.last_run.lock() = Some(Instant::now());
-        Working::begin(self.work)
+        CpuGuard::begin(self.work)
     }
 }
 
@@ -185,7 +185,7 @@ pub(super) struct Planner {
     is_throttling: bool,
 }
 
-fn planner() -> Held<'static, Planner> {
+fn planner() -> BusyMutexGuard<'static, Planner> {
     lock_budget(&PLANNER)
 }
 
@@ -286,7 +286,8 @@ impl Planner {
         let task =
             |work: Work| Task { cost: self.cost[work as usize], rate: self.rate[work as usize] };
         // The load of the work that is never throttled.
-        let fixed = [Work::Cuts, Work::Pages, Work::Pushes].map(|work| self.load[work as usize]);
+        let fixed =
+            [Work::Cuts, Work::Responses, Work::Pushes].map(|work| self.load[work as usize]);
         self.plan = self.budget.map_or(Plan::UNTHROTTLED, |budget| {
             Plan::new(budget, fixed.iter().sum(), task(Work::Rules), task(Work::History))
         });
@@ -295,7 +296,7 @@ impl Planner {
 
 /// The CPU usage of the engine's threads, and the throttling in effect.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Processor {
+pub struct CpuUsage {
     /// The CPU budget, as a fraction of one CPU.
     pub budget: Option<f64>,
     /// Each kind of work, with its total CPU time and its current load as a fraction of one CPU.
@@ -308,13 +309,13 @@ pub struct Processor {
     pub queries_wait: bool,
 }
 
-impl Processor {
+impl CpuUsage {
     /// Returns the current values.
-    pub fn now() -> Processor {
+    pub fn now() -> CpuUsage {
         let planner = planner();
         let spent =
             |work: Work| Duration::from_nanos(SPENT_NS[work as usize].load(Ordering::Relaxed));
-        Processor {
+        CpuUsage {
             budget: planner.budget,
             work: from_fn(|index| (Work::ALL[index], spent(Work::ALL[index]), planner.load[index])),
             rules_step: planner.plan.rules_step,

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
-use tachometer_kernel::sync::held::Held;
+use tachometer_kernel::sync::reentrancy::BusyMutexGuard;
 
 crate::labels! {
     /// A part of the memory budget.
@@ -61,7 +61,7 @@ static QUERY_STEPS: AtomicU64 = AtomicU64::new(0);
 /// The size of the pool that all requests share, in bytes.
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
-fn ledger() -> Held<'static, Ledger> {
+fn ledger() -> BusyMutexGuard<'static, Ledger> {
     lock_budget(&LEDGER)
 }
 
@@ -253,16 +253,16 @@ impl Drop for Reservation {
 
 /// The current memory usage and its limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Memory {
+pub struct MemoryUsage {
     /// The limit for all parts together, in bytes.
     pub limit: usize,
     /// Each part, with the bytes that it uses and its limit.
     pub parts: [(MemoryPart, usize, usize); 3],
 }
 
-impl Memory {
+impl MemoryUsage {
     /// Returns the current values.
-    pub fn now() -> Memory {
+    pub fn now() -> MemoryUsage {
         let ledger = ledger();
         let usage = |part| {
             let claims = || ledger.claims.iter().filter(|claim| claim.part == part);
@@ -276,6 +276,6 @@ impl Memory {
         let requests = (MemoryPart::Requests, steps as usize * STEP_BYTES, requests_limit);
         let parts = [usage(MemoryPart::History), usage(MemoryPart::Queues), requests];
         let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|&(_, _, limit)| limit).sum());
-        Memory { limit, parts }
+        MemoryUsage { limit, parts }
     }
 }

@@ -14,7 +14,7 @@ pub use crate::registry::external::{Cause, Refusal, needs_scrape_times, request_
 pub use collected::{Collected, CollectedFamily, CollectedValue};
 pub use publisher::{Publisher, is_process_metric};
 pub use table::{Origin, Table};
-pub use tachometer_model::page::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
+pub use tachometer_model::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 pub use update::{ExternalValue, SeriesKey, Update};
 
 /// A label set, in any order.

@@ -9,7 +9,7 @@ use crate::sketch::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_model::page::{Baseline, Page, Place, Values};
+use tachometer_model::external::{Baseline, StoreIndex, ValueStore, Values};
 
 /// A map keyed by the bytes of a [`SeriesKey`].
 type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
@@ -37,7 +37,7 @@ pub struct Table {
     pub(super) registry: WeakRegistry,
     pub(super) origin: Origin,
     /// The values that snapshots read.
-    pub(super) published: Arc<Page>,
+    pub(super) published: Arc<ValueStore>,
     pub(super) series: ByKey<Entry>,
     /// The series that [`Table::interrupt`] removed, until the next update.
     pub(super) interrupted: ByKey<InterruptedSeries>,
@@ -60,7 +60,7 @@ pub struct Table {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) kind: Kind,
-    pub(super) place: Place,
+    pub(super) store_index: StoreIndex,
     /// The registry's handle for the series. `None` until the registry has accepted the series.
     pub(super) handle: Option<ExternalHandle>,
     /// The number of the last update that set the series.
@@ -81,10 +81,10 @@ impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this series is not
     /// cumulative.
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
-        let baseline = match self.place {
-            Place::Scalar(_) if self.total.is_none() => return None,
-            Place::Scalar(index) => Baseline::Float(values.scalars[index]),
-            Place::Histogram(index) => {
+        let baseline = match self.store_index {
+            StoreIndex::Scalar(_) if self.total.is_none() => return None,
+            StoreIndex::Scalar(index) => Baseline::Float(values.scalars[index]),
+            StoreIndex::Histogram(index) => {
                 Baseline::Histogram(values.histograms[index].histogram.clone())
             }
         };
@@ -98,7 +98,7 @@ impl Table {
         Table {
             registry: registry.downgrade(),
             origin,
-            published: Arc::new(Page::new(origin == Origin::Scraped)),
+            published: Arc::new(ValueStore::new(origin == Origin::Scraped)),
             series: ByKey::default(),
             interrupted: ByKey::default(),
             split_histograms: HashMap::new(),
@@ -122,7 +122,10 @@ impl Table {
     /// `fill` is called a second time in the update that first splits or converts a histogram.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.run_update(&fill);
-        if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
+        if refusals
+            .iter()
+            .any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::BucketLayout))
+        {
             refusals = self.run_update(&fill);
         }
         self.interrupted = ByKey::default();
@@ -194,7 +197,7 @@ impl Table {
     pub(crate) fn discard(&mut self) {
         let mut handles = Vec::new();
         for entry in std::mem::take(&mut self.series).into_values() {
-            self.free(entry.place);
+            self.free(entry.store_index);
             handles.extend(entry.handle);
         }
         if !handles.is_empty()
@@ -204,11 +207,11 @@ impl Table {
         }
     }
 
-    /// Makes `place` available to a new series.
-    pub(super) fn free(&mut self, place: Place) {
-        match place {
-            Place::Scalar(index) => self.free_scalars.push(index),
-            Place::Histogram(index) => self.free_histograms.push(index),
+    /// Makes `store_index` available to a new series.
+    pub(super) fn free(&mut self, store_index: StoreIndex) {
+        match store_index {
+            StoreIndex::Scalar(index) => self.free_scalars.push(index),
+            StoreIndex::Histogram(index) => self.free_histograms.push(index),
         }
     }
 }

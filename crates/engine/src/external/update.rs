@@ -10,7 +10,9 @@ use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, canonical_bound, is_counter, is_histogram};
-use tachometer_model::page::{Baseline, ExternalSeries, Place, Role, Values, Versioned};
+use tachometer_model::external::{
+    Baseline, ExternalSeries, Role, StoreIndex, Values, VersionedHistogram,
+};
 use tachometer_model::snapshot::histogram::has_grown;
 
 /// Identifies a series within its table, from one update to the next.
@@ -188,8 +190,8 @@ impl<'a> Update<'a> {
         let (target, last_set) = reshaped_histograms.get_mut(key.name)?;
         *last_set = *update_number;
         key.encode_into(&mut self.key);
-        let last = match series.get(&self.key[..]).map(|entry| entry.place) {
-            Some(Place::Histogram(index)) => Some(&*self.values.histograms[index].histogram),
+        let last = match series.get(&self.key[..]).map(|entry| entry.store_index) {
+            Some(StoreIndex::Histogram(index)) => Some(&*self.values.histograms[index].histogram),
             _ => None,
         };
         Some((target.clone(), Arc::new(reshape(histogram, target, last)?)))
@@ -267,12 +269,13 @@ impl<'a> Update<'a> {
         let total = value.total(kind);
         let update_number = *update_number;
         // Use a new index, because a snapshot may still read the last value of the replaced series.
-        let place = self.store(value);
-        let entry = Entry { kind, place, handle: None, update_number, total };
+        let store_index = self.store(value);
+        let entry = Entry { kind, store_index, handle: None, update_number, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
         let is_cumulative = total.is_some() || is_histogram(kind);
-        let mut external = ExternalSeries::new(self.table.published.clone(), place, value.role());
+        let mut external =
+            ExternalSeries::new(self.table.published.clone(), store_index, value.role());
         external.starts_at_zero = is_counted_from_zero && is_cumulative && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
@@ -286,7 +289,7 @@ impl<'a> Update<'a> {
     }
 
     /// Stores `value` at an unused index.
-    fn store(&mut self, value: ExternalValue<'_>) -> Place {
+    fn store(&mut self, value: ExternalValue<'_>) -> StoreIndex {
         fn store<T>(free_indices: &mut Vec<usize>, values: &mut Vec<T>, value: T) -> usize {
             let Some(index) = free_indices.pop() else {
                 values.push(value);
@@ -298,13 +301,17 @@ impl<'a> Update<'a> {
         let Table { free_scalars, free_histograms, .. } = &mut *self.table;
         match value {
             ExternalValue::Histogram(histogram) => {
-                let histogram = Versioned::new(histogram.clone());
-                Place::Histogram(store(free_histograms, &mut self.values.histograms, histogram))
+                let histogram = VersionedHistogram::new(histogram.clone());
+                StoreIndex::Histogram(store(
+                    free_histograms,
+                    &mut self.values.histograms,
+                    histogram,
+                ))
             }
             ExternalValue::Number(number)
             | ExternalValue::ScrapeTime(number)
             | ExternalValue::SummarySum { sum: number, .. } => {
-                Place::Scalar(store(free_scalars, &mut self.values.scalars, number))
+                StoreIndex::Scalar(store(free_scalars, &mut self.values.scalars, number))
             }
         }
     }
@@ -321,7 +328,7 @@ impl<'a> Update<'a> {
             // The set of series is unchanged, or the registry was dropped. Only replace the values.
             table.published.set(values);
             for entry in &removed {
-                table.free(entry.place);
+                table.free(entry.store_index);
             }
             return refusals;
         };
@@ -354,7 +361,7 @@ impl<'a> Update<'a> {
             }
         }
         for entry in &removed {
-            table.free(entry.place);
+            table.free(entry.store_index);
         }
         refusals
     }
@@ -367,7 +374,7 @@ impl Table {
         let PendingSeries { key, histogram_name: Some(name), baseline } = series else { return };
         if refusal.cause == Cause::Bounds {
             self.split_histograms.insert(name, self.update_number);
-        } else if refusal.cause == Cause::Shape
+        } else if refusal.cause == Cause::BucketLayout
             && let Some(target) = registry.definition_of(&refusal.name)
         {
             if let Some(last) = baseline.and_then(|last| reshape(&last, &target, None)) {
@@ -386,17 +393,17 @@ impl Entry {
     fn try_continue(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
         let is_live = |handle: &&ExternalHandle| kind == self.kind && !handle.is_evicted();
         let Some(handle) = self.handle.as_ref().filter(is_live) else { return false };
-        match (self.place, value, value.number()) {
-            (Place::Histogram(index), ExternalValue::Histogram(current), _) => {
+        match (self.store_index, value, value.number()) {
+            (StoreIndex::Histogram(index), ExternalValue::Histogram(current), _) => {
                 let previous = &values.histograms[index].histogram;
                 if !has_grown(current, previous) {
                     return false;
                 }
                 if current != previous {
-                    values.histograms[index] = Versioned::new(current.clone());
+                    values.histograms[index] = VersionedHistogram::new(current.clone());
                 }
             }
-            (Place::Scalar(index), _, Some(number)) => {
+            (StoreIndex::Scalar(index), _, Some(number)) => {
                 let total = value.total(kind);
                 if !continues(total, self.total) {
                     return false;

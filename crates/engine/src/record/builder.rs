@@ -9,7 +9,7 @@ use super::handle::RawHandle;
 use super::state_set::{StateSet, state_labels};
 use crate::options::Options;
 use crate::registry::dynamic::DynamicFamily;
-use crate::registry::{HeldSlot, Registry};
+use crate::registry::{Registry, SlotGuard};
 use crate::{
     Buckets, Counter, Definition, Error, Gauge, Histogram, Kind, Precision, Unit, UpDownCounter,
 };
@@ -295,7 +295,7 @@ impl MetricBuilder<'_> {
         kind: Kind,
         count: usize,
         pairs: fn(usize) -> Vec<(String, String)>,
-    ) -> Result<HeldSlot, Error> {
+    ) -> Result<SlotGuard, Error> {
         let definition = self.take_definition(kind);
         let with_constant_labels = |index| {
             let mut labels = pairs(index);
@@ -367,7 +367,7 @@ impl MetricBuilder<'_> {
 ///
 /// # Errors
 /// See [`MetricBuilder::counter`].
-pub fn register_slot(mut metric: MetricBuilder<'_>, kind: Kind) -> Result<HeldSlot, Error> {
+pub fn register_slot(mut metric: MetricBuilder<'_>, kind: Kind) -> Result<SlotGuard, Error> {
     let definition = metric.take_definition(kind);
     metric.registry.bind(&definition, &[metric.labels])
 }

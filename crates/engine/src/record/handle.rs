@@ -8,14 +8,14 @@
 use super::ignored::Setter;
 use super::metadata::Metadata;
 use crate::options::Options;
-use crate::registry::{HeldSlot, Registry, RegistryInner};
+use crate::registry::{Registry, RegistryInner, SlotGuard};
 use crate::time::clock;
 use crate::{Buckets, Definition, Error, Kind, Precision, Unit};
 use std::fmt;
 use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};
-use tachometer_kernel::slots::{NOWHERE, SINK};
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
+use tachometer_kernel::sync::reentrancy::Busy;
 
 /// The label names and values of each series that a handle registers.
 pub(crate) type Combinations = Vec<Vec<(String, String)>>;
@@ -51,7 +51,7 @@ impl RawHandle {
         Self::new(Route::UNBOUND, Metadata::declared(name, help))
     }
 
-    pub(crate) fn bound(guard: HeldSlot) -> Self {
+    pub(crate) fn bound(guard: SlotGuard) -> Self {
         prepare_timers(guard.definition().kind);
         Self::new(guard.route(), Metadata::with_guard(guard))
     }
@@ -77,7 +77,7 @@ impl RawHandle {
     }
 
     /// The reference that keeps the slot alive, unless the handle is a `static`.
-    pub(crate) fn guard(&self) -> Option<HeldSlot> {
+    pub(crate) fn guard(&self) -> Option<SlotGuard> {
         self.metadata.guard()
     }
 
@@ -221,7 +221,7 @@ fn prepare_timers(kind: Kind) {
 
 /// Returns a route whose updates appear in no series.
 pub(crate) fn discard_route(kind: Kind) -> Route {
-    Route::new(if kind == Kind::Histogram { NOWHERE } else { SINK }, 0).into_sink()
+    Route::new(if kind == Kind::Histogram { DISCARD_SLOT } else { SINK }, 0).into_sink()
 }
 
 /// Defines the handle type `$name` and its borrowed form `$reference`, for a metric that holds a

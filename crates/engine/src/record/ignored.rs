@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::panic::Location;
 use std::sync::Mutex;
 use tachometer_kernel::locks;
-use tachometer_kernel::sync::held::lock;
+use tachometer_kernel::sync::reentrancy::lock;
 
 /// A setter of a handle.
 #[derive(Clone, Copy, Debug)]

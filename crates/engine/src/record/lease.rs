@@ -6,24 +6,24 @@
 use super::float::bounds::Bounds;
 use super::float::cells::BucketCells;
 use super::gauge::GaugeRef;
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::lease;
-use tachometer_kernel::record::{Access, Entry, Update, try_add_leased};
+use tachometer_kernel::record::{Access, FastAccess, Update, try_add_leased};
 use tachometer_kernel::slots::SINK;
 use tachometer_model::definition::DefinitionExt as _;
 
 /// Access to a storage slot that can be reclaimed while handles still refer to it.
 ///
-/// The owner must keep the [`HeldSlot`] until the lease is dropped or has [ended](Lease::end), and
+/// The owner must keep the [`SlotGuard`] until the lease is dropped or has [ended](Lease::end), and
 /// must call only the methods that match the slot's metric type.
 #[derive(Debug)]
 pub struct Lease(lease::Lease);
 
 impl Lease {
     /// Creates a lease on the slot of `guard`.
-    pub fn new(guard: &HeldSlot) -> Lease {
+    pub fn new(guard: &SlotGuard) -> Lease {
         Lease(lease::Lease::new(guard.slot() as u32))
     }
 
@@ -40,7 +40,7 @@ impl Lease {
 
     /// Reactivates the lease with the slot of `guard`. This is the same slot as before, or a new
     /// one if the lease has ended.
-    pub fn renew(&self, guard: &HeldSlot) {
+    pub fn renew(&self, guard: &SlotGuard) {
         self.0.renew(guard.slot() as u32);
     }
 
@@ -54,7 +54,7 @@ impl Lease {
     /// Tries to record in a histogram on the fast path, like [`Lease::add_fast`].
     #[inline(always)]
     pub fn record_fast(&self, value: u64, n: u64) -> bool {
-        let Some(entry) = Entry::try_enter() else { return false };
+        let Some(entry) = FastAccess::try_enter() else { return false };
         entry.try_apply(Update::Record { slot: self.0.peek(&entry), value, n })
     }
 
@@ -93,7 +93,7 @@ pub struct LeasedBuckets {
 
 impl LeasedBuckets {
     /// Creates the state for the float histogram in `guard`.
-    pub fn new(guard: &HeldSlot) -> LeasedBuckets {
+    pub fn new(guard: &SlotGuard) -> LeasedBuckets {
         let definition = guard.definition();
         LeasedBuckets {
             hdr_slot: AtomicU32::new(guard.hdr_slot()),
@@ -109,7 +109,7 @@ impl LeasedBuckets {
 
     /// Switches to the series in `guard`, which must have the same bounds and unit. Call this
     /// before [`Lease::renew`].
-    pub fn renew(&self, guard: &HeldSlot) {
+    pub fn renew(&self, guard: &SlotGuard) {
         assert_eq!(
             guard.definition().bounds(),
             self.bounds(),

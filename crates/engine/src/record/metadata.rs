@@ -5,7 +5,7 @@
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::{Precision, Unit};
 use std::mem::ManuallyDrop;
 use std::panic::Location;
@@ -31,7 +31,7 @@ const UNIT: BitField = BitField { shift: 23, width: 3 };
 const FIGURES: BitField = BitField { shift: 26, width: 2 };
 /// One bit for each [`Setter`] that had no effect.
 const IGNORED: BitField = BitField { shift: 28, width: 3 };
-/// Whether the handle owns a [`HeldSlot`], which keeps its slot allocated.
+/// Whether the handle owns a [`SlotGuard`], which keeps its slot allocated.
 const HAS_GUARD: BitField = BitField { shift: 31, width: 1 };
 
 // A name or help text whose length does not fit its field is truncated. The truncated text must
@@ -40,13 +40,13 @@ const HAS_GUARD: BitField = BitField { shift: 31, width: 1 };
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
-/// Holds the declaration of a `static` handle, or the [`HeldSlot`] of any other handle. It also
+/// Holds the declaration of a `static` handle, or the [`SlotGuard`] of any other handle. It also
 /// records which setters were ignored because the handle was already registered.
 #[repr(C, packed(4))]
 pub(super) struct Metadata {
     /// The bit fields, from [`NAME_LEN`] to [`HAS_GUARD`].
     bits: u32,
-    /// If [`HAS_GUARD`] is set, an owning pointer from [`HeldSlot::into_raw`]. Otherwise the
+    /// If [`HAS_GUARD`] is set, an owning pointer from [`SlotGuard::into_raw`]. Otherwise the
     /// metric's name, a `&'static str` of [`NAME_LEN`] bytes.
     name_or_slot: *const u8,
     /// If any setter is [`IGNORED`], the `&'static Location` of the last ignored call. Otherwise
@@ -54,7 +54,7 @@ pub(super) struct Metadata {
     help_or_location: *const u8,
 }
 
-// SAFETY: the pointers stand for `&'static` references and a `HeldSlot`, all of which are `Send`
+// SAFETY: the pointers stand for `&'static` references and a `SlotGuard`, all of which are `Send`
 // and `Sync`.
 unsafe impl Send for Metadata {}
 // SAFETY: as above.
@@ -78,7 +78,7 @@ impl Metadata {
         metadata
     }
 
-    pub(super) fn with_guard(guard: HeldSlot) -> Metadata {
+    pub(super) fn with_guard(guard: SlotGuard) -> Metadata {
         Metadata {
             bits: 1 << HAS_GUARD.shift,
             name_or_slot: guard.into_raw().cast(),
@@ -146,11 +146,11 @@ impl Metadata {
     }
 
     /// Returns a clone of the slot guard, if there is one.
-    pub(super) fn guard(&self) -> Option<HeldSlot> {
+    pub(super) fn guard(&self) -> Option<SlotGuard> {
         // SAFETY: `borrow` is called only if `HAS_GUARD` is set, so `name_or_slot` comes from
-        // `HeldSlot::into_raw`. The value that is rebuilt from the pointer is not dropped.
-        let borrow = || ManuallyDrop::new(unsafe { HeldSlot::from_raw(self.name_or_slot.cast()) });
-        (self.get(HAS_GUARD) == 1).then(|| HeldSlot::clone(&borrow()))
+        // `SlotGuard::into_raw`. The value that is rebuilt from the pointer is not dropped.
+        let borrow = || ManuallyDrop::new(unsafe { SlotGuard::from_raw(self.name_or_slot.cast()) });
+        (self.get(HAS_GUARD) == 1).then(|| SlotGuard::clone(&borrow()))
     }
 }
 
@@ -171,9 +171,9 @@ impl Clone for Metadata {
 impl Drop for Metadata {
     fn drop(&mut self) {
         if self.get(HAS_GUARD) == 1 {
-            // SAFETY: `HAS_GUARD` is set, so `name_or_slot` comes from `HeldSlot::into_raw`. The
+            // SAFETY: `HAS_GUARD` is set, so `name_or_slot` comes from `SlotGuard::into_raw`. The
             // pointer is not used again.
-            drop(unsafe { HeldSlot::from_raw(self.name_or_slot.cast()) });
+            drop(unsafe { SlotGuard::from_raw(self.name_or_slot.cast()) });
         }
     }
 }

@@ -3,9 +3,9 @@
 use super::histogram::HistogramRef;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
 use crate::{Counter, CounterRef, Unit, UpDownCounter, UpDownCounterRef};
-use tachometer_kernel::cut::{self, Banks, Cut, Cutter};
+use tachometer_kernel::cut::{self, Buffers, Cut, Cutter};
 use tachometer_kernel::locks;
-use tachometer_kernel::slots::{NOWHERE, SINK};
+use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
 
 impl Counter {
     /// Returns the current count, which includes every update that happens before the call. It
@@ -57,7 +57,7 @@ impl UpDownCounterRef<'_> {
 /// slot, so its contents are meaningless.
 pub(crate) fn current_total(slot: u32) -> u64 {
     let slot = slot as usize;
-    if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
+    if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Buffers::All) }
 }
 
 /// Makes a cut, which collects the pending updates of all threads into the totals. Then calls
@@ -72,7 +72,7 @@ impl HistogramRef<'_> {
     /// Returns the count, and the sum in the declared unit.
     pub(super) fn count_and_sum(self) -> (u64, f64) {
         // These slots are shared by handles that have no storage of their own.
-        if [SINK, NOWHERE].contains(&(self.slot as usize)) {
+        if [SINK, DISCARD_SLOT].contains(&(self.slot as usize)) {
             return (0, 0.0);
         }
         with_cut(|cutter, _| {

@@ -2,7 +2,7 @@
 //! keeps them is in [`tachometer_kernel::slowest`].
 
 use crate::limits::MAX_STAGES;
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::registry::slowest::SlowestTable;
 use crate::{Counter, EnumFamily, Error, Histogram, LabelEnum, Metric, Stamp, Unit, group};
 use std::any::Any;
@@ -50,7 +50,7 @@ pub struct Stages<S: LabelEnum> {
     total: Histogram,
     /// The registration of `total`, used to check whether it was unregistered. `None` for a
     /// `static`.
-    guard: Option<HeldSlot>,
+    guard: Option<SlotGuard>,
     stages: StageSeries<S>,
     slowest: Arc<SlowestTable>,
 }
@@ -128,7 +128,8 @@ impl<S: LabelEnum> Stages<S> {
         drop(group);
         // Skip an operation whose series was unregistered. Snapshots cannot report it, and it could
         // displace another operation from the list of the slowest.
-        if self.slowest.admits(sum) && !self.guard.as_ref().is_some_and(HeldSlot::is_unregistered) {
+        if self.slowest.admits(sum) && !self.guard.as_ref().is_some_and(SlotGuard::is_unregistered)
+        {
             self.slowest.offer(total.slot, id, timer.start, sum, nanos);
         }
         Duration::from_nanos(sum)

@@ -3,7 +3,7 @@
 use super::family::enums::LabelEnum;
 use super::gauge;
 use super::handle::RawHandle;
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::{Buckets, Error, Kind};
 use std::fmt;
 use std::marker::PhantomData;
@@ -65,7 +65,7 @@ impl<S: LabelEnum> StateSet<S> {
         self.raw.unregister();
     }
 
-    pub(crate) fn from_guard(guard: HeldSlot) -> Self {
+    pub(crate) fn from_guard(guard: SlotGuard) -> Self {
         StateSet { raw: RawHandle::bound(guard), states: PhantomData }
     }
 

@@ -4,7 +4,7 @@
 //! fine-grained HDR buckets. The HDR buckets have a separate slot.
 
 use tachometer_kernel::retire;
-use tachometer_kernel::slots::{Class, Full, Range, Slots};
+use tachometer_kernel::slots::{AllocError, Class, SlotRange, Slots};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::{Definition, Kind, Precision};
@@ -35,10 +35,10 @@ pub(super) fn is_float(kind: Kind) -> bool {
     matches!(kind, Kind::FloatCounter | Kind::FloatHistogram)
 }
 
-/// Slots that were just allocated, and that a [`HeldSlot`](super::HeldSlot) is about to own.
+/// Slots that were just allocated, and that a [`SlotGuard`](super::SlotGuard) is about to own.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Allocation {
-    pub(super) range: Range,
+    pub(super) range: SlotRange,
     /// The HDR slot, or [`NO_HDR_SLOT`].
     pub(super) hdr_slot: u32,
 }
@@ -50,14 +50,14 @@ impl Allocation {
         slots: &mut Slots,
         definition: &Definition,
         series_count: usize,
-    ) -> Result<Self, Full> {
+    ) -> Result<Self, AllocError> {
         // All series of a state set share one slot, which holds the index of the active state.
         let len =
             if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
         let range = if is_float(definition.kind) {
-            slots.allot_float(len)
+            slots.allocate_float(len)
         } else {
-            slots.allot(class_of(definition), len)
+            slots.allocate(class_of(definition), len)
         }?;
         if definition.kind != Kind::FloatHistogram {
             return Ok(Allocation { range, hdr_slot: NO_HDR_SLOT });
@@ -76,7 +76,7 @@ impl Allocation {
 /// Allocates the slot for the HDR buckets of a float histogram. Returns [`NO_HDR_SLOT`] if no slot
 /// is available. The histogram then still counts exactly at its bounds.
 pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u32 {
-    let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
+    let range = slots.allocate_unprepared(Class::Histogram(definition.precision.figures()), 1);
     range.map_or(NO_HDR_SLOT, |range| slot_to_u32(range.slot))
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u
 pub(crate) fn retire_hdr_slot(hdr_slot: u32, precision: Precision) {
     if hdr_slot != NO_HDR_SLOT {
         let class = Class::Histogram(precision.figures());
-        retire(Range { class, slot: hdr_slot as usize, len: 1 });
+        retire(SlotRange { class, slot: hdr_slot as usize, len: 1 });
     }
 }
 

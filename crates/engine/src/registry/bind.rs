@@ -5,7 +5,7 @@ use super::allocation::{Allocation, class_of};
 use super::labels::check_and_sort;
 use super::registration::Flag;
 use super::series_labels::{SeriesLabels, as_strs};
-use super::{HeldSlot, Registration, Registry, Rejected};
+use super::{Registration, Registry, Rejected, SlotGuard};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_REJECTED};
 use crate::logging::{Level, log_message};
 use crate::{Definition, Kind, Unit};
@@ -25,7 +25,7 @@ impl Registry {
         &self,
         definition: &Definition,
         combinations: &[Vec<(String, String)>],
-    ) -> Result<HeldSlot, Error> {
+    ) -> Result<SlotGuard, Error> {
         retry_after_reclaim(|| self.try_bind(definition, combinations))
     }
 
@@ -33,7 +33,7 @@ impl Registry {
         &self,
         definition: &Definition,
         combinations: &[Vec<(String, String)>],
-    ) -> Result<HeldSlot, Error> {
+    ) -> Result<SlotGuard, Error> {
         definition.check()?;
         let label_sets = combinations
             .iter()
@@ -64,7 +64,7 @@ impl Registry {
         // Create the family only now, so that a failed allocation does not claim the name.
         let definition = tables.family_unchecked(definition).definition.clone();
         let contents = self.contents(&mut tables.scopes);
-        let guard = HeldSlot::owning(definition, allocation, &contents.scope, &labels);
+        let guard = SlotGuard::owning(definition, allocation, &contents.scope, &labels);
         contents.add(guard.registration());
         tables.insert(guard.registration());
         Ok(guard)
@@ -147,7 +147,7 @@ impl Registry {
                 if !self.pin(&guard) {
                     return self.bind_static(definition, combinations);
                 }
-                // A `static` cannot store the `HeldSlot`, so leak it to keep the series in use.
+                // A `static` cannot store the `SlotGuard`, so leak it to keep the series in use.
                 // Otherwise a family or an adapter that shares the series could expire it as idle.
                 std::mem::ManuallyDrop::new(guard).route()
             }
@@ -157,7 +157,7 @@ impl Registry {
 
     /// Keeps the series of `guard` from being unregistered. Returns `false` if they were
     /// unregistered in the meantime.
-    fn pin(&self, guard: &HeldSlot) -> bool {
+    fn pin(&self, guard: &SlotGuard) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
         for registration in guard.owners() {
@@ -168,7 +168,7 @@ impl Registry {
 
     /// Logs the rejection, and returns slots for the `len` series of a rejected `static` handle.
     #[cold]
-    pub(crate) fn reject(&self, definition: &Definition, len: usize, error: Error) -> HeldSlot {
+    pub(crate) fn reject(&self, definition: &Definition, len: usize, error: Error) -> SlotGuard {
         let message = format!(
             "the metric {:?} is refused: {error} (its updates are counted in {REJECTED_RECORDS})",
             definition.name
@@ -181,7 +181,12 @@ impl Registry {
     }
 
     /// Returns the slots of a rejected handle, and whether this is its first rejection.
-    fn bind_rejected(&self, definition: &Definition, len: usize, error: Error) -> (HeldSlot, bool) {
+    fn bind_rejected(
+        &self,
+        definition: &Definition,
+        len: usize,
+        error: Error,
+    ) -> (SlotGuard, bool) {
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
         let class = class_of(definition);
@@ -194,14 +199,14 @@ impl Registry {
         }
 
         let has_capacity = tables.rejected.len() < MAX_REJECTED;
-        let range = if has_capacity { slots.allot(class, len).ok() } else { None };
+        let range = if has_capacity { slots.allocate(class, len).ok() } else { None };
         // Only the number of updates is exported, so the unit does not matter. Use nanoseconds,
         // because a histogram in some other units needs a second slot for durations.
         let counting_definition =
             Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let guard = match range {
-            Some(range) => HeldSlot::unlabelled(counting_definition, range),
-            None => HeldSlot::sink(counting_definition),
+            Some(range) => SlotGuard::unlabelled(counting_definition, range),
+            None => SlotGuard::sink(counting_definition),
         };
 
         // Handles that got no slots share a sink slot: one for histograms, and one for all other

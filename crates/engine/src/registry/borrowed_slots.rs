@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
-use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_model::layout::{Predecessor, ValueSource};
 
 /// A series that owns its slots and lends them to registries.
@@ -70,12 +70,12 @@ impl BorrowedSlots {
     }
 
     /// Locks the state, and allocates it if necessary.
-    pub(super) fn state(&self) -> Held<'_, State> {
+    pub(super) fn state(&self) -> BusyMutexGuard<'_, State> {
         lock(self.state.get_or_init(Box::default))
     }
 
     /// Locks the state, or returns `None` if it was never changed from the default.
-    pub(super) fn existing_state(&self) -> Option<Held<'_, State>> {
+    pub(super) fn existing_state(&self) -> Option<BusyMutexGuard<'_, State>> {
         self.state.get().map(lock)
     }
 

@@ -23,8 +23,8 @@ pub(crate) use insert::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 
-use super::idle::Idle;
-use super::registration::{HeldSlot, Registration};
+use super::idle::IdleState;
+use super::registration::{Registration, SlotGuard};
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
 use crate::options::Encoding;
@@ -36,8 +36,8 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
-use tachometer_kernel::record::{Access, Inside};
-use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::record::{Access, InUpdate};
+use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::{Hashed, Table};
 use tachometer_kernel::{Statistic, locks};
 use tachometer_model::Definition;
@@ -82,7 +82,7 @@ pub(crate) struct DynamicFamily {
     members: Mutex<MemberList>,
     /// Receives the updates of label values that cannot become members, or all updates if the
     /// family was rejected.
-    overflow: HeldSlot,
+    overflow: SlotGuard,
     /// For up-down counters, the hashes of the label values that were counted in `overflow`.
     overflowed_hashes: OnceBox<BloomFilter>,
     /// The family was unregistered, and discards all updates. Set under the registry's lock.
@@ -175,8 +175,8 @@ struct MemberList {
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
-    guard: HeldSlot,
-    idle: Idle,
+    guard: SlotGuard,
+    idle: IdleState,
     /// Whether a handle to the series was ever created.
     had_handle: bool,
     /// Whether the series is removed when its last handle is dropped.
@@ -218,7 +218,7 @@ impl DynamicFamily {
     #[inline(always)]
     pub(crate) fn get<'a>(
         &'a self,
-        inside: &'a impl Inside,
+        inside: &'a impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<&'a Member> {
@@ -284,7 +284,7 @@ impl DynamicFamily {
         labels
     }
 
-    fn lock(&self) -> Held<'_, MemberList> {
+    fn lock(&self) -> BusyMutexGuard<'_, MemberList> {
         lock(&self.members)
     }
 

@@ -1,7 +1,7 @@
 //! Expiry of idle series, in families with dynamic labels and in adapters for other libraries.
 //!
 //! Updates reach such a series through a lease, which is a revocable claim on its storage slot.
-//! During each snapshot, a sweep visits the series and [advances](super::idle::Idle::step) their
+//! During each snapshot, a sweep visits the series and [advances](super::idle::IdleState::step) their
 //! expiry:
 //!
 //! 1. When a series has been idle for its expiry time, the sweep revokes its lease.
@@ -15,7 +15,7 @@ use super::dynamic::DynamicFamily;
 use super::idle::{Sweep, SweepContext};
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
-use super::{HeldSlot, Registry, RegistryInner, checked_labels};
+use super::{Registry, RegistryInner, SlotGuard, checked_labels};
 use crate::Kind;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Weak;
@@ -75,13 +75,13 @@ pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
 /// the series' labels other than those of the registry's scope.
 ///
 /// Returns `true` if the series is no longer registered. Its storage is freed when the last
-/// [`HeldSlot`] is dropped.
+/// [`SlotGuard`] is dropped.
 pub fn unbind(
     registry: &Registry,
     name: &str,
     kind: Kind,
     own_labels: Vec<(String, String)>,
-    guard: &HeldSlot,
+    guard: &SlotGuard,
 ) -> bool {
     let labels = [&registry.scope[..], &own_labels[..]].concat();
     let Ok(labels) = checked_labels(labels, kind) else { return false };

@@ -18,8 +18,8 @@ use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::bounds;
 use tachometer_model::definition::{DefinitionExt as _, is_counter};
+use tachometer_model::external::ExternalSeries;
 use tachometer_model::layout::{Labels, ValueSource};
-use tachometer_model::page::ExternalSeries;
 
 /// An external series to be added to a registry.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ pub enum Cause {
     Bounds,
     /// The series is a histogram that must be converted to the bucket layout of the existing
     /// histogram with the same name.
-    Shape,
+    BucketLayout,
 }
 
 /// A handle to an external series that has been added to a registry.
@@ -190,7 +190,7 @@ impl MetricFamily {
         if self.is_imported && (are_float_histograms || is_buckets_of(current, definition)) {
             Cause::Bounds
         } else if current.name == definition.name && can_reshape(definition, current) {
-            Cause::Shape
+            Cause::BucketLayout
         } else {
             Cause::Conflict
         }
@@ -265,7 +265,7 @@ impl Tables {
         if family.is_imported
             && current.kind == Kind::Histogram
             && let Some(buckets) =
-                bounds::extended(current.buckets, definition.buckets, current.unit)
+                bounds::union_if_larger(current.buckets, definition.buckets, current.unit)
         {
             family.definition = Arc::new(Definition { buckets, ..(**current).clone() });
             has_new_bounds = true;
@@ -319,7 +319,7 @@ impl Tables {
             return;
         }
         let owners = definition
-            .claims()
+            .sample_names()
             .filter_map(|sample_name| self.sample_names.get(&sample_name).cloned());
         let names: Vec<String> = owners.chain([definition.name.clone()]).collect();
         for name in names {

@@ -5,7 +5,7 @@
 //! finds it still unused.
 
 use super::allocation::width_of;
-use super::registration::HeldSlot;
+use super::registration::SlotGuard;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::histogram::Extremes;
@@ -31,7 +31,7 @@ pub struct SweepContext<'a> {
 
 impl SweepContext<'_> {
     /// Returns a number that changes when a counter or histogram is updated.
-    pub fn count_of(&self, guard: &HeldSlot) -> u64 {
+    pub fn count_of(&self, guard: &SlotGuard) -> u64 {
         let definition = guard.definition();
         (guard.slot()..guard.slot() + width_of(definition))
             .map(|slot| (self.read_total)(slot, definition.kind))
@@ -50,16 +50,16 @@ impl fmt::Debug for SweepContext<'_> {
 /// `sweep` is called after each cut, while the cutter's lock is held. It must not wait for any lock
 /// that is held during a registration, because a registration may be waiting for the cut.
 pub trait Sweep: Send + Sync + fmt::Debug {
-    /// Takes each series that can expire through one [step](Idle::step).
+    /// Takes each series that can expire through one [step](IdleState::step).
     fn sweep(&self, context: &SweepContext<'_>);
 }
 
 /// How long a series has been idle.
 #[derive(Debug, Default)]
-// Packed to remove the trailing padding. Each series of a family stores an `Idle` next to several
-// flags, which then fit in the bytes that the padding would have taken.
+// Packed to remove the trailing padding. Each series of a family stores an `IdleState` next to
+// several flags, which then fit in the bytes that the padding would have taken.
 #[repr(Rust, packed)]
-pub struct Idle {
+pub struct IdleState {
     /// The series' [count](SweepContext::count_of) at the last snapshot.
     last_count: u64,
     /// When the series was last in use, on the engine's monotonic clock; zero before its first
@@ -71,7 +71,7 @@ pub struct Idle {
 
 /// What to do with a series after a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ExpiryAction {
     /// Nothing changes.
     Keep,
     /// The series is idle. Revoke its lease before the next cut.
@@ -82,7 +82,7 @@ pub enum Step {
     Unregister,
 }
 
-impl Idle {
+impl IdleState {
     /// Stores the current count of the series, and returns `true` if it has changed.
     pub fn update_count(&mut self, count: u64) -> bool {
         let has_changed = self.last_count() != count;
@@ -113,7 +113,7 @@ impl Idle {
         context: &SweepContext<'_>,
         was_used: bool,
         is_due: impl FnOnce(Duration) -> bool,
-    ) -> Step {
+    ) -> ExpiryAction {
         // Use at least one, because zero in `last_used_ns` means that the idle time has not
         // started.
         let now = u64::try_from(context.now.as_nanos()).unwrap_or(u64::MAX).max(1);
@@ -122,12 +122,16 @@ impl Idle {
         self.last_used_ns = self.last_used_ns.min(now);
         if was_used || self.last_used_ns == 0 {
             self.last_used_ns = now;
-            return if std::mem::take(&mut self.is_expiring) { Step::Renew } else { Step::Keep };
+            return if std::mem::take(&mut self.is_expiring) {
+                ExpiryAction::Renew
+            } else {
+                ExpiryAction::Keep
+            };
         }
         if self.is_expiring {
-            return if context.is_settled { Step::Unregister } else { Step::Keep };
+            return if context.is_settled { ExpiryAction::Unregister } else { ExpiryAction::Keep };
         }
         self.is_expiring = is_due(Duration::from_nanos(now - self.last_used_ns));
-        if self.is_expiring { Step::Revoke } else { Step::Keep }
+        if self.is_expiring { ExpiryAction::Revoke } else { ExpiryAction::Keep }
     }
 }

@@ -53,8 +53,8 @@ pub use collectors::Collector;
 pub(crate) use hook::CollectorHook;
 pub use labels::checked_labels;
 pub(crate) use labels::inherited_labels;
-pub use registration::HeldSlot;
 pub(crate) use registration::Registration;
+pub use registration::SlotGuard;
 pub use rejected::Rejected;
 use series::Series;
 pub(crate) use state::{RegistryInner, Tables};
@@ -69,7 +69,7 @@ use scope::Scope;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::labels::Labels;
 
@@ -238,5 +238,5 @@ pub fn registered_names(registry: &Registry) -> Vec<String> {
     let first = definition_after(None);
     let metrics = Vec::from_iter(std::iter::successors(first, |last| definition_after(Some(last))));
     let names = metrics.iter().map(|definition| definition.name.clone());
-    names.chain(metrics.iter().flat_map(|definition| definition.claims())).collect()
+    names.chain(metrics.iter().flat_map(|definition| definition.sample_names())).collect()
 }

@@ -2,7 +2,7 @@
 //!
 //! A slot is the position of a series in each thread's storage. A [`Registration`] owns the slots
 //! of the series that were registered together, and each handle keeps its registration alive
-//! through a [`HeldSlot`]. Handles that could not get a slot all write to one shared sink slot.
+//! through a [`SlotGuard`]. Handles that could not get a slot all write to one shared sink slot.
 
 use super::allocation::{
     Allocation, NO_HDR_SLOT, class_of, is_float, retire_hdr_slot, slot_to_u32, width_of,
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::retire;
-use tachometer_kernel::slots::{Range, SINK};
+use tachometer_kernel::slots::{SINK, SlotRange};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
 
@@ -90,7 +90,7 @@ enum RareContent {
     Sink,
     /// The owners of the slots, for a handle whose slots start inside another registration's range,
     /// or span several ranges.
-    Owners(Box<[HeldSlot]>),
+    Owners(Box<[SlotGuard]>),
 }
 
 // A panic cannot leave a registration inconsistent: only its flags change, and a handle never calls
@@ -216,14 +216,14 @@ impl Registration {
             Some(RareContent::WithoutSlot(_, source)) => source.clone(),
             Some(RareContent::Borrowed(_, borrowed)) => borrowed.source(),
             Some(&RareContent::FloatHistogram(_, hdr_slot)) => {
-                ValueSource::Buckets { slot, detail: hdr_slot }
+                ValueSource::Buckets { slot, hdr_slot }
             }
             _ => ValueSource::nth(self.definition.kind, slot, index * width_of(&self.definition)),
         }
     }
 
     /// The slots that this registration owns, if any.
-    fn range(&self) -> Option<Range> {
+    fn range(&self) -> Option<SlotRange> {
         let len = match self.rare_content() {
             Some(RareContent::WithoutSlot(..) | RareContent::Sink) => return None,
             // These slots have another owner.
@@ -232,7 +232,7 @@ impl Registration {
             _ if self.definition.kind == Kind::StateSet => 1,
             _ => self.own_labels().len() * width_of(&self.definition),
         };
-        Some(Range { class: class_of(&self.definition), slot: self.slot(), len })
+        Some(SlotRange { class: class_of(&self.definition), slot: self.slot(), len })
     }
 }
 
@@ -257,11 +257,11 @@ impl Drop for Registration {
 
 /// Keeps a handle's storage slot allocated. This type is one pointer wide.
 #[derive(Clone, Debug)]
-pub struct HeldSlot {
+pub struct SlotGuard {
     registration: ManuallyDrop<Arc<Registration>>,
 }
 
-impl Drop for HeldSlot {
+impl Drop for SlotGuard {
     #[allow(unsafe_code)]
     fn drop(&mut self) {
         // Dropping a handle notifies its scope, which requests a sweep (a search for series to
@@ -278,9 +278,9 @@ impl Drop for HeldSlot {
     }
 }
 
-impl HeldSlot {
-    pub(super) fn new(registration: Arc<Registration>) -> HeldSlot {
-        HeldSlot { registration: ManuallyDrop::new(registration) }
+impl SlotGuard {
+    pub(super) fn new(registration: Arc<Registration>) -> SlotGuard {
+        SlotGuard { registration: ManuallyDrop::new(registration) }
     }
 
     pub(super) fn registration(&self) -> &Arc<Registration> {
@@ -293,7 +293,7 @@ impl HeldSlot {
         Allocation { range, hdr_slot }: Allocation,
         scope: &Arc<Scope>,
         labels: &[Labels],
-    ) -> HeldSlot {
+    ) -> SlotGuard {
         let content = match labels {
             [single] if definition.kind == Kind::FloatHistogram => {
                 Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), hdr_slot))
@@ -304,31 +304,31 @@ impl HeldSlot {
         let registration =
             ManuallyDrop::new(Registration::new(definition, Some(scope.clone()), content));
         assert_eq!(registration.range(), Some(range));
-        HeldSlot { registration }
+        SlotGuard { registration }
     }
 
-    /// Like [`HeldSlot::owning`], for slots that belong to no series, such as those of a rejected
+    /// Like [`SlotGuard::owning`], for slots that belong to no series, such as those of a rejected
     /// handle.
-    pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
+    pub(super) fn unlabelled(definition: Arc<Definition>, range: SlotRange) -> SlotGuard {
         assert_eq!(range.class, class_of(&definition));
         let content = Content::rare(range.slot, RareContent::WithoutSeries(range.len));
-        HeldSlot::new(Registration::new(definition, None, content))
+        SlotGuard::new(Registration::new(definition, None, content))
     }
 
-    /// Returns a `HeldSlot` for the shared sink slot.
-    pub(super) fn sink(definition: Arc<Definition>) -> HeldSlot {
-        HeldSlot::new(Registration::new(definition, None, Content::rare(SINK, RareContent::Sink)))
+    /// Returns a `SlotGuard` for the shared sink slot.
+    pub(super) fn sink(definition: Arc<Definition>) -> SlotGuard {
+        SlotGuard::new(Registration::new(definition, None, Content::rare(SINK, RareContent::Sink)))
     }
 
     /// Holds the slots of existing series, starting at `slot`. `owners` is not empty.
-    pub(super) fn sharing(slot: usize, owners: &[&Arc<Registration>]) -> HeldSlot {
+    pub(super) fn sharing(slot: usize, owners: &[&Arc<Registration>]) -> SlotGuard {
         match owners {
-            [owner] if owner.slot() == slot => HeldSlot::new(Arc::clone(owner)),
+            [owner] if owner.slot() == slot => SlotGuard::new(Arc::clone(owner)),
             _ => {
                 let definition = owners[0].definition.clone();
-                let owners = owners.iter().map(|owner| HeldSlot::new(Arc::clone(owner)));
+                let owners = owners.iter().map(|owner| SlotGuard::new(Arc::clone(owner)));
                 let owners = Content::rare(slot, RareContent::Owners(owners.collect()));
-                HeldSlot::new(Registration::new(definition, None, owners))
+                SlotGuard::new(Registration::new(definition, None, owners))
             }
         }
     }
@@ -347,7 +347,7 @@ impl HeldSlot {
             Some(RareContent::Owners(owners)) => owners,
             _ => std::slice::from_ref(self),
         };
-        owners.iter().map(HeldSlot::registration)
+        owners.iter().map(SlotGuard::registration)
     }
 
     /// Whether the series was unregistered.
@@ -378,7 +378,7 @@ impl HeldSlot {
 
     /// Returns the slots that this value's registration owns. Returns `None` for the sink, and if
     /// the slots belong to other registrations.
-    pub(crate) fn range(&self) -> Option<Range> {
+    pub(crate) fn range(&self) -> Option<SlotRange> {
         self.registration.range()
     }
 
@@ -389,7 +389,7 @@ impl HeldSlot {
     /// clone this value.
     pub(crate) fn has_other_holders(&self) -> bool {
         // Two references are expected: this value, and the series in the registry.
-        let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.registration) > 2;
+        let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2;
         match self.registration.rare_content() {
             Some(RareContent::Owners(owners)) => {
                 Arc::strong_count(&self.registration) > 1 || owners.iter().any(is_shared)
@@ -409,15 +409,15 @@ impl HeldSlot {
         Arc::as_ptr(&ManuallyDrop::new(self).registration).cast()
     }
 
-    /// The inverse of [`HeldSlot::into_raw`].
+    /// The inverse of [`SlotGuard::into_raw`].
     ///
     /// # Safety
     /// `raw` comes from `into_raw`. At most one of the values made from it is dropped, and none is
     /// used after that.
     #[allow(unsafe_code)]
-    pub unsafe fn from_raw(raw: *const ()) -> HeldSlot {
+    pub unsafe fn from_raw(raw: *const ()) -> SlotGuard {
         // SAFETY: `into_raw` leaked one strong reference, which the caller passes on.
-        HeldSlot::new(unsafe { Arc::from_raw(raw.cast()) })
+        SlotGuard::new(unsafe { Arc::from_raw(raw.cast()) })
     }
 }
 
@@ -436,14 +436,14 @@ mod tests {
     #[test]
     #[allow(unsafe_code)]
     fn a_raw_pointer_keeps_holding_the_slot() {
-        assert_eq!(size_of::<Option<HeldSlot>>(), size_of::<usize>());
+        assert_eq!(size_of::<Option<SlotGuard>>(), size_of::<usize>());
         let registry = Registry::new();
         let definition = Definition::new("level", "Level.", Kind::Gauge, Unit::None);
         let bind = || registry.bind(&definition, &[vec![]]).unwrap();
         let (guard, raw) = (bind(), bind().into_raw());
         assert!(guard.has_other_holders());
         // SAFETY: from `into_raw`, and used once.
-        assert_eq!(unsafe { HeldSlot::from_raw(raw) }.slot(), guard.slot());
+        assert_eq!(unsafe { SlotGuard::from_raw(raw) }.slot(), guard.slot());
         assert!(!guard.has_other_holders());
     }
 }

@@ -1,6 +1,6 @@
 //! The record of a `static` handle that a registry has rejected.
 
-use super::registration::HeldSlot;
+use super::registration::SlotGuard;
 use tachometer_model::{Error, Kind};
 
 /// A `static` handle that could not be registered.
@@ -11,6 +11,6 @@ pub struct Rejected {
     /// Why it was rejected.
     pub error: Error,
     /// The storage slots that the handle is bound to, in which its updates are counted.
-    pub(crate) slots: HeldSlot,
+    pub(crate) slots: SlotGuard,
     pub(crate) kind: Kind,
 }

@@ -27,8 +27,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_model::definition::{is_counter, is_cumulative};
+use tachometer_model::external::Baseline;
 use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSource};
-use tachometer_model::page::Baseline;
 use tachometer_model::snapshot::Columns;
 
 /// The number of times that a standalone counter in this process was reset, or was widened from an

@@ -8,8 +8,8 @@ use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
 use super::registration::Registration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use tachometer_model::external::Baseline;
 use tachometer_model::layout::{Labels, Predecessor};
-use tachometer_model::page::Baseline;
 
 /// The resumption state of one registry.
 #[derive(Debug, Default)]

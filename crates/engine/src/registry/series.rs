@@ -1,7 +1,7 @@
 //! A series in the tables of a registry.
 
 use super::borrowed_slots::BorrowedSlots;
-use super::registration::{HeldSlot, Registration};
+use super::registration::{Registration, SlotGuard};
 use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::Keyed;
 use std::sync::Arc;
@@ -82,8 +82,8 @@ impl Series {
     }
 
     /// Returns a value that keeps the series' slot allocated, or `None` if the series has no slot.
-    pub(super) fn acquire(&self) -> Option<HeldSlot> {
-        Some(HeldSlot::sharing(self.source().slot()?, &[&self.registration]))
+    pub(super) fn acquire(&self) -> Option<SlotGuard> {
+        Some(SlotGuard::sharing(self.source().slot()?, &[&self.registration]))
     }
 }
 

@@ -8,7 +8,7 @@ use super::hook::{CollectorHook, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
 use super::list::List;
-use super::registration::{HeldSlot, Registration};
+use super::registration::{Registration, SlotGuard};
 use super::rejected::Rejected;
 use super::resume_state::ResumeState;
 use super::scope::Scope;
@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
-use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::time::Instant;
 use tachometer_model::definition::{DefinitionExt as _, is_cumulative};
 use tachometer_model::durations::DurationScale;
@@ -121,7 +121,7 @@ impl Scope {
     }
 }
 
-impl HeldSlot {
+impl SlotGuard {
     /// Returns the registry of the series, if it still exists.
     pub(crate) fn registry(&self) -> Option<Arc<RegistryInner>> {
         self.owners().next()?.scope.as_ref()?.registry()
@@ -129,7 +129,7 @@ impl HeldSlot {
 }
 
 impl RegistryInner {
-    pub(crate) fn lock(&self) -> Held<'_, Tables> {
+    pub(crate) fn lock(&self) -> BusyMutexGuard<'_, Tables> {
         let _turnstile = lock(&self.turnstile);
         lock(&self.tables)
     }
@@ -190,8 +190,11 @@ impl Tables {
 
     /// Returns the family that already uses one of the sample names of `definition`.
     pub(super) fn sample_name_owner(&self, definition: &Definition) -> Option<&MetricFamily> {
-        self.families
-            .get(definition.claims().find_map(|sample_name| self.sample_names.get(&sample_name))?)
+        self.families.get(
+            definition
+                .sample_names()
+                .find_map(|sample_name| self.sample_names.get(&sample_name))?,
+        )
     }
 
     /// Returns the family of `definition`, creating it if its name is free.
@@ -207,7 +210,7 @@ impl Tables {
     /// the family if necessary, and clears its `is_imported` flag.
     pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut MetricFamily {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
-            for sample_name in definition.claims() {
+            for sample_name in definition.sample_names() {
                 self.sample_names.insert(sample_name, definition.name.clone());
             }
             if DurationScale::of(definition).is_paired() {
@@ -229,7 +232,7 @@ impl Tables {
         }
         self.paired_histograms.remove(name);
         if let Some(family) = self.families.remove(name) {
-            for sample_name in family.definition.claims() {
+            for sample_name in family.definition.sample_names() {
                 self.sample_names.remove(&sample_name);
             }
         }
@@ -243,7 +246,7 @@ impl Tables {
         definition: &Definition,
         scope: &Labels,
         labels: &[Labels],
-    ) -> Result<Option<HeldSlot>, Error> {
+    ) -> Result<Option<SlotGuard>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
         let matches: Vec<_> = labels
             .iter()
@@ -276,7 +279,7 @@ impl Tables {
         // expire separately.
         let mut owners: Vec<_> = matches.iter().map(|series| &series.registration).collect();
         owners.dedup_by(|a, b| Arc::ptr_eq(a, b));
-        Ok(Some(HeldSlot::sharing(slots[0], &owners)))
+        Ok(Some(SlotGuard::sharing(slots[0], &owners)))
     }
 
     /// Adds the series of `registration` to their family. No live series may have the same labels.

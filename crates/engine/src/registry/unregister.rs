@@ -17,7 +17,7 @@ use super::contents::ScopeContents;
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
 use super::{
-    CollectorHook, HeldSlot, Registration, Registry, RegistryInner, Tables, checked_labels,
+    CollectorHook, Registration, Registry, RegistryInner, SlotGuard, Tables, checked_labels,
 };
 use crate::Kind;
 use crate::logging::{Level, log_message};
@@ -122,7 +122,7 @@ impl Registry {
     }
 }
 
-impl HeldSlot {
+impl SlotGuard {
     /// Unregisters the series in these slots, and those that were registered together with them.
     pub(crate) fn unregister(&self) {
         for registration in self.owners() {
@@ -233,7 +233,7 @@ fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width:
         (&Scalar(from), &Scalar(to)) | (&Integer { slot: from, .. }, &Integer { slot: to, .. }) => {
             cutter.merge_scalar(from, to);
         }
-        (&Buckets { slot: from, detail: from_hdr }, &Buckets { slot: to, detail: to_hdr }) => {
+        (&Buckets { slot: from, hdr_slot: from_hdr }, &Buckets { slot: to, hdr_slot: to_hdr }) => {
             for offset in 0..width {
                 cutter.merge_scalar(from + offset, to + offset);
             }
@@ -305,10 +305,10 @@ impl Tables {
         let later_values = self.final_quantiles.remove(&from.id());
         let value = match (self.final_quantiles.get_mut(&to.id()), later_values) {
             (Some(values), Some(later_values)) => values.merge(&later_values),
-            _ => later.number(),
+            _ => later.scalar(),
         };
         if let Some(value) = value {
-            exported.set_number(value);
+            exported.set_scalar(value);
         }
     }
 

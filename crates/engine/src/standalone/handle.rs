@@ -6,7 +6,7 @@
 //! A series is normally updated in the calling thread's private shard. An unsharded series is
 //! updated in storage that all threads share; see [`series`](super::series).
 
-use super::local_buckets::LocalDetail;
+use super::local_buckets::LocalHdrBuckets;
 use super::metric::MetricState;
 use super::series::{NO_SLOT, Series, UNSHARDED};
 use crate::record::float::cells::BucketCells;
@@ -254,7 +254,7 @@ impl HistogramHandle {
         &self,
         sum: f64,
         counts: impl Iterator<Item = u64> + Clone,
-        hdr_buckets: &LocalDetail,
+        hdr_buckets: &LocalHdrBuckets,
     ) {
         let cells = self.cells(self.handle.first_slot());
         // The first slot holds the sum, and the buckets follow it.

@@ -32,9 +32,9 @@ pub struct Description {
     /// Its help text.
     pub help: String,
     /// The labels that all of its series have.
-    pub constant: Vec<(String, String)>,
+    pub constant_labels: Vec<(String, String)>,
     /// The names of the labels whose values its series were created with.
-    pub keys: Vec<String>,
+    pub label_names: Vec<String>,
 }
 
 /// Keeps the series of a metric in a registry, including those that are created later. The series
@@ -120,9 +120,9 @@ pub(super) struct InclusionState {
 
 impl InclusionState {
     fn labels<'a>(&'a self, series: &'a Series) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let Description { constant, keys, .. } = &self.description;
-        let variable = keys.iter().map(String::as_str).zip(series.label_values());
-        variable.chain(constant.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+        let Description { constant_labels, label_names, .. } = &self.description;
+        let variable = label_names.iter().map(String::as_str).zip(series.label_values());
+        variable.chain(constant_labels.iter().map(|(name, value)| (name.as_str(), value.as_str())))
     }
 
     /// The registry, if it still exists and this inclusion covers `series`.

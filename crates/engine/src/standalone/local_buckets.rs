@@ -14,7 +14,7 @@ use tachometer_model::definition::shape_of;
 /// This buffer has one entry for each non-empty bucket, and stays empty unless an engine exports
 /// the histogram.
 #[derive(Debug, Default)]
-pub struct LocalDetail {
+pub struct LocalHdrBuckets {
     /// Keyed by power-of-two range and by index within that range.
     buckets: HashMap<(usize, usize), Bucket, foldhash::fast::FixedState>,
 }
@@ -26,7 +26,7 @@ struct Bucket {
     count: u64,
 }
 
-impl LocalDetail {
+impl LocalHdrBuckets {
     /// Buffers a value that was observed for `series`.
     #[inline]
     pub fn observe(&mut self, series: &Series, value: f64) {

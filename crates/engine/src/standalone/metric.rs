@@ -11,10 +11,10 @@ use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks;
-use tachometer_kernel::record::{Access, Entry, Inside};
-use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::record::{Access, FastAccess, InUpdate};
+use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Table;
-use tachometer_model::definition::detail_unit;
+use tachometer_model::definition::hdr_unit;
 
 /// The type of value that the series of a metric store.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,7 +86,7 @@ crate::debug! { MetricState { value_type } }
 impl MetricState {
     fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<MetricState> {
         let bounds = if let Type::Histogram(bounds) = &value_type { &bounds[..] } else { &[] };
-        let scale = detail_unit("", bounds).divisor() as f64;
+        let scale = hdr_unit("", bounds).divisor() as f64;
         let bounds = Bounds::new(bounds);
         let (is_included, inclusions) = Default::default();
         Arc::new(MetricState { value_type, bounds, scale, is_included, attachment, inclusions })
@@ -104,7 +104,7 @@ impl MetricState {
 
 /// The locked inclusions of a metric.
 pub(super) struct LockedInclusions<'a> {
-    pub(super) list: Held<'a, Vec<Arc<InclusionState>>>,
+    pub(super) list: BusyMutexGuard<'a, Vec<Arc<InclusionState>>>,
     /// Keeps the inclusions' registries alive until the lock is released, because the destructor of
     /// a registry takes that lock.
     _registries: Vec<crate::Registry>,
@@ -183,7 +183,7 @@ impl SeriesMap {
     #[inline]
     fn get_array<const N: usize>(&self, texts: [&str; N]) -> Option<Arc<Series>> {
         let LabelSet { hash, values } = LabelSet::new(texts);
-        match Entry::try_enter() {
+        match FastAccess::try_enter() {
             Some(entry) => self.find(&entry, hash, &values),
             None => self.get_slice(&texts),
         }
@@ -191,14 +191,19 @@ impl SeriesMap {
 
     #[inline(never)]
     fn get_slice(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
-        with_packed(values, |values| match Entry::try_enter() {
+        with_packed(values, |values| match FastAccess::try_enter() {
             Some(entry) => self.find(&entry, hash_of(values), values),
             None => self.find(&Access::enter(), hash_of(values), values),
         })
     }
 
     #[inline(always)]
-    fn find(&self, inside: &impl Inside, hash: u64, values: &[Packed<'_>]) -> Option<Arc<Series>> {
+    fn find(
+        &self,
+        inside: &impl InUpdate,
+        hash: u64,
+        values: &[Packed<'_>],
+    ) -> Option<Arc<Series>> {
         self.table.share(
             inside,
             hash,

@@ -22,7 +22,7 @@ mod totals;
 pub use crate::record::float::bounds::Bounds;
 pub use handle::{Handle, HistogramHandle};
 pub use inclusion::{Description, Inclusion};
-pub use local_buckets::LocalDetail;
+pub use local_buckets::LocalHdrBuckets;
 pub use metric::{Metric, SeriesMap, Type};
 pub use series::{HistogramValue, Series};
 pub use totals::Totals;

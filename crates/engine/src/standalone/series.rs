@@ -26,10 +26,10 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
-use tachometer_kernel::cut::{Banks, Cutter, latest};
+use tachometer_kernel::cut::{Buffers, Cutter, latest};
 use tachometer_kernel::record::keep_across_forks;
 use tachometer_kernel::slots::{self, Class};
-use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Hashed;
 use tachometer_kernel::{locks, retire};
 use tachometer_model::layout::ValueSource;
@@ -124,7 +124,7 @@ impl Series {
         let mut slots = locks::setup();
         let is_float = value_type.has_float_cell();
         let fits = slot_count <= usize::from(u16::MAX);
-        let range = if fits { slots.allot_sums(slot_count, is_float) } else { None };
+        let range = if fits { slots.try_allocate_counters(slot_count, is_float) } else { None };
         // A gauge is one word that all threads share, so its fast path costs no memory in shards.
         let has_fast_path = range
             .is_some_and(|range| range.slot < INITIALLY_SHARDED_SLOTS || value_type.is_gauge());
@@ -196,7 +196,7 @@ impl Series {
     }
 
     /// Locks and returns the values of a series without slots. Returns `None` if it has slots.
-    pub(super) fn lock_values(&self) -> Option<Held<'_, Vec<u64>>> {
+    pub(super) fn lock_values(&self) -> Option<BusyMutexGuard<'_, Vec<u64>>> {
         self.locked_values.as_deref().map(lock)
     }
 
@@ -250,7 +250,7 @@ impl Series {
 
     /// Returns the sum of `slots`, including every update that happens before the call.
     pub(super) fn latest(&self, slots: Range<usize>) -> u64 {
-        latest(slots, if self.route() & UNSHARDED == 0 { Banks::All } else { Banks::Shared })
+        latest(slots, if self.route() & UNSHARDED == 0 { Buffers::All } else { Buffers::Shared })
     }
 
     /// Returns the contents of a histogram. This makes a cut if the histogram was updated since the
@@ -310,7 +310,7 @@ impl StandaloneSeries for Series {
         match self.value_type() {
             // Relaxed: `hdr_slot` was set under the registry's lock, before registration.
             Type::Histogram(_) => {
-                ValueSource::Buckets { slot, detail: self.hdr_slot.load(Ordering::Relaxed) }
+                ValueSource::Buckets { slot, hdr_slot: self.hdr_slot.load(Ordering::Relaxed) }
             }
             Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
             Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
@@ -351,7 +351,7 @@ impl Drop for Series {
     fn drop(&mut self) {
         if self.locked_values.is_none() {
             let slots = self.slots();
-            retire(slots::Range { class: Class::Scalar, slot: slots.start, len: slots.len() });
+            retire(slots::SlotRange { class: Class::Scalar, slot: slots.start, len: slots.len() });
             retire_hdr_slot(*self.hdr_slot.get_mut(), HDR_PRECISION);
         }
     }

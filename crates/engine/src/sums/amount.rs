@@ -2,7 +2,7 @@
 
 use crate::{Definition, HistogramSnapshot, Kind};
 use std::sync::Arc;
-use tachometer_model::page::Baseline;
+use tachometer_model::external::Baseline;
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
@@ -124,7 +124,7 @@ impl Amount {
         {
             let counts = explicit.cumulative().into();
             let count = explicit.count();
-            *increase = Arc::new(increase.detail().with_explicit(definition, counts, count, 0.0));
+            *increase = Arc::new(increase.hdr_only().with_explicit(definition, counts, count, 0.0));
         }
     }
 

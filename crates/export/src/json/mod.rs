@@ -228,7 +228,7 @@ fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut H
     out.extend_from_slice(b",\"cumulative\":[");
     comma_separated(out, buckets.cumulative(), |out, count| write_integer(out, *count));
     out.extend_from_slice(b"],\"detail\":");
-    write_hdr_histogram(out, &histogram.detail(), hdr);
+    write_hdr_histogram(out, &histogram.hdr_only(), hdr);
     out.push(b'}');
 }
 

@@ -109,7 +109,10 @@ impl Node<'_> {
     }
 
     /// Reads each element of an array.
-    pub fn each<T>(&self, read: impl Fn(Node<'_>) -> Result<T, Error>) -> Result<Vec<T>, Error> {
+    pub fn read_items<T>(
+        &self,
+        read: impl Fn(Node<'_>) -> Result<T, Error>,
+    ) -> Result<Vec<T>, Error> {
         self.items()?.map(read).collect()
     }
 

@@ -140,7 +140,7 @@ pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
         complete: root.field("complete")?.boolean()?,
         moving_shards: root.field("moving_shards")?.unsigned()?,
         families: read_families(&root.field("families")?)?,
-        rejected: root.field("rejected")?.each(|node| {
+        rejected: root.field("rejected")?.read_items(|node| {
             Ok((node.field("metric")?.text()?.to_owned(), node.field("records")?.unsigned()?))
         })?,
     })
@@ -154,7 +154,8 @@ fn read_families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
     // Runs one pass. The result is `None` if some series were measured but not kept.
     let read = |max_retained_bytes| {
         let allowance = Allowance::new(MAX_DECODED_BYTES);
-        let families = list.each(|node| read_family(&node, &allowance, max_retained_bytes))?;
+        let families =
+            list.read_items(|node| read_family(&node, &allowance, max_retained_bytes))?;
         Ok::<_, Error>((allowance.used() <= max_retained_bytes).then_some(families))
     };
     match read(FIRST_PASS_BYTES)? {
@@ -172,7 +173,7 @@ fn series_bytes<'a>(name: &str, labels: impl IntoIterator<Item = &'a (String, St
 
 /// Counts `bytes` towards the memory limit in `allowance`. An error points at `node`.
 fn charge(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Error> {
-    allowance.take(bytes).map_err(|_| {
+    allowance.charge(bytes).map_err(|_| {
         node.error(format!(
             "the metrics expand to more than {MAX_DECODED_BYTES} bytes in memory; \
              record fewer histograms, or use a lower precision"
@@ -352,7 +353,7 @@ fn read_octave_sums(list: &Node<'_>, count: usize, total: u128) -> Result<Vec<u1
             format!("expected {count} sums, one for each power-of-two range that hdr uses");
         return Err(list.error(reason));
     }
-    let sums = list.each(|node| node.histogram_sum())?;
+    let sums = list.read_items(|node| node.histogram_sum())?;
     // This cannot overflow: there are at most 60 sums, and `histogram_sum` limits each.
     if sums.iter().sum::<u128>() != total {
         return Err(list.error(format!("the partial sums do not add up to the sum, {total}")));

@@ -11,7 +11,7 @@
 use crate::exponential::{self, TABLE_COUNT, table_index};
 use once_cell::race::OnceBox;
 use std::ops::Range;
-use tachometer_engine::columns::{Extremes, bucket_bounds, shape_of};
+use tachometer_engine::columns::{Extremes, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The buckets of one data point. Reuse it to avoid allocations.
@@ -96,8 +96,7 @@ pub(super) fn delta_extremes(
     current: &HistogramSnapshot,
     interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
-    let bounds =
-        |(octave, index): HdrBucket| bucket_bounds(shape_of(current.precision()), octave, index);
+    let bounds = |(octave, index): HdrBucket| shape_of(current.precision()).bounds(octave, index);
     let (first, last) = ends?;
     let (first_low, first_high) = bounds(first);
     let (last_low, last_high) = bounds(last);

@@ -63,8 +63,10 @@ impl EndMarkers {
                 // A summary's data point has ended if its `_count` series has.
                 Role::SumOrCount(summary) if summaries.all[summary].count_family == index => {
                     let summary = &summaries.all[summary];
-                    let points: Vec<_> =
-                        positions.iter().map(|ended| summary.points[ended.at].clone()).collect();
+                    let points: Vec<_> = positions
+                        .iter()
+                        .map(|ended| summary.points[ended.series].clone())
+                        .collect();
                     let definition = &layout.families[summary.family].definition;
                     markers.summaries.extend(SummaryMetric::split(definition, &points));
                     continue;
@@ -78,7 +80,7 @@ impl EndMarkers {
 
             let has_start_time = !is_gauge(definition.kind);
             let series =
-                Vec::from_iter(positions.iter().map(|position| &family.series[position.at]));
+                Vec::from_iter(positions.iter().map(|position| &family.series[position.series]));
             for chunk in split_into_metrics(definition, &series, settings) {
                 let points = chunk.iter().map(|series| ExtraPoint {
                     labels: series.labels.clone(),

@@ -274,8 +274,7 @@ impl<F: Format> RequestWriter<'_, F> {
             Some(explicit) => {
                 let bounds = explicit.bounds();
                 let cumulative = increase.cumulative();
-                let ends =
-                    if increase.is_detail_complete() { occupied_ends(octaves) } else { None };
+                let ends = if increase.is_hdr_complete() { occupied_ends(octaves) } else { None };
                 (ends, PointBuckets::Explicit(ExplicitBuckets { bounds, cumulative, count }))
             }
             None => {
@@ -288,7 +287,7 @@ impl<F: Format> RequestWriter<'_, F> {
         let extremes = if change.is_continued() {
             let interval_extremes =
                 diff.is_consecutive().then(|| snapshot.columns().extremes[point.value_index]);
-            delta_extremes(ends, &current.detail(), interval_extremes)
+            delta_extremes(ends, &current.hdr_only(), interval_extremes)
         } else {
             current.min().zip(current.max())
         };

@@ -30,19 +30,19 @@ pub fn fall_back_to_classic(
     let mut out = Vec::with_capacity(v1_request.len() * 2);
     let mut has_native = false;
     // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
-    for field in Fields::of(&v1_request) {
+    for field in Fields::new(&v1_request) {
         let Some(series) = field.bytes(1) else {
             out.extend_from_slice(field.raw);
             continue;
         };
-        let mut histograms = Fields::of(series).filter_map(|field| field.bytes(4)).peekable();
+        let mut histograms = Fields::new(series).filter_map(|field| field.bytes(4)).peekable();
         if histograms.peek().is_some() {
             has_native = true;
             let series = Series::parse(series)?;
             for histogram in histograms {
                 series.write_classic(histogram, layout, &mut out)?;
             }
-        } else if Fields::of(series).any(|field| field.number == 2) {
+        } else if Fields::new(series).any(|field| field.number == 2) {
             out.extend_from_slice(field.raw);
         }
         // Any other series holds only a native histogram's exemplars. It is dropped, because the
@@ -61,8 +61,8 @@ impl<'a> Series<'a> {
     fn parse(series: &'a [u8]) -> Option<Series<'a>> {
         // Field 1 of a series is a label, whose fields are a name (1) and a value (2).
         let text =
-            |label: &'a [u8], number| Fields::of(label).find_map(|field| field.bytes(number));
-        let labels = Fields::of(series).filter_map(|field| field.bytes(1));
+            |label: &'a [u8], number| Fields::new(label).find_map(|field| field.bytes(number));
+        let labels = Fields::new(series).filter_map(|field| field.bytes(1));
         let labels =
             labels.map(|label| Some((text(label, 1)?, text(label, 2).unwrap_or_default())));
         let mut labels_without_name = labels.collect::<Option<Vec<_>>>()?;
@@ -82,14 +82,14 @@ impl<'a> Series<'a> {
         // The field numbers are those of `prometheus.Histogram`. Field 11 is a span of buckets,
         // with an offset (1) and a length (2). Field 12 holds each bucket's count as the difference
         // from the previous one.
-        for field in Fields::of(histogram) {
+        for field in Fields::new(histogram) {
             match (field.number, field.value) {
                 (1, value) => count = value.uint().ok()?,
                 (3, value) => sum = value.double().ok()?,
                 (4, value) => schema = value.sint().ok()?,
                 (6, value) => zero_count = value.uint().ok()?,
                 (11, Value::Bytes(span)) => {
-                    let value = |number| Fields::of(span).find(|field| field.number == number);
+                    let value = |number| Fields::new(span).find(|field| field.number == number);
                     let offset = value(1).map_or(Ok(0), |field| field.value.sint()).ok()?;
                     let length = value(2).map_or(Ok(0), |field| field.value.uint()).ok()?;
                     spans.push((offset, length));

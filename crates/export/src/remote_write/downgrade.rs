@@ -22,8 +22,8 @@ pub fn convert_body(body: &[u8]) -> Option<Vec<u8>> {
 pub fn count_points(body: &[u8]) -> Option<u64> {
     let message = decompress(body)?;
     // Field 5 of a request is a series. In a series, field 2 is a sample and field 3 a histogram.
-    let series = Fields::of(&message).filter_map(|field| field.bytes(5));
-    let points = series.flat_map(Fields::of).filter(|field| matches!(field.number, 2 | 3));
+    let series = Fields::new(&message).filter_map(|field| field.bytes(5));
+    let points = series.flat_map(Fields::new).filter(|field| matches!(field.number, 2 | 3));
     Some(points.count() as u64)
 }
 
@@ -40,11 +40,11 @@ pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
 /// Like [`convert_body`], but for an uncompressed message.
 pub(super) fn convert_message(v2_request: &[u8]) -> Option<Vec<u8>> {
     // In a 2.0 request, field 4 is a symbol and field 5 a series. In 1.0, field 1 is a series.
-    let symbols: Vec<&[u8]> = Fields::of(v2_request).filter_map(|field| field.bytes(4)).collect();
+    let symbols: Vec<&[u8]> = Fields::new(v2_request).filter_map(|field| field.bytes(4)).collect();
     let mut converter =
         Converter { symbols: &symbols, described_families: HashSet::new(), metadata: Vec::new() };
     let mut out = Vec::with_capacity(v2_request.len() * 2);
-    let mut fields = Fields::of(v2_request);
+    let mut fields = Fields::new(v2_request);
     for field in &mut fields {
         let Some(series) = field.bytes(5) else { continue };
         let mut status = Some(());
@@ -67,7 +67,7 @@ struct Converter<'a> {
 impl<'a> Converter<'a> {
     /// Writes a `TimeSeries`. Returns `None` if it is malformed.
     fn write_series(&mut self, series: &'a [u8], out: &mut Vec<u8>) -> Option<()> {
-        let mut fields = Fields::of(series);
+        let mut fields = Fields::new(series);
         let mut name = None;
         let (mut has_samples, mut is_quantile) = (false, false);
         // The 2.0 fields are labels (1), samples (2), histograms (3), exemplars (4) and metadata
@@ -90,7 +90,7 @@ impl<'a> Converter<'a> {
                 _ => {}
             }
         }
-        let metadata_field = Fields::of(series).filter_map(|field| field.bytes(5)).last();
+        let metadata_field = Fields::new(series).filter_map(|field| field.bytes(5)).last();
         if let (Some(name), Some(metadata)) = (name, metadata_field) {
             self.add_metadata(name, has_samples, is_quantile, metadata)?;
         }
@@ -121,7 +121,7 @@ impl<'a> Converter<'a> {
     fn write_exemplar(&self, exemplar: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let mut status = Some(());
         out.message(3, |out| {
-            for field in Fields::of(exemplar) {
+            for field in Fields::new(exemplar) {
                 match field.bytes(1) {
                     Some(label_refs) => {
                         status = status.and(self.write_labels(label_refs, out, |_, _| {}))
@@ -142,7 +142,7 @@ impl<'a> Converter<'a> {
         metadata: &[u8],
     ) -> Option<()> {
         // The 2.0 fields are the type (1), and the symbols of the help text (3) and the unit (4).
-        let uint = |number| Fields::of(metadata).find_map(|field: Field<'_>| field.uint(number));
+        let uint = |number| Fields::new(metadata).find_map(|field: Field<'_>| field.uint(number));
         let metric_type = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
         let stem = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
@@ -163,7 +163,7 @@ impl<'a> Converter<'a> {
 
 /// Writes `message` as field `number`, omitting the field `omitted`, which 1.0 does not have.
 fn copy_without(omitted: u64, message: &[u8], number: u32, out: &mut Vec<u8>) -> Option<()> {
-    let mut fields = Fields::of(message);
+    let mut fields = Fields::new(message);
     out.message(number, |out| {
         for field in (&mut fields).filter(|field| field.number != omitted) {
             out.extend_from_slice(field.raw);
@@ -215,7 +215,7 @@ mod tests {
         let v2_request = v2_request();
         // A message that is truncated between fields is still valid.
         let mut ends = vec![0];
-        ends.extend(Fields::of(&v2_request).map(|field| field.raw.len()));
+        ends.extend(Fields::new(&v2_request).map(|field| field.raw.len()));
         for index in 1..ends.len() {
             ends[index] += ends[index - 1];
         }

@@ -70,7 +70,7 @@ mod tests {
         let mut count_series = |snapshot: &Snapshot| {
             let mut count = 0;
             encoder.encode_messages(snapshot, |message| {
-                count += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
+                count += Fields::new(message).filter(|field| field.bytes(1).is_some()).count();
             });
             count
         };

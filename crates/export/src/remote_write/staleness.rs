@@ -34,7 +34,7 @@ pub(super) fn find_ended(
         let definition = &family.definition;
         let in_family =
             std::iter::from_fn(|| positions.next_if(|position| position.family == index));
-        let mut ended: Vec<_> = in_family.map(|position| position.at).collect();
+        let mut ended: Vec<_> = in_family.map(|position| position.series).collect();
         // The series of a classic histogram also end if the histogram still exists, but now has
         // other bounds or is sent as a native histogram.
         if let Some(bounds) = sent_format.classic_bounds(definition)

@@ -5,7 +5,7 @@ use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
 use std::io::Write as _;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::{bucket_bounds, shape_of};
+use tachometer_engine::columns::shape_of;
 
 /// Calls `emit_line` with the midpoint and the count of each non-empty bucket. Midpoints are in the
 /// recorded unit, and are clamped to `extremes`, the minimum and the maximum. If there are more
@@ -82,7 +82,7 @@ fn midpoints<'a>(
         let first = shape_of(precision).first_ordinal(octave);
         let non_empty = counts.iter().enumerate().filter(|(_, count)| **count > 0);
         non_empty.map(move |(index, &count)| {
-            let (low, high) = bucket_bounds(shape_of(precision), octave, index);
+            let (low, high) = shape_of(precision).bounds(octave, index);
             (first + index, (low + (high - low) / 2).clamp(min, max), count)
         })
     })

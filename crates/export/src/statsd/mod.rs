@@ -284,7 +284,7 @@ impl Dialect {
         octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
         writer: &mut LineWriter<'_>,
     ) {
-        let detail = current.detail();
+        let detail = current.hdr_only();
         let Some(extremes) = detail.min().zip(detail.max()) else { return };
         // The timers of plain StatsD are in milliseconds.
         let divisor = match current.unit() {
@@ -339,7 +339,7 @@ impl Encoder for StatsdEncoder {
             if is_histogram(row.kind) {
                 let current = &columns.histograms[row.value_index];
                 diff.histogram(row.value_index, increase);
-                if increase.count() > 0 && increase.is_detail_complete() {
+                if increase.count() > 0 && increase.is_hdr_complete() {
                     dialect.write_histogram(current, increase.octaves(), writer);
                 }
                 if let Some(explicit) = current.explicit() {

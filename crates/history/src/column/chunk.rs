@@ -10,7 +10,7 @@ use crate::encoding::{numbers, plain};
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The fixed cost of compressing a histogram's column, in units of work. One unit is the time that
@@ -268,7 +268,7 @@ impl Chunk {
     }
 
     /// The value of a histogram before the first row.
-    pub(crate) fn base(&self, precision: Precision) -> Option<Gain> {
+    pub(crate) fn base(&self, precision: Precision) -> Option<BucketDelta> {
         match &self.data {
             ChunkData::Deltas(deltas) | ChunkData::CompactDeltas(deltas) => deltas.base.delta(),
             ChunkData::DenseDeltas(bytes) => DenseReader::open(bytes, precision).base,
@@ -278,7 +278,12 @@ impl Chunk {
 
     /// Returns the value of a histogram before the delta of `row` is added. `row` must be the start
     /// of a run with the given `origin`.
-    pub(crate) fn base_at(&self, row: usize, origin: Origin, precision: Precision) -> Option<Gain> {
+    pub(crate) fn base_at(
+        &self,
+        row: usize,
+        origin: Origin,
+        precision: Precision,
+    ) -> Option<BucketDelta> {
         match (origin, self.runs.base(row)) {
             (Origin::New, _) => None,
             (_, Some(base)) => base.delta(),
@@ -294,7 +299,7 @@ impl Chunk {
         &self,
         precision: Precision,
         rows: Range<usize>,
-        each: impl FnMut(u32, &Gain),
+        each: impl FnMut(u32, &BucketDelta),
     ) {
         self.for_each_delta_from(&mut plain::Cursor::default(), precision, rows, each);
     }
@@ -304,7 +309,7 @@ impl Chunk {
         &self,
         precision: Precision,
         rows: Range<usize>,
-        each: impl FnMut(u32, &Gain),
+        each: impl FnMut(u32, &BucketDelta),
     ) {
         match &self.data {
             ChunkData::DenseDeltas(bytes) => {
@@ -333,7 +338,7 @@ impl Chunk {
         cursor: &mut plain::Cursor,
         precision: Precision,
         rows: Range<usize>,
-        each: impl FnMut(u32, &Gain),
+        each: impl FnMut(u32, &BucketDelta),
     ) {
         let rows = rows.start as u32..rows.end as u32;
         match &self.data {

@@ -6,7 +6,7 @@ use crate::encoding::frames::FrameList;
 use crate::encoding::plain;
 use crate::store::tier::{BlockRows, RowPosition};
 use std::sync::Arc;
-use tachometer_engine::columns::{Gain, prefetch};
+use tachometer_engine::columns::{BucketDelta, prefetch};
 
 /// A column that is still growing. Its block is usually the open (newest) one. After the block
 /// closes, the column remains a `Head` until [`Head::finish`] converts it to a [`Chunk`].
@@ -152,7 +152,7 @@ impl Head {
         &mut self,
         row: RowPosition,
         id: u32,
-        delta: &Gain,
+        delta: &BucketDelta,
         origin: Origin,
         base: impl FnOnce() -> Base,
     ) {

@@ -30,7 +30,7 @@ pub(crate) use compressor::{Compressor, ROW_WORK};
 use model::TotalsModel;
 use std::ops::Range;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::{Gain, bucket_count_of, bucket_range};
+use tachometer_engine::columns::{BucketDelta, bucket_count_of, bucket_range};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a group.
@@ -133,7 +133,7 @@ impl SumModel {
         coder: &mut impl Coder,
         precision: Precision,
         values: u64,
-        delta: &mut Gain,
+        delta: &mut BucketDelta,
     ) {
         let (min_sum, max_excess) = sum_range(&delta.buckets, precision);
         let excess = delta.sum.wrapping_sub(min_sum);
@@ -181,7 +181,7 @@ fn sum_range(buckets: &[(u32, u64)], precision: Precision) -> (u128, u128) {
 }
 
 /// Codes the histogram's value before the block, predicting each bucket from the three before it.
-fn code_base(coder: &mut impl Coder, precision: Precision, delta: &mut Gain) {
+fn code_base(coder: &mut impl Coder, precision: Precision, delta: &mut BucketDelta) {
     let mut groups = BucketGroups::default();
     groups.add(&delta.buckets);
     groups.code(coder, precision, &BucketGroups::default());
@@ -240,7 +240,7 @@ struct Header {
 }
 
 impl Header {
-    fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: Option<&Gain>) {
+    fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: Option<&BucketDelta>) {
         let exponent = u64::from(self.values.max(1).ilog2());
         let mut numbers = NumberModel::NEW;
         // No valid block reaches this bound. It keeps damaged input from causing an overflow.
@@ -281,7 +281,7 @@ fn code_row_count(
 #[derive(Debug)]
 pub(crate) struct DenseReader<'a> {
     /// The histogram's value at the start of the block.
-    pub(crate) base: Option<Gain>,
+    pub(crate) base: Option<BucketDelta>,
     precision: Precision,
     reader: RangeReader<'a>,
     /// The encoded rows, in one stream for each non-empty sub-block.
@@ -293,7 +293,7 @@ impl<'a> DenseReader<'a> {
         let mut reader = RangeReader::new(take_stream(&mut bytes, 0));
         // The first bit is set if the block has a base.
         let base = (reader.one_of(2, 0) == 1).then(|| {
-            let mut delta = Gain::default();
+            let mut delta = BucketDelta::default();
             code_base(&mut reader, precision, &mut delta);
             delta
         });
@@ -306,7 +306,7 @@ impl<'a> DenseReader<'a> {
         mut self,
         range: Range<u32>,
         may_merge: bool,
-        mut each: impl FnMut(u32, &Gain),
+        mut each: impl FnMut(u32, &BucketDelta),
     ) {
         let base = self.base.as_ref();
         let coder = &mut self.reader;
@@ -316,8 +316,8 @@ impl<'a> DenseReader<'a> {
         let mut model = TotalsModel::new(self.precision, header, base);
 
         let mut is_full = FULL_SUB_BLOCK;
-        let mut total = Gain::default();
-        let mut delta = Gain::default();
+        let mut total = BucketDelta::default();
+        let mut delta = BucketDelta::default();
         let end_row = range.end.min(HISTORY_BLOCK_ROWS as u32);
         for first in (0..end_row).step_by(sub_block_rows as usize) {
             let row_count = code_row_count(coder, &mut is_full, sub_block_rows, 0);

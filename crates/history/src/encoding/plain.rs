@@ -8,7 +8,7 @@
 //! previous bucket. The lower bits hold the count inline, if it is small.
 
 use std::ops::Range;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 
 /// The number of bits for an inline count in a row. It is small because a row adds few values to
 /// each bucket.
@@ -31,7 +31,7 @@ pub(crate) struct SmallDelta<'a> {
 }
 
 /// Appends the increase `delta`, which comes `distance` rows after the previous non-empty row.
-pub(crate) fn push(out: &mut Vec<u8>, distance: u32, delta: &Gain) {
+pub(crate) fn push(out: &mut Vec<u8>, distance: u32, delta: &BucketDelta) {
     push_with(out, distance, |out| put::<ROW_COUNT_BITS>(out, delta));
 }
 
@@ -94,7 +94,7 @@ pub(crate) struct Cursor {
 }
 
 /// Calls `each` with the number and the increase of every non-empty row in `rows`.
-pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &Gain)) {
+pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &BucketDelta)) {
     rows_from(bytes, &mut Cursor::default(), rows, each);
 }
 
@@ -104,13 +104,13 @@ pub(crate) fn rows_from(
     bytes: &[u8],
     cursor: &mut Cursor,
     rows: Range<u32>,
-    mut each: impl FnMut(u32, &Gain),
+    mut each: impl FnMut(u32, &BucketDelta),
 ) {
     if cursor.row >= rows.start || cursor.offset > bytes.len() {
         *cursor = Cursor::default();
     }
     let mut rest = &bytes[cursor.offset..];
-    let mut delta = Gain::default();
+    let mut delta = BucketDelta::default();
     while !rest.is_empty() {
         let (distance, body) = take_row(&mut rest);
         let row = cursor.row.wrapping_add(distance);
@@ -143,14 +143,14 @@ pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
 }
 
 /// Reads the next row into `delta`, and returns its distance from the previous row.
-pub(crate) fn take_next_row(bytes: &mut &[u8], delta: &mut Gain) -> u32 {
+pub(crate) fn take_next_row(bytes: &mut &[u8], delta: &mut BucketDelta) -> u32 {
     let (distance, body) = take_row(bytes);
     take_delta(body, ROW_COUNT_BITS, delta);
     distance
 }
 
 /// Encodes a histogram's cumulative value before its first row.
-pub(crate) fn encode_cumulative(delta: &Gain) -> Vec<u8> {
+pub(crate) fn encode_cumulative(delta: &BucketDelta) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 + 2 * delta.buckets.len());
     put::<CUMULATIVE_COUNT_BITS>(&mut out, delta);
     out.shrink_to_fit();
@@ -158,9 +158,9 @@ pub(crate) fn encode_cumulative(delta: &Gain) -> Vec<u8> {
 }
 
 /// Decodes the output of [`encode_cumulative`].
-pub(crate) fn decode_cumulative(bytes: &[u8]) -> Gain {
+pub(crate) fn decode_cumulative(bytes: &[u8]) -> BucketDelta {
     // A bucket mostly takes two bytes.
-    let mut delta = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
+    let mut delta = BucketDelta { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
     take_delta(bytes, CUMULATIVE_COUNT_BITS, &mut delta);
     delta
 }
@@ -178,7 +178,7 @@ fn take_row<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
 /// Writes the sum, followed by one varint per bucket. The varint's upper bits hold the gap to the
 /// previous bucket, and its lower `BITS` bits hold the count minus one. If the lower bits are all
 /// ones, a second varint holds the rest of the count.
-fn put<const BITS: u32>(out: &mut Vec<u8>, delta: &Gain) {
+fn put<const BITS: u32>(out: &mut Vec<u8>, delta: &BucketDelta) {
     varint(out, delta.sum);
     let mut next_bucket = 0;
     let max_inline = (1 << BITS) - 1;
@@ -234,7 +234,7 @@ fn two_byte_varint(value: u32) -> ([u8; 2], usize) {
 }
 
 /// Reads what [`put`] wrote into `delta`. `bits` is the number of bits for an inline count.
-fn take_delta(mut bytes: &[u8], bits: u32, delta: &mut Gain) {
+fn take_delta(mut bytes: &[u8], bits: u32, delta: &mut BucketDelta) {
     delta.buckets.clear();
     delta.sum = take_varint(&mut bytes);
     if bits == ROW_COUNT_BITS {

@@ -3,7 +3,7 @@
 
 use crate::encoding::bits::{unzigzag, zigzag};
 use crate::encoding::plain::{SmallDelta, varint};
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::naming::Labels;
 
 /// Writes a varint: seven bits per byte, lowest first.
@@ -48,7 +48,7 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, previous: u64) {
 
 /// Writes a histogram's delta: the number of buckets, then each bucket, then the sum. A bucket is
 /// written as the number of buckets skipped since the previous one, followed by its count.
-pub(super) fn put_delta(out: &mut Vec<u8>, delta: &Gain) {
+pub(super) fn put_delta(out: &mut Vec<u8>, delta: &BucketDelta) {
     put_varint(out, delta.buckets.len() as u64);
     let mut next_bucket = 0;
     for &(bucket_index, count) in &delta.buckets {

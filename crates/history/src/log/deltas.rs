@@ -7,12 +7,12 @@ use crate::column::Base;
 use crate::column::head::Head;
 use crate::encoding::plain;
 use crate::total::HistogramTotal;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 
 /// Reads a delta in the log's encoding into `delta`. The input must already have been validated, so
 /// errors are ignored.
 #[inline]
-pub(super) fn decode(input: &mut Input<'_>, delta: &mut Gain) {
+pub(super) fn decode(input: &mut Input<'_>, delta: &mut BucketDelta) {
     // Peek at the number of buckets through a copy of the input.
     delta.buckets.resize(Input(input.0).count().unwrap_or_default(), (0, 0));
     let mut buckets = delta.buckets.iter_mut();
@@ -25,7 +25,7 @@ pub(super) fn decode(input: &mut Input<'_>, delta: &mut Gain) {
 }
 
 /// Returns `later` minus `earlier`, or `None` if any bucket decreased.
-pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
+pub(super) fn difference(later: &BucketDelta, earlier: &BucketDelta) -> Option<BucketDelta> {
     let mut old_buckets = earlier.buckets.iter().peekable();
     let mut buckets = Vec::with_capacity(later.buckets.len());
     for &(bucket_index, count) in &later.buckets {
@@ -37,7 +37,7 @@ pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
         }
     }
     let sum = later.sum.wrapping_sub(earlier.sum);
-    old_buckets.next().is_none().then_some(Gain { buckets, sum })
+    old_buckets.next().is_none().then_some(BucketDelta { buckets, sum })
 }
 
 /// Converts deltas from the log's encoding to that of a column. All histograms share its scratch
@@ -46,7 +46,7 @@ pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
 pub(super) struct Transcoder {
     /// Empty between calls.
     total: HistogramTotal,
-    delta: Gain,
+    delta: BucketDelta,
     rows: Vec<u8>,
 }
 
@@ -84,7 +84,7 @@ impl Transcoder {
     }
 
     /// Adds a delta to cumulative `counts`.
-    pub(super) fn add(&mut self, delta: &Gain, counts: &mut Base) {
+    pub(super) fn add(&mut self, delta: &BucketDelta, counts: &mut Base) {
         self.total.add(delta);
         self.move_total_to(counts);
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 use tachometer_engine::Error;
 use tachometer_records::{
-    LockedFile, Stopped, create_private_directory, is_transient, lock_owner, open_or_create,
+    LockedFile, StopReason, create_private_directory, is_transient, lock_owner, open_or_create,
 };
 
 /// The lock file. It marks the directory as containing a history, and is locked while a process
@@ -164,7 +164,7 @@ impl Directory {
             if let Some(stopped) = &segment.stopped {
                 report.record_damage(&segment.path, segment.read_until, segment.length, stopped);
                 // Discard the partial record at the end.
-                if matches!(stopped, Stopped::Torn)
+                if matches!(stopped, StopReason::Torn)
                     && segment.reader.set_len(segment.read_until).is_ok()
                 {
                     bytes = segment.read_until;

@@ -26,7 +26,7 @@ use crate::float_histogram;
 use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind, SlowOperation, Unit};
 
 /// The flags of an added series.
@@ -73,7 +73,7 @@ pub(crate) enum Value<'a> {
         is_float: bool,
     },
     /// A histogram, and its increase since the previous row.
-    Histogram(&'a HistogramSnapshot, &'a Gain),
+    Histogram(&'a HistogramSnapshot, &'a BucketDelta),
 }
 
 /// The state of a series in a tier's log.

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tachometer_records::{Checksum, Stopped};
+use tachometer_records::{Checksum, StopReason};
 use tachometer_support::limits::{MAX_HISTORY_DAMAGE, MAX_HISTORY_RECORD_BYTES};
 
 /// The outcome of loading a directory.
@@ -63,7 +63,7 @@ pub(crate) struct SegmentReader<R = File> {
     /// The offset at which the rows that were read end.
     pub(super) read_until: u64,
     /// The reason why reading stopped before the end of the segment, if it did.
-    pub(crate) stopped: Option<Stopped>,
+    pub(crate) stopped: Option<StopReason>,
 }
 
 impl<R: Read> SegmentReader<R> {

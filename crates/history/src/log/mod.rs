@@ -49,7 +49,7 @@ use encode::Encoder;
 use queue::QueuedRow;
 use std::sync::Arc;
 use tachometer_engine::SlowOperation;
-use tachometer_records::FRAME;
+use tachometer_records::HEADER_BYTES;
 use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES};
 
 /// The aggregator's side of a log that is open for writing.
@@ -101,7 +101,7 @@ impl Log {
         let mut record = self.queue.lock().spare_buffers.pop().unwrap_or_default();
         record.clear();
         // Reserve space for the frame header, which the writer fills in.
-        record.resize(FRAME, 0);
+        record.resize(HEADER_BYTES, 0);
         let starts_segment = encoder.end(&mut record, slowest);
         if record.len() > MAX_HISTORY_RECORD_BYTES {
             let reason = format!(

@@ -15,7 +15,7 @@ use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tachometer_engine::{Error, Moment};
-use tachometer_records::Stopped;
+use tachometer_records::StopReason;
 use tachometer_support::limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
 
 fn io_error(path: &Path, error: &io::Error) -> Error {
@@ -67,7 +67,7 @@ pub(crate) fn load_read_only(
     for segment in &segments {
         match &segment.stopped {
             // A partial last record is normal if the process is running or was killed.
-            None | Some(Stopped::Torn) => {}
+            None | Some(StopReason::Torn) => {}
             Some(stopped) => {
                 report.record_damage(&segment.path, segment.read_until, segment.length, stopped);
             }

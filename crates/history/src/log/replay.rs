@@ -26,7 +26,7 @@ use crate::store::tier::RowPosition;
 use crate::store::{REFUSED, Store};
 use crate::total::HistogramTotal;
 use std::sync::Arc;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 
 /// Pending changes take at most the memory limit divided by this number.
 const PENDING_DIVISOR: usize = 8;
@@ -70,7 +70,7 @@ pub(super) struct Replay<'a> {
     /// The number of segments started so far.
     segment: u32,
     /// The delta of the current histogram in the current row.
-    delta: Gain,
+    delta: BucketDelta,
     /// The number of rows replayed so far, in all tiers.
     pub(super) rows: u64,
 }
@@ -88,7 +88,7 @@ impl<'a> Replay<'a> {
             last_snapshot: vec![0; tiers],
             tier: 0,
             segment: 0,
-            delta: Gain::default(),
+            delta: BucketDelta::default(),
             rows: 0,
         }
     }

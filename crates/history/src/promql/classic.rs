@@ -7,7 +7,7 @@ use crate::float_histogram;
 use crate::store::series::Series as StoredSeries;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use tachometer_engine::columns::{Gain, bucket_range, recorded_bounds};
+use tachometer_engine::columns::{BucketDelta, bucket_range, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind};
 use tachometer_query::current::{charge, selects};
@@ -149,7 +149,7 @@ struct Cumulative {
 
 impl Histogram {
     /// Adds `delta` to `cumulative`.
-    fn add(&self, cumulative: &mut Cumulative, delta: &Gain) {
+    fn add(&self, cumulative: &mut Cumulative, delta: &BucketDelta) {
         let definition = &self.histogram.data.key.definition;
         let explicit = float_histogram::explicit_bucket_count(definition);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
@@ -185,7 +185,7 @@ impl Histogram {
 
         let mut rows = Vec::new();
         let mut is_within_limit = true;
-        let add = |cumulative: &mut Cumulative, delta: &Gain| self.add(cumulative, delta);
+        let add = |cumulative: &mut Cumulative, delta: &BucketDelta| self.add(cumulative, delta);
         self.histogram.for_each_cumulative(from_ms, to_ms, add, |time, cumulative| {
             // Stop collecting rows at the query's memory limit. The query fails later, when the
             // evaluator charges for the result.

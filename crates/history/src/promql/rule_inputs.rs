@@ -14,7 +14,7 @@ use tachometer_query::{METRIC_NAME, Matcher};
 
 /// The selectors of a set of rules, which determine the series that those rules read.
 #[derive(Debug, Default)]
-pub struct Interest {
+pub struct RuleSelectors {
     /// The selectors that require a specific metric name, by that name.
     by_name: HashMap<String, Vec<Selector>, foldhash::fast::RandomState>,
     /// The selectors that do not require a specific metric name.
@@ -31,7 +31,7 @@ struct Selector {
     is_classic: bool,
 }
 
-impl Interest {
+impl RuleSelectors {
     /// Adds a selector that looks back `lookback_ms` milliseconds.
     pub fn add(&mut self, matchers: &[Matcher], lookback_ms: i64) {
         let lookback_ms = u32::try_from(lookback_ms.max(1)).unwrap_or(u32::MAX);
@@ -78,20 +78,20 @@ pub(super) fn is_selected<'a>(
 /// The selectors of all rule managers that read a history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RuleInputs {
-    /// The selectors of each manager, and the [`Priority`] that keeps them in effect.
-    all: Vec<(Arc<Interest>, Weak<()>)>,
+    /// The selectors of each manager, and the [`PriorityGuard`] that keeps them in effect.
+    all: Vec<(Arc<RuleSelectors>, Weak<()>)>,
     /// Whether the next [`Store::apply_rule_changes`] must recompute the lookback of all series,
-    /// even if no [`Priority`] was dropped.
+    /// even if no [`PriorityGuard`] was dropped.
     has_changed: bool,
 }
 
 impl RuleInputs {
-    /// Adds selectors, which stay in effect until the returned [`Priority`] is dropped.
-    pub(crate) fn add(&mut self, selectors: Interest) -> Priority {
+    /// Adds selectors, which stay in effect until the returned [`PriorityGuard`] is dropped.
+    pub(crate) fn add(&mut self, selectors: RuleSelectors) -> PriorityGuard {
         let owner = Arc::new(());
         self.all.push((Arc::new(selectors), Arc::downgrade(&owner)));
         self.has_changed = true;
-        Priority { _owner: owner }
+        PriorityGuard { _owner: owner }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -132,7 +132,7 @@ impl RuleInputs {
 /// Gives priority to the series that a set of rules reads, until it is dropped.
 #[derive(Debug)]
 #[must_use = "the series lose their priority when this is dropped"]
-pub struct Priority {
+pub struct PriorityGuard {
     _owner: Arc<()>,
 }
 

@@ -40,11 +40,12 @@ impl Store {
     pub(crate) fn link_scrapes(&mut self, layout: &Layout, ids: &[u32]) {
         let all = || layout.series().map(|(_, entry)| entry).zip(ids);
         let times = all().filter(|(entry, _)| entry.is_scrape_time());
-        // `scraped_page` identifies the source that a series was scraped from.
-        let clocks: HashMap<_, _> = times.map(|(entry, id)| (entry.scraped_page(), *id)).collect();
+        // `scrape_target_id` identifies the source that a series was scraped from.
+        let clocks: HashMap<_, _> =
+            times.map(|(entry, id)| (entry.scrape_target_id(), *id)).collect();
         for (entry, id) in all() {
             if let Some(series) = self.get_mut(*id) {
-                let clock = entry.scraped_page().and_then(|source| clocks.get(&Some(source)));
+                let clock = entry.scrape_target_id().and_then(|source| clocks.get(&Some(source)));
                 // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
                 // same value as `ClockId::NONE`.
                 series.clock = clock.map_or(ClockId::NONE, |id| ClockId(*id));

@@ -11,7 +11,9 @@ use crate::History;
 use crate::store::series::Series;
 use crate::store::{PREFETCH_BATCH, REFUSED, Store};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape, insert_all};
+use tachometer_query::bound::{
+    Bind, HistogramIncrease, ReadResult, Selection, SeriesTable, insert_all,
+};
 use tachometer_query::{Ends, Labels, Matcher};
 
 impl Bind for History {
@@ -34,7 +36,7 @@ struct SelectedSeries {
     /// Sorted by labels.
     entries: Vec<SelectedEntry>,
     /// The distinct label sets of the entries, by [`SelectedEntry::index`].
-    shape: Shape,
+    series_table: SeriesTable,
     /// The window of each entry, if the selection is read as histograms.
     windows: Vec<SlidingWindow>,
     /// The memory of `windows` after the last read.
@@ -49,10 +51,10 @@ impl SelectedSeries {
             return Some(());
         }
         let mut cache = history.shared.owner.series_cache();
-        // Select all series again if the changes are no longer known, or if most indices of `shape`
-        // are unused.
+        // Select all series again if the changes are no longer known, or if most indices of
+        // `series_table` are unused.
         let added = match store.changes_since(self.version) {
-            Some(changes) if !self.shape.is_sparse() => {
+            Some(changes) if !self.series_table.is_sparse() => {
                 self.apply_changes(&changes);
                 let added = changes.added().filter(|series| {
                     is_selected(&series.key.definition, &series.key.labels, &*self.matchers)
@@ -90,7 +92,7 @@ impl SelectedSeries {
         let is_retained = |entry: &SelectedEntry| entry.id != REFUSED;
         for same_labels in self.entries.chunk_by(|a, b| a.index == b.index) {
             if !same_labels.iter().any(is_retained) {
-                self.shape.remove(same_labels[0].index);
+                self.series_table.remove(same_labels[0].index);
             }
         }
         let mut entries = self.entries.iter();
@@ -100,18 +102,18 @@ impl SelectedSeries {
 
     /// Adds entries for `added`, which is sorted by labels.
     fn insert(&mut self, added: Vec<(&Series, Labels)>) {
-        let SelectedSeries { entries, shape, windows, .. } = self;
+        let SelectedSeries { entries, series_table, windows, .. } = self;
         let mut new: Vec<(usize, SelectedEntry)> = Vec::with_capacity(added.len());
-        shape.reserve(added.len());
+        series_table.reserve(added.len());
         for (series, labels) in added {
-            let position = entries.partition_point(|entry| shape[entry.index] <= labels);
+            let position = entries.partition_point(|entry| series_table[entry.index] <= labels);
             // A series whose definition changed has the same labels as the entry before it, which
             // is either an existing entry or the last new one. Such entries share their index.
             let previous =
                 entries[..position].last().into_iter().chain(new.last().map(|new| &new.1));
             let existing_index =
-                previous.map(|entry| entry.index).find(|index| shape[*index] == labels);
-            let index = existing_index.unwrap_or_else(|| shape.insert(labels));
+                previous.map(|entry| entry.index).find(|index| series_table[*index] == labels);
+            let index = existing_index.unwrap_or_else(|| series_table.insert(labels));
             new.push((position, SelectedEntry::new(series, index)));
         }
         if !windows.is_empty() {
@@ -128,8 +130,8 @@ impl SelectedSeries {
         history: &History,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, Gained<'_>),
-    ) -> Option<Found> {
+        each: &mut dyn FnMut(u32, HistogramIncrease<'_>),
+    ) -> Option<ReadResult> {
         let store = history.store();
         self.update(history, &store)?;
         let rows = store.single_tier_rows(from_ms, to_ms);
@@ -165,13 +167,13 @@ impl SelectedSeries {
                 window.ranges.last().is_some_and(|range| range.last.time == extent.last_ms);
             has_data |= is_in_last_row;
             if is_in_last_row && sliding.advance(&store, series, &rows, &window) {
-                sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
+                sliding.read(series, |counts| each(entry.index, HistogramIncrease::Counts(counts)));
             } else {
                 sliding.clear();
                 let Some(data) = store.read(series, &rows) else { continue };
-                let labels = self.shape[entry.index].clone();
+                let labels = self.series_table[entry.index].clone();
                 let queried = QuerySeries::new(series, labels, data, None, &cache);
-                each(entry.index, Gained::Series(&queried));
+                each(entry.index, HistogramIncrease::Series(&queried));
             }
 
             // Fall back if the window contains a series under both its old and its new definition.
@@ -184,9 +186,9 @@ impl SelectedSeries {
 
     /// Builds the result of a read. Returns `None` if the selector also matches a histogram's
     /// classic series, such as `_bucket`.
-    fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<Found> {
+    fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<ReadResult> {
         let classic = history.classic_selector(store, &self.matchers, !has_data).ok()?;
-        classic.is_none().then(|| Found { shape: self.shape.clone(), has_data })
+        classic.is_none().then(|| ReadResult { series_table: self.series_table.clone(), has_data })
     }
 }
 
@@ -196,7 +198,7 @@ impl Selection for BoundSelection {
         from_ms: i64,
         to_ms: i64,
         each: &mut dyn FnMut(u32, i64, f64),
-    ) -> Option<Found> {
+    ) -> Option<ReadResult> {
         let BoundSelection { history, series } = self;
         let store = history.store_for_latest(from_ms, to_ms);
         series.update(history, &store)?;
@@ -209,7 +211,7 @@ impl Selection for BoundSelection {
         from_ms: i64,
         to_ms: i64,
         each: &mut dyn FnMut(u32, &Ends),
-    ) -> Option<Found> {
+    ) -> Option<ReadResult> {
         let BoundSelection { history, series } = self;
         let store = history.store();
         series.update(history, &store)?;
@@ -221,8 +223,8 @@ impl Selection for BoundSelection {
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        each: &mut dyn FnMut(u32, Gained<'_>),
-    ) -> Option<Found> {
+        each: &mut dyn FnMut(u32, HistogramIncrease<'_>),
+    ) -> Option<ReadResult> {
         let BoundSelection { history, series } = self;
         let found = series.increases(history, from_ms, to_ms, each);
         // A read that fails may still have filled some windows.
@@ -231,7 +233,7 @@ impl Selection for BoundSelection {
     }
 
     fn bytes(&self) -> usize {
-        let SelectedSeries { entries, shape, window_bytes, .. } = &self.series;
-        entries.capacity() * size_of::<SelectedEntry>() + shape.bytes() + window_bytes
+        let SelectedSeries { entries, series_table, window_bytes, .. } = &self.series;
+        entries.capacity() * size_of::<SelectedEntry>() + series_table.bytes() + window_bytes
     }
 }

@@ -351,12 +351,12 @@ fn label_bytes(label: &SharedLabel) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::promql::rule_inputs::Interest;
+    use crate::promql::rule_inputs::RuleSelectors;
 
     #[test]
     fn the_cache_of_metrics_that_rules_select_may_fill_its_whole_share() {
         let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
-        let _priority = store.admission.rule_inputs.add(Interest::default());
+        let _priority = store.admission.rule_inputs.add(RuleSelectors::default());
         // `Section::Rules` gets 20/64 of the store's 64 MiB.
         let mut cache = SeriesCache::default();
         let share = 20 << 20;

@@ -13,8 +13,8 @@ use crate::store::series::Series;
 use crate::store::view::View;
 use std::ops::Range;
 use tachometer_engine::Kind;
-use tachometer_engine::columns::{Gain, prefetch};
-use tachometer_query::bound::Counts;
+use tachometer_engine::columns::{BucketDelta, prefetch};
+use tachometer_query::bound::BucketIncreases;
 
 /// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³²
 /// at the default precision.
@@ -111,10 +111,10 @@ impl SlidingWindow {
 
         let SlidingWindow { buckets, leaving, entering, initial, .. } = self;
         let mut is_valid = true;
-        let add = |delta: &Gain| is_valid &= buckets.add(delta).is_some();
+        let add = |delta: &BucketDelta| is_valid &= buckets.add(delta).is_some();
         for_each_row_delta(store, series, self.rows.end..rows.end, entering, add)?;
         let total_before = buckets.total;
-        let subtract = |delta: &Gain| is_valid &= buckets.subtract(delta).is_some();
+        let subtract = |delta: &BucketDelta| is_valid &= buckets.subtract(delta).is_some();
         for_each_row_delta(store, series, old_start..start, leaving, subtract)?;
         // The observations that left the window now belong to the count at the first sample.
         *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
@@ -147,11 +147,11 @@ impl SlidingWindow {
     }
 
     /// Calls `read` with the increase, unless the window has fewer than two samples.
-    pub(super) fn read(&self, series: &Series, read: impl FnOnce(Counts<'_>)) {
+    pub(super) fn read(&self, series: &Series, read: impl FnOnce(BucketIncreases<'_>)) {
         let samples = self.rows.end - self.rows.start + u64::from(self.starts_at_zero);
         let Buckets { first_bucket, counts, total } = &self.buckets;
         if samples >= 2 {
-            read(Counts {
+            read(BucketIncreases {
                 first_ms: self.first_ms(),
                 last_ms: self.last_row_ms,
                 samples,
@@ -192,7 +192,7 @@ fn for_each_row_delta(
     series: &Series,
     mut rows: Range<u64>,
     position: &mut ReadPosition,
-    mut each: impl FnMut(&Gain),
+    mut each: impl FnMut(&BucketDelta),
 ) -> Option<()> {
     let tier = &store.tiers[0];
     while !rows.is_empty() {
@@ -206,7 +206,7 @@ fn for_each_row_delta(
 
         let cursor = &mut position.cursor;
         let (start, end) = (block_rows.index, block_rows.index + block_rows.len());
-        let each = |_: u32, delta: &Gain| each(delta);
+        let each = |_: u32, delta: &BucketDelta| each(delta);
         match series.view(block_rows.block, tier)? {
             View::Closed(chunk) => {
                 let precision = series.key.definition.precision;
@@ -234,7 +234,7 @@ struct Buckets {
 
 impl Buckets {
     /// Adds `delta`. Returns `None` if the range of buckets or the total would become too large.
-    fn add(&mut self, delta: &Gain) -> Option<()> {
+    fn add(&mut self, delta: &BucketDelta) -> Option<()> {
         let (Some(first), Some(last)) = (delta.buckets.first(), delta.buckets.last()) else {
             return Some(());
         };
@@ -248,7 +248,7 @@ impl Buckets {
     }
 
     /// Subtracts `delta`. Returns `None` if a count would become negative.
-    fn subtract(&mut self, delta: &Gain) -> Option<()> {
+    fn subtract(&mut self, delta: &BucketDelta) -> Option<()> {
         for &(bucket_index, count) in &delta.buckets {
             let count = u32::try_from(count).ok()?;
             let bucket =

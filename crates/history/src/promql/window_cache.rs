@@ -15,7 +15,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::Kind;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_query::Distribution;
 use tachometer_support::sync::Mutex;
 
@@ -43,7 +43,7 @@ struct Cache {
 struct CachedWindow {
     rows: Vec<RowRange>,
     /// The total delta. Unlike other deltas, it may contain empty buckets.
-    increase: Gain,
+    increase: BucketDelta,
     /// The end time, in milliseconds.
     to: i64,
 }
@@ -78,9 +78,10 @@ impl WindowCache {
         let increase = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
             // A float histogram's sum cannot be updated row by row, because each row stores only
             // the change in the sum's bits.
-            Some(increase) if data.key.definition.kind == Kind::FloatHistogram => {
-                Gain { sum: float_histogram::encode_sum(data.float_sum(after, to)), ..increase }
-            }
+            Some(increase) if data.key.definition.kind == Kind::FloatHistogram => BucketDelta {
+                sum: float_histogram::encode_sum(data.float_sum(after, to)),
+                ..increase
+            },
             Some(increase) => increase,
             None => data.histogram_increase(after, to).to_delta(),
         };
@@ -159,7 +160,7 @@ impl SeriesData {
     /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, or if
     /// the window moved backwards. Also returns `None` if updating would save little, because the
     /// number of rows to read is more than half the number of rows in `current`.
-    fn advance(&self, previous: CachedWindow, current: &mut [RowRange]) -> Option<Gain> {
+    fn advance(&self, previous: CachedWindow, current: &mut [RowRange]) -> Option<BucketDelta> {
         let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
         let mut shared_rows = 0;
         for old in &previous.rows {
@@ -244,8 +245,11 @@ mod tests {
         // In each second, one series is read for the last time.
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
-            let window =
-                CachedWindow { rows: Vec::new(), increase: Gain::default(), to: 1_000 * serial };
+            let window = CachedWindow {
+                rows: Vec::new(),
+                increase: BucketDelta::default(),
+                to: 1_000 * serial,
+            };
             cache.insert((serial as u64, 60_000), window, usize::MAX);
             assert!(cache.windows.len() <= 2 * recent, "{} windows", cache.windows.len());
         }

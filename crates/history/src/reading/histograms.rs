@@ -8,7 +8,7 @@ use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
 use crate::float_histogram;
 use crate::total::HistogramTotal;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
 impl SeriesData {
@@ -26,7 +26,7 @@ impl SeriesData {
             let start = usize::from(run.start);
             let mut total = HistogramTotal::default();
             total.add(&chunk.base_at(start, run.origin, definition.precision).unwrap_or_default());
-            let add = |_, delta: &Gain| total.add(delta);
+            let add = |_, delta: &BucketDelta| total.add(delta);
             chunk.for_each_delta(definition.precision, start..row + 1, add);
             Some(total.converted(definition, target))
         };
@@ -82,7 +82,7 @@ impl SeriesData {
     /// May stop early and return a partial count once that is nonzero and at least `enough`.
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
         let Some((chunk, run, row)) = self.locate(time) else { return 0 };
-        let count = |delta: &Gain| float_histogram::count(delta, &self.key.definition);
+        let count = |delta: &BucketDelta| float_histogram::count(delta, &self.key.definition);
         let mut next = usize::from(run.start);
         let precision = self.key.definition.precision;
         let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
@@ -93,7 +93,7 @@ impl SeriesData {
             let rows = next..row.min(next + batch_rows) + 1;
             next = rows.end;
             batch_rows *= 4;
-            let add = |_, delta: &Gain| total = total.wrapping_add(count(delta));
+            let add = |_, delta: &BucketDelta| total = total.wrapping_add(count(delta));
             chunk.for_each_delta(precision, rows, add);
         }
         total
@@ -102,8 +102,8 @@ impl SeriesData {
     /// Returns the time and the cumulative count of each row that contains the histogram.
     pub(crate) fn counts(&self) -> Vec<(i64, u64)> {
         let mut counts = Vec::new();
-        let count = |delta: &Gain| float_histogram::count(delta, &self.key.definition);
-        let add = |total: &mut u64, delta: &Gain| *total = total.wrapping_add(count(delta));
+        let count = |delta: &BucketDelta| float_histogram::count(delta, &self.key.definition);
+        let add = |total: &mut u64, delta: &BucketDelta| *total = total.wrapping_add(count(delta));
         self.for_each_cumulative(0, add, |time, count| counts.push((time, *count)));
         counts
     }
@@ -206,7 +206,7 @@ impl SeriesData {
     pub(crate) fn for_each_cumulative<T: Default>(
         &self,
         first_slice: usize,
-        add: impl Fn(&mut T, &Gain),
+        add: impl Fn(&mut T, &BucketDelta),
         mut each: impl FnMut(i64, &T),
     ) {
         let precision = self.key.definition.precision;
@@ -221,7 +221,7 @@ impl SeriesData {
 
             // Calls `each` for the remaining rows up to and including row `to`, whose increase is
             // `delta`. The rows before `to` have no increase.
-            let mut advance_to = |to: usize, delta: Option<&Gain>| {
+            let mut advance_to = |to: usize, delta: Option<&BucketDelta>| {
                 while let Some((row, run)) = rows.next_if(|(row, _)| *row <= to) {
                     if row == usize::from(run.start) {
                         total = T::default();

@@ -14,7 +14,7 @@ use crate::store::storage::ValueType;
 use crate::store::tier::{BlockRows, RowPosition, Tier};
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::{Gain, Gains};
+use tachometer_engine::columns::{BucketDelta, BucketDeltas};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The columns of one series. Change them only through [`Tier::edit_columns`], which keeps the
@@ -196,7 +196,7 @@ impl Columns {
         id: u32,
         origin: Origin,
         now: Arc<HistogramSnapshot>,
-        delta: &Gain,
+        delta: &BucketDelta,
     ) {
         let row = tier.last_row();
         self.begin_row(tier, row);
@@ -221,8 +221,8 @@ impl Columns {
         &self,
         origin: Origin,
         now: &Arc<HistogramSnapshot>,
-        delta: &mut Gain,
-        precomputed: Option<(&Gains, usize)>,
+        delta: &mut BucketDelta,
+        precomputed: Option<(&BucketDeltas, usize)>,
     ) -> Origin {
         match (origin, &self.last_histogram) {
             (Origin::Continues, Some(last)) if Arc::ptr_eq(last, now) => delta.clear(),

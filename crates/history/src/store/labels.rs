@@ -31,13 +31,13 @@ struct Set {
 }
 
 /// Returns the memory of one label set in bytes, excluding its parts.
-fn own_bytes(labels: &Labels) -> usize {
-    labels.own_bytes(ALLOCATION_OVERHEAD) + ENTRY_BYTES
+fn shallow_bytes(labels: &Labels) -> usize {
+    labels.shallow_bytes(ALLOCATION_OVERHEAD) + ENTRY_BYTES
 }
 
 /// Returns the memory of `labels` in bytes, if no other series shares any part of them.
 pub(super) fn unshared_bytes(labels: &Labels) -> usize {
-    own_bytes(labels) + labels.parts().into_iter().flatten().map(unshared_bytes).sum::<usize>()
+    shallow_bytes(labels) + labels.parts().into_iter().flatten().map(unshared_bytes).sum::<usize>()
 }
 
 impl OwnedLabels {
@@ -51,7 +51,7 @@ impl OwnedLabels {
         match self.sets.entry(labels.address()) {
             Entry::Occupied(set) => set.into_mut().ref_count += 1,
             Entry::Vacant(entry) => {
-                let bytes = u32::try_from(own_bytes(labels)).unwrap_or(u32::MAX);
+                let bytes = u32::try_from(shallow_bytes(labels)).unwrap_or(u32::MAX);
                 entry.insert(Set { ref_count: 1, bytes });
                 self.bytes += bytes as usize;
                 for part in labels.parts().into_iter().flatten() {

@@ -106,12 +106,12 @@ impl Store {
         let mut ids = self.ids.clone();
         let mut removed = Vec::with_capacity(changes.removed.len());
         for position in changes.removed.iter() {
-            let entry = entry(&self.layout, position.family, position.at);
+            let entry = entry(&self.layout, position.family, position.series);
             removed.push(self.ids.get(entry));
             ids.set(entry, REFUSED);
         }
         let added =
-            changes.added.iter().map(|position| entry(layout, position.family, position.at));
+            changes.added.iter().map(|position| entry(layout, position.family, position.series));
         let added = added.map(|entry| (entry, self.find(&key(entry)))).collect();
         LayoutDiff { ids, added, removed }
     }

@@ -24,7 +24,7 @@ use crate::store::{MIN_RETENTION_MS, Store};
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::columns::{Gain, Gains};
+use tachometer_engine::columns::{BucketDelta, BucketDeltas};
 
 impl Store {
     /// The memory that counts against the limit, in bytes.
@@ -135,7 +135,7 @@ impl Store {
 
     /// Frees the buffers that are only kept for the next row.
     fn release_buffers(&mut self) {
-        self.delta = Gain::default();
+        self.delta = BucketDelta::default();
         if let Some(log) = &mut self.log {
             log.release_buffers();
         }
@@ -196,7 +196,7 @@ impl Store {
         for coarser in tier + 1..self.tiers.len() {
             if self.tiers[coarser].last_snapshot < self.stats.snapshots {
                 self.stats.early_rows += 1;
-                self.push_row(coarser, now, &Gains::default());
+                self.push_row(coarser, now, &BucketDeltas::default());
             }
         }
         self.tiers[tier].drop_oldest(self.series.len());
@@ -210,7 +210,7 @@ impl Store {
     fn log_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
         for tier in tiers {
             if self.log.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
-                self.push_row(tier, now, &Gains::default());
+                self.push_row(tier, now, &BucketDeltas::default());
             }
         }
     }

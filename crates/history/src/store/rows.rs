@@ -15,7 +15,7 @@ use crate::store::staged::State;
 use crate::store::storage::ValueType;
 use crate::store::tier::Tier;
 use crate::store::{PREFETCH_BATCH, Store};
-use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
+use tachometer_engine::columns::{BucketDeltas, HistogramExt as _, prefetch};
 
 /// Staged rows take at most the memory limit divided by this number, but [`MIN_STAGED_ROWS`] rows
 /// are always allowed.
@@ -26,7 +26,7 @@ impl Store {
     /// Adds a row with the current values of all live series, and of the ended series whose final
     /// value the tier has not stored yet. `precomputed` has the histogram deltas that the engine
     /// computed. Returns `true` if the histograms are deferred instead of written at once.
-    pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
+    pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &BucketDeltas) -> bool {
         let last_snapshot = self.tiers[tier].last_snapshot;
         for index in 0..self.ending.len() {
             let id = self.ending[index];
@@ -126,7 +126,7 @@ impl Store {
 
     /// Adds the current value of a series directly to its column and to the log. The series is
     /// active from then on.
-    fn push_series(&mut self, tier_index: usize, id: u32, precomputed: &Gains) {
+    fn push_series(&mut self, tier_index: usize, id: u32, precomputed: &BucketDeltas) {
         self.flush_staged(tier_index, id);
         let Store { series, tiers, delta, log, .. } = self;
         let Some(series) = &series[id as usize] else { return };

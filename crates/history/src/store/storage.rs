@@ -13,7 +13,7 @@ use crate::store::constant::{ABSENT, RowSets, TierRun};
 use crate::store::staged::State;
 use crate::store::tier::Tier;
 use tachometer_engine::Kind;
-use tachometer_engine::columns::{Gain, is_gauge, prefetch};
+use tachometer_engine::columns::{BucketDelta, is_gauge, prefetch};
 
 /// The type of the values in a series' columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -417,7 +417,7 @@ impl Tier {
         if let Some(deferred) = self.staged.deferred(id)
             && block == self.open_block()
         {
-            let mut delta = Gain::default();
+            let mut delta = BucketDelta::default();
             let origin = columns.compute_delta(Origin::Continues, deferred, &mut delta, None);
             let base = || Base::of(columns.last_histogram.clone());
             head.push_histogram(self.last_row(), id, &delta, origin, base);

@@ -17,7 +17,7 @@ const ENTRY_BYTES: usize = 40;
 
 /// A value and the trace that it came from. The IDs are big-endian.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Traced {
+pub struct TracedValue {
     /// The recorded value.
     pub value: u64,
     /// The trace ID.
@@ -26,11 +26,11 @@ pub struct Traced {
     pub span: u64,
 }
 
-impl Traced {
+impl TracedValue {
     /// Creates a value with the IDs of its trace and span.
     pub fn new(value: u64, trace: [u8; 16], span: [u8; 8]) -> Self {
         let trace = u128::from_be_bytes(trace);
-        Traced {
+        TracedValue {
             value,
             trace: [(trace >> 64) as u64, trace as u64],
             span: u64::from_be_bytes(span),
@@ -59,7 +59,7 @@ fn entries(buffer: ArenaPtr, descriptor: ArenaPtr) -> impl Iterator<Item = Arena
 
 /// Stores an exemplar in the calling thread's own buffer, replacing any exemplar of the same
 /// [`magnitude`]. Returns `None` if the pool is full.
-pub(crate) fn store(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
+pub(crate) fn store(pool: Pool<'_>, slot: usize, traced: TracedValue) -> Option<()> {
     let descriptor = pool.get_or_allocate_descriptor(slot)?;
     let has_same_magnitude =
         |entry: &ArenaPtr| magnitude(entry.load(VALUE)) == magnitude(traced.value);
@@ -78,11 +78,11 @@ pub(crate) fn store(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
 
 /// Removes each exemplar of a buffer, and passes it to `each` with the slot of its histogram. No
 /// thread may be writing the buffer.
-pub(crate) fn drain(pool: Pool<'_>, mut each: impl FnMut(usize, Traced)) {
+pub(crate) fn drain(pool: Pool<'_>, mut each: impl FnMut(usize, TracedValue)) {
     for (slot, descriptor) in pool.descriptors() {
         for entry in entries(pool.buffer, descriptor) {
             let trace = [entry.take(TRACE), entry.take(TRACE + 8)];
-            let traced = Traced { value: entry.load(VALUE), trace, span: entry.load(SPAN) };
+            let traced = TracedValue { value: entry.load(VALUE), trace, span: entry.load(SPAN) };
             if traced.has_trace() {
                 each(slot, traced);
             }

@@ -18,7 +18,7 @@ use crate::platform::time::Instant;
 use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
 use crate::shared::Shared;
-use crate::slots::{Class, Range};
+use crate::slots::{Class, SlotRange};
 use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, JOURNAL_BYTES, SLOTS_PER_LINE, TORN};
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, barrier, fence};
@@ -52,7 +52,7 @@ pub struct Cut {
     /// cut.
     pub deferred: usize,
     /// The number of buffers that the cut read.
-    pub banks_read: usize,
+    pub buffers_read: usize,
     /// The number of heavy barriers that the cut issued. Each one interrupts every running thread
     /// of the process.
     pub barriers: usize,
@@ -95,7 +95,7 @@ pub struct Cutter {
     /// The number of times that a thread's dense buckets were discarded.
     discarded_pools: u64,
     /// Ranges of slots that were reset and can be allocated again.
-    pub(crate) recycled: Vec<Range>,
+    pub(crate) recycled: Vec<SlotRange>,
 }
 
 /// Whether a shared buffer was drained, or what kind of stuck thread prevented that.
@@ -242,7 +242,7 @@ impl Cutter {
             }
         });
         cut.waited += began.elapsed();
-        cut.banks_read += quiescent.len();
+        cut.buffers_read += quiescent.len();
         quiescent
             .retain(|buffer| stuck.buffers.iter().all(|(other, _)| other.key() != buffer.key()));
 

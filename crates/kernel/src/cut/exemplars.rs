@@ -1,6 +1,6 @@
 //! The latest exemplars of a histogram.
 
-use crate::buffer::exemplars::{Traced, magnitude};
+use crate::buffer::exemplars::{TracedValue, magnitude};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub struct Exemplar {
 pub(super) struct Exemplars {
     /// The exemplars that are not published yet: at most one for each power-of-two range, in
     /// ascending order.
-    pending: Vec<Traced>,
+    pending: Vec<TracedValue>,
     /// The list that was published last.
     latest: Option<Arc<[Exemplar]>>,
 }
@@ -35,7 +35,7 @@ pub(super) struct Exemplars {
 impl Exemplars {
     /// Adds an exemplar. Of several in the same power-of-two range, the largest is kept, so the
     /// result does not depend on the order in which the threads' buffers are read.
-    pub(super) fn add(&mut self, traced: Traced) {
+    pub(super) fn add(&mut self, traced: TracedValue) {
         let key = magnitude(traced.value);
         match self.pending.binary_search_by_key(&key, |pending| magnitude(pending.value)) {
             Ok(index) => self.pending[index] = self.pending[index].max(traced),
@@ -63,7 +63,7 @@ impl Exemplars {
     }
 }
 
-impl Traced {
+impl TracedValue {
     fn to_exemplar(self, unix_time: Duration) -> Exemplar {
         let trace = u128::from(self.trace[0]) << 64 | u128::from(self.trace[1]);
         Exemplar {

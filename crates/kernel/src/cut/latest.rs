@@ -29,7 +29,7 @@ const SPINS: u32 = 64;
 
 /// The buffers that can hold updates of some slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Banks {
+pub enum Buffers {
     /// The buffers of all threads, and the shared buffers.
     All,
     /// Only the shared buffers, because every update has gone through
@@ -42,7 +42,7 @@ pub enum Banks {
 ///
 /// The values of different slots do not form a consistent cut. The result is zero if the memory of
 /// any of the slots is not accessible yet.
-pub fn latest(slots: Range<usize>, buffers: Banks) -> u64 {
+pub fn latest(slots: Range<usize>, buffers: Buffers) -> u64 {
     let Some(shared) = domain().shared_with_scalars(slots.end) else { return 0 };
     // Returns the sum of the lines' versions, or `None` if a move is in progress. Versions only
     // increase, so an unchanged sum means that none of them changed.
@@ -98,9 +98,9 @@ fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
 
 /// Returns the deltas of `slots` in each buffer that can hold updates. The slots must be accessible
 /// in the shared storage.
-fn deltas(shared: &Shared, slots: Range<usize>, buffers: Banks) -> impl Iterator<Item = u64> {
+fn deltas(shared: &Shared, slots: Range<usize>, buffers: Buffers) -> impl Iterator<Item = u64> {
     let stamped =
-        (buffers == Banks::All).then(|| StampedBuffer::up_to(domain().epoch.load().number()));
+        (buffers == Buffers::All).then(|| StampedBuffer::up_to(domain().epoch.load().number()));
     // Each buffer is paired with the end of its accessible slots.
     let with_end = |buffer: StampedBuffer| (buffer.ptr(), buffer.shard.arena.committed_scalars());
     let thread_buffers = stamped.into_iter().flatten().map(with_end);
@@ -113,7 +113,7 @@ fn deltas(shared: &Shared, slots: Range<usize>, buffers: Banks) -> impl Iterator
 impl Cutter {
     /// The [`latest`] value of one slot.
     pub fn latest(&self, slot: usize) -> u64 {
-        latest(slot..slot + 1, Banks::All)
+        latest(slot..slot + 1, Buffers::All)
     }
 
     /// Adds the total of one counter or float cell to that of another of the same type. Call it
@@ -150,6 +150,6 @@ impl Cutter {
     /// Returns the delta of `slot` in each buffer that can hold updates.
     fn pending(&self, slot: usize) -> impl Iterator<Item = u64> {
         let shared = domain().shared_with_scalars(slot + 1);
-        shared.into_iter().flat_map(move |shared| deltas(shared, slot..slot + 1, Banks::All))
+        shared.into_iter().flat_map(move |shared| deltas(shared, slot..slot + 1, Buffers::All))
     }
 }

@@ -17,4 +17,4 @@ mod wait;
 pub use crate::buffer::exemplars::magnitude;
 pub use cutter::{Cut, Cutter};
 pub use exemplars::Exemplar;
-pub use latest::{Banks, latest};
+pub use latest::{Buffers, latest};

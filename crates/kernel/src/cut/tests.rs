@@ -2,7 +2,7 @@
 
 use super::changes::Changes;
 use super::exemplars::{Exemplar, Exemplars};
-use crate::buffer::exemplars::Traced;
+use crate::buffer::exemplars::TracedValue;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
     // Adds `values`, and returns the list that is published at `time`.
     let mut latest = |values: &[u64], time| {
         for &value in values.iter() {
-            exemplars.add(Traced::new(value, trace_id, span_id));
+            exemplars.add(TracedValue::new(value, trace_id, span_id));
         }
         exemplars.latest(Duration::from_secs(time))
     };

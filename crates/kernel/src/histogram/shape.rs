@@ -16,7 +16,7 @@ pub struct Shape {
 
 impl Shape {
     /// The shape for two significant figures, which is the default precision.
-    pub const COMMON: Shape = Shape::new(2);
+    pub const DEFAULT: Shape = Shape::new(2);
 
     /// The shape for 1 to 3 significant figures.
     #[inline]

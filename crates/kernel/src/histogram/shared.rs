@@ -382,7 +382,7 @@ mod tests {
 
     #[test]
     fn new_values_stay_in_the_log_and_logs_fill_at_different_times() {
-        let mut handles = vec![SharedCounts::from(Counts::new(Shape::COMMON)); 600];
+        let mut handles = vec![SharedCounts::from(Counts::new(Shape::DEFAULT)); 600];
         let mut max_copies = 0;
         for round in 0..20 {
             let mut copies = 0;
@@ -404,7 +404,7 @@ mod tests {
 
     #[test]
     fn a_sibling_with_the_same_count_is_not_a_prefix() {
-        let mut left = SharedCounts::from(Counts::new(Shape::COMMON));
+        let mut left = SharedCounts::from(Counts::new(Shape::DEFAULT));
         // Sharing the counts makes the next update copy them, and the copy gets a log.
         let _empty = left.clone();
         left.record_all(&[1]);

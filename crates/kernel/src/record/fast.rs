@@ -90,7 +90,7 @@ pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
 /// Like [`try_observe`], but the same update also records `rounded`, the value as an integer, in
 /// the HDR histogram at `hdr_slot`.
 #[inline(always)]
-pub fn try_observe_in_detail(
+pub fn try_observe_with_hdr(
     slot: u32,
     offset: u16,
     value: f64,
@@ -209,19 +209,19 @@ fn record_in_batch(buffer: ArenaPtr, slot: usize, descriptor: &mut ArenaPtr, val
 }
 
 /// An update in progress on the fast path, for callers that look up the slot inside the update. The
-/// cut waits until the `Entry` is dropped.
+/// cut waits until the `FastAccess` is dropped.
 #[derive(Debug)]
-pub struct Entry {
+pub struct FastAccess {
     buffer: ArenaPtr,
     not_send: PhantomData<*const ()>,
 }
 
-impl Entry {
+impl FastAccess {
     /// Begins an update. Returns `None` if the thread must use an [`Access`].
     #[inline(always)]
-    pub fn try_enter() -> Option<Entry> {
+    pub fn try_enter() -> Option<FastAccess> {
         // Slot zero passes any open gate. `try_apply` checks the real slot.
-        enter::<SCALAR_GATE>(0).map(|(buffer, _)| Entry { buffer, not_send: PhantomData })
+        enter::<SCALAR_GATE>(0).map(|(buffer, _)| FastAccess { buffer, not_send: PhantomData })
     }
 
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].
@@ -252,7 +252,7 @@ impl Entry {
     }
 }
 
-impl Drop for Entry {
+impl Drop for FastAccess {
     #[inline(always)]
     fn drop(&mut self) {
         leave(self.buffer, 0);

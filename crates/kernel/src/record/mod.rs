@@ -15,11 +15,11 @@ mod local;
 mod prepare;
 mod sparse;
 
-pub use crate::update::{GaugeChange, Traced, Update};
+pub use crate::update::{GaugeChange, TracedValue, Update};
 pub use access::{Access, apply, gauge};
 pub use fast::{
-    Entry, record_all, try_add, try_add_float, try_add_leased, try_change_gauge, try_observe,
-    try_observe_in_detail, try_record,
+    FastAccess, record_all, try_add, try_add_float, try_add_leased, try_change_gauge, try_observe,
+    try_observe_with_hdr, try_record,
 };
 pub use fork::keep_across_forks;
 pub use group::Group;
@@ -35,12 +35,12 @@ pub use sparse::apply_shared;
 
 /// Proof that the thread is inside an update. Memory that the thread reads during the update stays
 /// valid, because a [cut](crate::cut) frees memory only after the updates in progress have ended.
-pub trait Inside: sealed::Sealed {}
-impl Inside for Entry {}
-impl Inside for Access {}
+pub trait InUpdate: sealed::Sealed {}
+impl InUpdate for FastAccess {}
+impl InUpdate for Access {}
 
 mod sealed {
     pub trait Sealed {}
-    impl Sealed for super::Entry {}
+    impl Sealed for super::FastAccess {}
     impl Sealed for super::Access {}
 }

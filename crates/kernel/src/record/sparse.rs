@@ -9,7 +9,7 @@
 //! A slot can receive both sparse and regular updates, because the cut adds up all buffers.
 
 use super::access::{Access, Exit, Target};
-use super::fast::Entry;
+use super::fast::FastAccess;
 use super::local::LOCAL;
 use crate::buffer::scalars;
 use crate::domain::domain;
@@ -24,7 +24,7 @@ use crate::update::Update;
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
     // Enter by the fast path (`entry`) if possible, and otherwise by the slow path (`access`).
     // Either guard keeps the thread inside the update until this function returns.
-    let entry = Entry::try_enter();
+    let entry = FastAccess::try_enter();
     let active = entry.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
     let entry = entry.filter(|_| active.is_some());
     let mut access = None;

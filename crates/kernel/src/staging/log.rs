@@ -5,7 +5,7 @@
 //! histogram share an entry, and take one word each.
 
 use crate::floats;
-use crate::update::{GaugeChange, Traced, Update};
+use crate::update::{GaugeChange, TracedValue, Update};
 use std::cell::Cell;
 
 /// The length in words of the largest entry, which is one with an exemplar.
@@ -125,7 +125,7 @@ impl Log {
             Update::Record { slot, value, n } => {
                 self.append(Header { kind: Kind::Weighted, slot, extra: 2 }, &[value, n])
             }
-            Update::Traced { slot, traced: Traced { value, trace: [high, low], span } } => {
+            Update::Traced { slot, traced: TracedValue { value, trace: [high, low], span } } => {
                 let header = Header { kind: Kind::Traced, slot, extra: 4 };
                 self.append(header, &[value, high, low, span])
             }
@@ -235,7 +235,10 @@ impl Log {
                 Kind::Weighted => each(Update::Record { slot, value: first, n: data[1].get() }),
                 Kind::Traced => {
                     let (trace, span) = ([data[1].get(), data[2].get()], data[3].get());
-                    each(Update::Traced { slot, traced: Traced { value: first, trace, span } });
+                    each(Update::Traced {
+                        slot,
+                        traced: TracedValue { value: first, trace, span },
+                    });
                 }
             }
             rest = next;

@@ -1,7 +1,7 @@
 //! Tests of [`Staging`], which holds back the updates of a group until the group closes.
 
 use super::*;
-use crate::update::Traced;
+use crate::update::TracedValue;
 
 /// An empty staging area that has only its small log.
 fn staging() -> Staging {
@@ -31,7 +31,7 @@ fn value(slot: u32, value: u64) -> Update {
 }
 
 fn traced(slot: u32, value: u64) -> Update {
-    Update::Traced { slot, traced: Traced { value, trace: [!value, 2], span: 3 } }
+    Update::Traced { slot, traced: TracedValue { value, trace: [!value, 2], span: 3 } }
 }
 
 /// Adds an update to a plain list, combining updates as a log does.

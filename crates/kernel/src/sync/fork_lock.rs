@@ -5,7 +5,7 @@
 //! afterwards in the parent and in the child. Otherwise the child could inherit a mutex that is
 //! locked by a thread that does not exist in the child.
 
-use super::held::{Held, lock};
+use super::reentrancy::{BusyMutexGuard, lock};
 use std::cell::UnsafeCell;
 use std::sync::Mutex;
 
@@ -23,7 +23,7 @@ pub trait AcrossForks: Sync {
 pub struct ForkLock<T: 'static> {
     inner: Mutex<T>,
     /// The guard of `inner`, between the calls to `hold` and `unlock`.
-    fork_guard: UnsafeCell<Option<Held<'static, T>>>,
+    fork_guard: UnsafeCell<Option<BusyMutexGuard<'static, T>>>,
 }
 
 // SAFETY: `fork_guard` is accessed only by `hold` and `unlock`, both while the forking thread holds
@@ -37,7 +37,7 @@ impl<T> ForkLock<T> {
     }
 
     /// Takes the lock.
-    pub fn lock(&self) -> Held<'_, T> {
+    pub fn lock(&self) -> BusyMutexGuard<'_, T> {
         lock(&self.inner)
     }
 }

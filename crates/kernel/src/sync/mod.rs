@@ -7,7 +7,7 @@
 
 pub mod barrier;
 pub mod fork_lock;
-pub mod held;
+pub mod reentrancy;
 #[cfg(tachometer_loom)]
 mod swap;
 pub mod weaken;

@@ -2,7 +2,7 @@
 //! scalars, and the pool of buckets and exemplars. Each test creates its own arena.
 
 use super::Random;
-use crate::buffer::exemplars::{self, Traced, magnitude};
+use crate::buffer::exemplars::{self, TracedValue, magnitude};
 use crate::buffer::{Pool, ReadMode, buckets, journal, scalars};
 use crate::histogram::{Counts, Shape};
 use crate::limits::MAX_HISTOGRAMS;
@@ -88,7 +88,9 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
                 queue.push((slot, value, n));
             }
             // Allocate buckets from the same pool. They must not overwrite the journal's entries.
-            assert!(arena.commit_pool(64 << 10) && buckets::record(pool, 1, Shape::COMMON, 900, 1));
+            assert!(
+                arena.commit_pool(64 << 10) && buckets::record(pool, 1, Shape::DEFAULT, 900, 1)
+            );
             let (found, bytes) = entries(pool.buffer);
             assert!(found == queue);
             // A full journal has no space for an entry of 24 bytes, the longest kind.
@@ -191,7 +193,7 @@ fn dense_buckets_match_reference_counts_at_each_precision() {
 
 #[test]
 fn the_fast_path_accepts_the_values_of_existing_blocks() {
-    let (pool, shape) = (pool(1 << 16), Shape::COMMON);
+    let (pool, shape) = (pool(1 << 16), Shape::DEFAULT);
     let try_record = |slot, value, n| {
         buckets::try_record(pool.buffer, buckets::local_descriptor(pool.buffer, slot), value, n)
     };
@@ -213,7 +215,7 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
 #[test]
 fn a_32_bit_count_rejects_values_once_it_is_full() {
     // A count accepts a weight of up to 2³¹ for as long as it is below 2³¹.
-    let (pool, shape, max) = (pool(1 << 16), Shape::COMMON, 1 << 31);
+    let (pool, shape, max) = (pool(1 << 16), Shape::DEFAULT, 1 << 31);
     let record = |value, n| buckets::record(pool, 3, shape, value, n);
     assert!(!record(100, max + 1) && record(101, max - 1) && record(101, max));
     assert!(!record(101, 1) && record(102, 1));
@@ -238,7 +240,7 @@ fn a_pool_of_the_worst_case_size_is_exactly_enough() {
 
 #[test]
 fn a_cleared_pool_is_empty() {
-    let (pool, shape) = (pool(1 << 16), Shape::COMMON);
+    let (pool, shape) = (pool(1 << 16), Shape::DEFAULT);
     assert!(buckets::record(pool, 4, shape, 9, 1) && buckets::record(pool, 3, shape, 1_023, 5));
     pool.clear();
     assert_eq!((pool.used_bytes(), counts(pool, shape, ReadMode::Peek).1), (0, (0, 0)));
@@ -251,7 +253,7 @@ fn a_buffer_keeps_the_last_exemplar_of_each_magnitude() {
     assert_eq!([0, 1, 2, 3, 4, u64::MAX].map(magnitude), [0, 0, 1, 1, 2, 63]);
     // The pool has space for two histograms and three exemplars.
     let pool = pool(2 * DESCRIPTOR_BYTES + 3 * POOL_UNIT);
-    let traced = |value| Traced { value, trace: [value + 1, value + 2], span: value + 3 };
+    let traced = |value| TracedValue { value, trace: [value + 1, value + 2], span: value + 3 };
     let drain = || {
         let mut found = Vec::new();
         exemplars::drain(pool, |slot, traced| found.push((slot, traced)));

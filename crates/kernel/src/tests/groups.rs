@@ -55,7 +55,7 @@ fn a_direct_group_uses_the_fast_paths() {
 fn the_second_group_after_a_registration_uses_the_fast_path_for_the_new_slots() {
     in_new_process(|| {
         add(new_scalar(), 1);
-        let slot = allot(Class::Scalar, 1_000) + 999;
+        let slot = allocate(Class::Scalar, 1_000) + 999;
         for is_fast in [false, has_fast_paths()] {
             open_group();
             assert_eq!(update(Update::Add { slot, n: 1 }), is_fast);
@@ -181,8 +181,8 @@ fn a_staged_group_becomes_direct_when_the_cut_is_over() {
 #[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
 fn large_groups_are_staged_once_one_has_been_torn() {
     in_new_process(|| {
-        let (first, histogram) = (allot(Class::Scalar, 2 * MANY as usize), new_histogram());
-        let float = locks::setup().allot_sums(1, true).unwrap().slot as u32;
+        let (first, histogram) = (allocate(Class::Scalar, 2 * MANY as usize), new_histogram());
+        let float = locks::setup().try_allocate_counters(1, true).unwrap().slot as u32;
         let workers = [Worker::new(), Worker::new()];
         let begin_group = move || {
             open_group();

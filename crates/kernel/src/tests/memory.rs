@@ -145,7 +145,7 @@ fn a_shard_passes_to_the_next_thread() {
             assert_eq!(Usage::now(), usage(3, 3));
         }
         assert_eq!((Usage::now(), domain().shards.len()), (usage(3, 1), 3));
-        assert_eq!((cut().banks_read, total(slot)), (2, 6));
+        assert_eq!((cut().buffers_read, total(slot)), (2, 6));
     });
 }
 
@@ -209,7 +209,7 @@ fn an_idle_buffer_releases_its_histogram_storage() {
 #[test]
 fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
     in_new_process(|| {
-        let first = allot(Class::Histogram(2), 40);
+        let first = allocate(Class::Histogram(2), 40);
         locks::setup().prepare_thread().unwrap();
         let pool = local_shard().arena.plan.pool_start();
         let resident = |offsets: std::ops::Range<usize>| {
@@ -239,7 +239,7 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
 #[test]
 fn the_whole_buffer_of_an_exited_thread_is_released() {
     in_new_process(|| {
-        let slot = allot(Class::Histogram(1), 8_192) + 8_000;
+        let slot = allocate(Class::Histogram(1), 8_192) + 8_000;
         Worker::new().run(move || {
             observe(slot, 1);
             record::sampling_word(slot).unwrap().store(1, Ordering::Relaxed);
@@ -261,7 +261,7 @@ fn the_whole_buffer_of_an_exited_thread_is_released() {
 #[test]
 fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
     in_new_process(|| {
-        let (slot, shardless) = (allot(Class::Histogram(3), 1), Worker::shardless());
+        let (slot, shardless) = (allocate(Class::Histogram(3), 1), Worker::shardless());
         let pool = domain().shared().unwrap().pool(epoch());
         let far_offset = pool.arena.plan.pool_start() + (256 << 10);
         for (is_used, is_released) in
@@ -292,10 +292,10 @@ fn is_resident(buffer: ArenaPtr, offset: usize) -> bool {
 #[test]
 fn a_registration_makes_only_its_own_cells_resident() {
     in_new_process(|| {
-        allot(Class::Scalar, 100_000);
-        allot(Class::Histogram(1), 998);
+        allocate(Class::Scalar, 100_000);
+        allocate(Class::Histogram(1), 998);
         Worker::new().run(|| {
-            let first = allot(Class::Scalar, 40_000) as usize;
+            let first = allocate(Class::Scalar, 40_000) as usize;
             let last = first + 39_999;
             let marks = [first, last].map(|slot| mark_offset(slot) / 8 * 8);
             for buffer in local_shard().arena.buffers {

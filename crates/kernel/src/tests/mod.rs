@@ -210,18 +210,18 @@ fn has_fast_paths() -> bool {
 }
 
 /// Allocates `len` adjacent slots, and returns the first.
-fn allot(class: Class, len: usize) -> u32 {
-    locks::setup().allot(class, len).unwrap().slot as u32
+fn allocate(class: Class, len: usize) -> u32 {
+    locks::setup().allocate(class, len).unwrap().slot as u32
 }
 
 /// Allocates a scalar slot.
 fn new_scalar() -> u32 {
-    allot(Class::Scalar, 1)
+    allocate(Class::Scalar, 1)
 }
 
 /// Allocates a histogram slot.
 fn new_histogram() -> u32 {
-    allot(Class::Histogram(2), 1)
+    allocate(Class::Histogram(2), 1)
 }
 
 /// Takes a cut without waiting for any thread.

@@ -10,7 +10,7 @@ use crate::publish::Publisher;
 use crate::record::Access;
 use crate::shared::{SectionKind, ShardlessWriters};
 use crate::sync::AtomicU64;
-use crate::sync::held::{Busy, lock};
+use crate::sync::reentrancy::{Busy, lock};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 

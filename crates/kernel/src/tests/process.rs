@@ -4,7 +4,7 @@
 use super::*;
 use crate::platform::thread::Activity;
 use crate::sync::fork_lock::{AcrossForks, ForkLock};
-use crate::sync::held::Busy;
+use crate::sync::reentrancy::Busy;
 use crate::{Statistic, Usage, statistic};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -50,14 +50,18 @@ fn a_forked_child_starts_from_zero() {
             worker.run(record);
         }
         let retired = new_scalar();
-        crate::retire(crate::slots::Range { class: Class::Scalar, slot: retired as usize, len: 1 });
+        crate::retire(crate::slots::SlotRange {
+            class: Class::Scalar,
+            slot: retired as usize,
+            len: 1,
+        });
         cut();
         in_child(|| {
             assert_eq!((locks::forks(), *OUTER_LOCK.lock(), Usage::now().owned), (1, 7, 1));
             assert_eq!((statistic(Statistic::OverflowRecords), locks::cutter().cuts()), (0, 2));
             assert!(Busy::begin().is_some());
             check(0);
-            assert_eq!(cut().banks_read, 0);
+            assert_eq!(cut().buffers_read, 0);
             record();
             assert!(cut().is_complete());
             check(1);
@@ -99,7 +103,7 @@ fn a_group_stays_open_in_a_forked_child() {
                     assert_eq!(total(slot), 10);
                 });
                 close_group();
-                in_child(|| assert_eq!((cut().banks_read, cut().stragglers), (0, 0)));
+                in_child(|| assert_eq!((cut().buffers_read, cut().stragglers), (0, 0)));
             });
         }
         cut();
@@ -174,7 +178,7 @@ fn a_thread_without_address_space_gets_an_error() {
             let none = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
             // SAFETY: reads only `none`.
             assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_AS, &none) }, 0);
-            assert_eq!(locks::setup().prepare_thread(), Err(crate::slots::Full::NoMemory));
+            assert_eq!(locks::setup().prepare_thread(), Err(crate::slots::AllocError::NoMemory));
         });
     });
 }

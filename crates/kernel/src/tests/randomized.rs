@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::histogram::{Counts, Extremes, Shape};
-use crate::record::Entry;
+use crate::record::FastAccess;
 use crate::sync::barrier;
 
 /// A way in which an application can apply updates.
@@ -40,7 +40,7 @@ fn apply_by_path(path: Path, updates: &[Update]) {
         }
         Path::Entry => {
             for &update in updates {
-                if !Entry::try_enter().is_some_and(|entry| entry.try_apply(update)) {
+                if !FastAccess::try_enter().is_some_and(|entry| entry.try_apply(update)) {
                     record::apply(update);
                 }
             }
@@ -63,9 +63,9 @@ fn compare_with_totals(seed: u64) {
     let mut random = Random(seed);
     // The even elements of `scalars` are counters, and the odd ones are gauges. The slots are
     // spread out, because a cut reads scalars in runs of 8 and histograms in runs of 64.
-    let first = allot(Class::Scalar, 140);
+    let first = allocate(Class::Scalar, 140);
     let scalars = [0, 1, 6, 7, 62, 63, 138, 139].map(|offset| first + offset);
-    let histograms = [1, 2, 3].map(|figures| allot(Class::Histogram(figures), 50) + 49);
+    let histograms = [1, 2, 3].map(|figures| allocate(Class::Histogram(figures), 50) + 49);
     let mut totals = [0u64; 8];
     let mut counts = [1, 2, 3].map(|figures| Counts::new(Shape::new(figures)));
     let shardless = Worker::shardless();

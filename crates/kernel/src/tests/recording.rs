@@ -8,7 +8,7 @@
 use super::*;
 use crate::buffer::journal;
 use crate::limits::BATCH_VALUES;
-use crate::record::{Entry, Traced};
+use crate::record::{FastAccess, TracedValue};
 use crate::storage::layout::{NEWEST_DESCRIPTOR, POOL_USED, STATE, SlotCounts, UPDATING};
 use crate::{Statistic, count, has_recorded, statistic};
 
@@ -24,7 +24,7 @@ fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
 /// An observation with an exemplar. Every byte of its trace and span IDs is `id`, so an `id` of
 /// zero means that there is no trace.
 fn traced(slot: u32, value: u64, id: u8) -> Update {
-    Update::Traced { slot, traced: Traced::new(value, [id; 16], [id; 8]) }
+    Update::Traced { slot, traced: TracedValue::new(value, [id; 16], [id; 8]) }
 }
 
 #[test]
@@ -34,23 +34,23 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
         assert!(!has_recorded());
         let updates = one_of_each(counter, gauge, histogram);
         for first in updates {
-            assert!(Entry::try_enter().is_none() && !update(first));
+            assert!(FastAccess::try_enter().is_none() && !update(first));
             for next in updates {
                 assert_eq!(update(next), has_fast_paths());
-                let is_fast = Entry::try_enter().is_some_and(|entry| entry.try_apply(next));
+                let is_fast = FastAccess::try_enter().is_some_and(|entry| entry.try_apply(next));
                 assert_eq!(is_fast, has_fast_paths());
                 if !is_fast {
                     record::apply(next);
                 }
             }
-            assert_eq!(cut().banks_read, 1);
+            assert_eq!(cut().buffers_read, 1);
         }
         // Each update was made twice in each of the three epochs, and once more as `first`.
         assert_eq!(
             (total(counter), gauge_value(gauge), count_and_sum(histogram)),
             (7, 7.0, (7, 7))
         );
-        assert_eq!((cut().banks_read, statistic(Statistic::OverflowRecords)), (0, 0));
+        assert_eq!((cut().buffers_read, statistic(Statistic::OverflowRecords)), (0, 0));
         assert!(has_recorded());
     });
 }
@@ -68,7 +68,7 @@ fn uncommitted_slots_are_ignored() {
             let untraced = traced(histogram, 1, 0);
             for change in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
                 assert!(!update(change));
-                assert!(!Entry::try_enter().is_some_and(|entry| entry.try_apply(change)));
+                assert!(!FastAccess::try_enter().is_some_and(|entry| entry.try_apply(change)));
             }
             record::record_all(histogram, &[1]);
             assert_eq!(record::gauge(scalar), 0);
@@ -111,7 +111,7 @@ fn a_full_journal_overflows_into_buckets() {
 fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
     in_new_process(|| {
         const HISTOGRAMS: u32 = 2_000;
-        let first = allot(Class::Histogram(2), HISTOGRAMS as usize);
+        let first = allocate(Class::Histogram(2), HISTOGRAMS as usize);
         let mut expected = (0, 0);
         // Records `len` values in every histogram and takes a cut. Returns the journal's capacity,
         // and whether the burst overflowed into buckets.
@@ -200,7 +200,7 @@ fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
 #[test]
 fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
     in_new_process(|| {
-        let slot = allot(Class::Histogram(3), 1);
+        let slot = allocate(Class::Histogram(3), 1);
         // A large pool is kept from 2²⁰ values on. Each case records `n` values in 32 blocks.
         for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
             let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
@@ -216,7 +216,7 @@ fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
 #[test]
 fn a_full_pool_overflows_into_the_shared_buffer_and_grows() {
     in_new_process(|| {
-        let slot = allot(Class::Histogram(3), 8);
+        let slot = allocate(Class::Histogram(3), 8);
         let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
         let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
         let committed_bytes = local_shard().arena.committed_pool_bytes();
@@ -240,7 +240,7 @@ fn a_full_pool_overflows_into_the_shared_buffer_and_grows() {
 fn the_smallest_shard_uses_the_shared_buffer_beyond_its_capacity() {
     in_new_process(|| {
         // The smallest shard has 2¹⁷ scalar slots, and no space for histogram values.
-        let beyond_shard = allot(Class::Scalar, 1 << 17) + (1 << 17) - 1;
+        let beyond_shard = allocate(Class::Scalar, 1 << 17) + (1 << 17) - 1;
         let histogram = new_histogram();
         let gauge = new_scalar();
         sizes::configure(Some(0), 8);
@@ -307,7 +307,8 @@ fn exemplars_are_kept_unless_a_shardless_writer_records_them() {
             .run(move || [3, 3, 0].into_iter().for_each(|id| record::apply(traced(slot, 9, id))));
         record::apply(traced(slot, 5, 1));
         record::apply(traced(slot, 6, 0));
-        let is_fast = Entry::try_enter().is_some_and(|entry| entry.try_apply(traced(slot, 70, 2)));
+        let is_fast =
+            FastAccess::try_enter().is_some_and(|entry| entry.try_apply(traced(slot, 70, 2)));
         assert_eq!(is_fast, has_fast_paths());
         if !is_fast {
             record::apply(traced(slot, 70, 2));
@@ -343,7 +344,7 @@ fn sampling_words_belong_to_one_thread_and_histogram() {
 #[test]
 fn a_small_shard_uses_the_shared_buffer_for_later_histograms() {
     in_new_process(|| {
-        allot(Class::Histogram(1), SlotCounts::SMALL.histograms);
+        allocate(Class::Histogram(1), SlotCounts::SMALL.histograms);
         sizes::configure(Some(8 << 20), 8);
         let beyond = SlotCounts::SMALL.histograms as u32;
         Worker::new().run(move || (beyond - 1..=beyond).for_each(|slot| observe(slot, 5)));
@@ -361,6 +362,6 @@ fn the_state_of_the_placeholder_buffer_is_ignored() {
         // race on its state, so that state can have any value.
         ArenaPtr::placeholder().store(STATE, UPDATING);
         add(slot, 1);
-        assert_eq!((cut().banks_read, total(slot)), (1, 1));
+        assert_eq!((cut().buffers_read, total(slot)), (1, 1));
     });
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS, MAX_SHARDS};
 use crate::retire;
-use crate::slots::{Full, Range};
+use crate::slots::{AllocError, SlotRange};
 use crate::storage::layout::SlotCounts;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,7 +13,7 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
     in_new_process(|| {
         // The test retires `counter`, `gauge` and the histogram `old`. The scalars `before` and
         // `after` are their neighbours, and must keep their values, as must the histogram `kept`.
-        let (before, counter) = (new_scalar(), allot(Class::Scalar, 2));
+        let (before, counter) = (new_scalar(), allocate(Class::Scalar, 2));
         let gauge = counter + 1;
         let (after, kept, old) = (new_scalar(), new_histogram(), new_histogram());
         // Scalar slot 0 and histogram slots 0 and 1 are reserved.
@@ -26,12 +26,12 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         observe(old, 1);
         // Nothing is retired yet, so `reclaim` makes no cut.
         assert!(!locks::reclaim(Duration::ZERO) && epoch() == 1);
-        retire(Range { class: Class::Scalar, slot: counter as usize, len: 2 });
-        retire(Range { class: Class::Histogram(2), slot: old as usize, len: 1 });
+        retire(SlotRange { class: Class::Scalar, slot: counter as usize, len: 2 });
+        retire(SlotRange { class: Class::Histogram(2), slot: old as usize, len: 1 });
         // An open group makes the cut incomplete, so the next allocation gets new slots.
         open_group();
         assert!(!locks::reclaim(Duration::ZERO));
-        assert_eq!((allot(Class::Scalar, 2), total(counter)), (5, 1));
+        assert_eq!((allocate(Class::Scalar, 2), total(counter)), (5, 1));
         close_group();
         assert!(locks::reclaim(Duration::ZERO) && !locks::reclaim(Duration::ZERO));
         assert_eq!([before, counter, gauge, after].map(total), [1, 0, 0, 1]);
@@ -42,11 +42,11 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         assert_eq!(locks::cutter().version(old as usize), 2);
         assert!(locks::cutter().changed_scalars(1).unwrap().any(|slot| slot == gauge as usize));
         // Freed slots are reused, but a histogram's slot only for the same precision.
-        assert_eq!((allot(Class::Histogram(1), 1), new_histogram()), (4, old));
-        assert_eq!((allot(Class::Scalar, 2), allot(Class::Scalar, 2)), (counter, 7));
+        assert_eq!((allocate(Class::Histogram(1), 1), new_histogram()), (4, old));
+        assert_eq!((allocate(Class::Scalar, 2), allocate(Class::Scalar, 2)), (counter, 7));
 
         // Slot 8 was allocated after the last cut, so no cut has seen it yet.
-        retire(Range { class: Class::Scalar, slot: 8, len: 1 });
+        retire(SlotRange { class: Class::Scalar, slot: 8, len: 1 });
         assert!(locks::reclaim(Duration::ZERO));
     });
 }
@@ -56,9 +56,10 @@ fn free_ranges_are_joined_and_split_at_the_limit() {
     in_new_process(|| {
         sizes::configure(Some(8 << 20), 0);
         let limit = SlotCounts::SMALL.scalars;
-        let full = Err(Full::TooMany { what: "counters and gauges in the process", limit });
-        let allocate = |len| locks::setup().allot(Class::Scalar, len).map(|range| range.slot);
-        let free = |slot, len| locks::setup().recycle(Range { class: Class::Scalar, slot, len });
+        let full = Err(AllocError::TooMany { what: "counters and gauges in the process", limit });
+        let allocate = |len| locks::setup().allocate(Class::Scalar, len).map(|range| range.slot);
+        let free =
+            |slot, len| locks::setup().recycle(SlotRange { class: Class::Scalar, slot, len });
         assert_eq!([limit, usize::MAX, limit - 1, 1].map(allocate), [full, full, Ok(1), full]);
         // Frees slots 10 to 17 in three pieces, and slots 30 and 31.
         for (slot, len) in [(13, 4), (10, 3), (17, 1), (30, 2)] {
@@ -77,9 +78,9 @@ fn free_ranges_are_joined_and_split_at_the_limit() {
 fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
     in_new_process(|| {
         let allocate = |figures, len| {
-            locks::setup().allot(Class::Histogram(figures), len).map(|range| range.slot)
+            locks::setup().allocate(Class::Histogram(figures), len).map(|range| range.slot)
         };
-        let full = |limit| Err(Full::TooMany { what: "histograms in the process", limit });
+        let full = |limit| Err(AllocError::TooMany { what: "histograms in the process", limit });
         // Two slots are reserved. All other slots fit in the shared pool with one significant
         // figure, but not with three.
         assert_eq!([allocate(3, MAX_HISTOGRAMS - 2), allocate(1, usize::MAX)], [full(2); 2]);
@@ -109,7 +110,7 @@ fn slots_are_committed_in_steps_in_every_shard() {
             (Class::Histogram(1), 1, 2_560, 64),
             (Class::Histogram(1), 397, 2_560, 512),
         ] {
-            allot(class, len);
+            allocate(class, len);
             assert_eq!(domain().committed_slots(), SlotCounts { scalars, histograms });
             for arena in domain().shards.iter().map(|shard| &shard.arena) {
                 assert_eq!(
@@ -128,7 +129,7 @@ fn preparing_a_thread_commits_enough_of_the_shared_pool_for_the_worst_case() {
     in_new_process(|| {
         use crate::buffer::buckets::worst_case_bytes;
         use crate::histogram::Shape;
-        allot(Class::Histogram(3), 100);
+        allocate(Class::Histogram(3), 100);
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
         // The worst case includes the two reserved slots. A quarter is added as a margin, and then
         // another quarter for growth.
@@ -140,7 +141,7 @@ fn preparing_a_thread_commits_enough_of_the_shared_pool_for_the_worst_case() {
 
         sizes::configure(None, 1);
         Worker::new().run(|| {
-            let full = Full::TooMany { what: "recording threads", limit: 1 };
+            let full = AllocError::TooMany { what: "recording threads", limit: 1 };
             assert_eq!(locks::setup().prepare_thread(), Err(full));
             sizes::configure(None, usize::MAX);
             assert_eq!(
@@ -162,7 +163,7 @@ fn watchers_are_woken_once_by_many_histograms() {
         }
         // With the two reserved slots, the second allocation reaches `MANY_HISTOGRAMS`.
         for (len, woken) in [(MANY_HISTOGRAMS - 3, 0), (1, 2), (1, 2)] {
-            allot(Class::Histogram(1), len);
+            allocate(Class::Histogram(1), len);
             assert_eq!(WOKEN.load(Ordering::Relaxed), woken);
             assert_eq!(locks::setup().needs_polls(), woken > 0);
         }

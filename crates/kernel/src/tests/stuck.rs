@@ -36,7 +36,7 @@ fn provisional_totals_are_counted_once() {
             shardless.run(record);
             record();
             let cut = cut();
-            assert_eq!((cut.stragglers, cut.threads[0], cut.banks_read), (1, stuck.id(), 2));
+            assert_eq!((cut.stragglers, cut.threads[0], cut.buffers_read), (1, stuck.id(), 2));
             assert!(!cut.is_complete() && cut.is_settled());
             // `record` ran twice before the loop, and runs three times in each round.
             check(2 + 3 * round);
@@ -115,7 +115,7 @@ fn a_thread_whose_buffers_are_both_old_is_a_shardless_writer() {
             domain().epoch.store(domain().epoch.load().flipped().after_cut());
         }
         assert_eq!(crate::statistic(crate::Statistic::OverflowRecords), 1);
-        assert_eq!((cut().banks_read, cut().banks_read, total(slot)), (2, 0, 3));
+        assert_eq!((cut().buffers_read, cut().buffers_read, total(slot)), (2, 0, 3));
     });
 }
 

@@ -83,7 +83,7 @@ impl HistogramSnapshot {
             }
         }
         // Without an exact count, fall back to the HDR buckets, provided that they hold all values.
-        if !self.is_detail_complete() {
+        if !self.is_hdr_complete() {
             None
         } else if bound < 0.0 {
             Some(0)

@@ -32,7 +32,7 @@ pub enum Sums<'a> {
     /// The sum of all values.
     Total(u128),
     /// The sum is unknown, and is estimated from the bucket midpoints.
-    Middles,
+    Midpoints,
 }
 
 /// A view of a histogram's bucket counts, for encoders and the history.
@@ -89,7 +89,7 @@ impl Parts<'_> {
         match sums {
             Sums::Octaves(sums) => counts.set_sums(sums),
             Sums::Total(total) => counts.set_sums(&distribute_sum(&counts, total)),
-            Sums::Middles => {}
+            Sums::Midpoints => {}
         }
         if let Some((min, max)) = extremes {
             counts.set_extremes(Extremes::new(min, max));

@@ -7,22 +7,22 @@ use std::collections::{HashMap, HashSet};
 
 /// Adds constant labels to label sets. Clones of the same set share one result.
 #[derive(Debug)]
-pub struct Constants<'a> {
+pub struct ConstantLabels<'a> {
     constant: &'a Labels,
-    /// The results of [`Constants::extend`], keyed by the address of the input set. The address is
-    /// not reused, because the result keeps the input alive.
+    /// The results of [`ConstantLabels::extend`], keyed by the address of the input set. The
+    /// address is not reused, because the result keeps the input alive.
     extended: HashMap<usize, Labels, RandomState>,
-    /// The results of [`Constants::extend_in`], keyed by the addresses of both input sets.
+    /// The results of [`ConstantLabels::extend_in`], keyed by the addresses of both input sets.
     extended_in_scope: HashMap<[usize; 2], Labels, RandomState>,
-    /// Whether [`Constants::add`] has omitted the constant labels from a series.
+    /// Whether [`ConstantLabels::add`] has omitted the constant labels from a series.
     pub has_collisions: bool,
 }
 
-impl<'a> Constants<'a> {
+impl<'a> ConstantLabels<'a> {
     /// Creates an instance that adds the labels in `constant`.
     pub fn new(constant: &'a Labels) -> Self {
         let (extended, extended_in_scope) = Default::default();
-        Constants { constant, extended, extended_in_scope, has_collisions: false }
+        ConstantLabels { constant, extended, extended_in_scope, has_collisions: false }
     }
 
     /// Returns `true` if any set has a label with the same name as a constant label. Only then can
@@ -55,9 +55,9 @@ impl<'a> Constants<'a> {
         extended
     }
 
-    /// Like [`Constants::extend`], for a series that has `labels` and the labels of the `scope`
-    /// that it was registered in. The constant labels are added to `scope` only once for all of its
-    /// series, so each result usually takes one allocation.
+    /// Like [`ConstantLabels::extend`], for a series that has `labels` and the labels of the
+    /// `scope` that it was registered in. The constant labels are added to `scope` only once for
+    /// all of its series, so each result usually takes one allocation.
     pub fn extend_in(&mut self, scope: Option<&Labels>, labels: &Labels) -> Labels {
         let Some(scope) = scope.filter(|scope| !scope.is_empty()) else {
             return self.extend(labels);

@@ -1,7 +1,7 @@
 //! The values of a snapshot, stored in columns for encoders and the history.
 
 use super::HistogramSnapshot;
-use super::gain::Gains;
+use super::bucket_delta::BucketDeltas;
 use crate::Exemplar;
 use crate::definition::is_histogram;
 use crate::histogram::HistogramExt as _;
@@ -38,7 +38,7 @@ pub struct Columns {
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,
     /// The increase of each histogram's buckets since the previous snapshot. Empty unless the
     /// engine has subscribers.
-    pub gains: Gains,
+    pub bucket_deltas: BucketDeltas,
     /// Allocations to reuse while the snapshot is built. Empty in a published snapshot.
     pub spare_rows: SpareRows,
     /// Which lazily computed parts of histograms the encoders use. All snapshots of an engine share
@@ -131,7 +131,7 @@ impl Columns {
             versions: Vec::with_capacity(histograms),
             extremes: Vec::with_capacity(histograms),
             exemplars: Vec::with_capacity(histograms),
-            gains: Gains::default(),
+            bucket_deltas: BucketDeltas::default(),
             spare_rows: SpareRows::default(),
             demand: Arc::default(),
             layout,
@@ -175,7 +175,7 @@ impl Columns {
 
     /// Computes the parts of histograms that encoders have read in earlier snapshots, so that the
     /// encoders need not allocate.
-    pub fn meet_demand(&self) {
+    pub fn precompute_for_encoders(&self) {
         if self.demand.cumulative.load(Ordering::Relaxed) {
             for index in 0..self.histograms.len() {
                 self.cumulative(index);
@@ -251,7 +251,7 @@ impl Columns {
             for position in positions {
                 let family = &layout.families[position.family];
                 if !is_histogram(family.definition.kind) {
-                    let index = family.series[position.at].value_index;
+                    let index = family.series[position.series].value_index;
                     self.scalars[index] = newer.scalars[index];
                 }
             }

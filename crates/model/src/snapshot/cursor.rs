@@ -13,7 +13,7 @@ mod increase;
 mod matching;
 
 pub use increase::HistogramIncrease;
-pub use matching::Ended;
+pub use matching::EndedSeries;
 pub(super) use matching::Matching;
 
 use super::{HistogramSnapshot, Snapshot};
@@ -272,7 +272,7 @@ impl<'a> Diff<'a> {
 
     /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in the
     /// order of that layout.
-    pub fn ended(self) -> &'a [Ended] {
+    pub fn ended(self) -> &'a [EndedSeries] {
         self.matching.ended()
     }
 

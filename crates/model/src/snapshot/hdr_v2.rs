@@ -201,7 +201,7 @@ fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize
 pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, DecodeError> {
     let Decoded { precision, buckets, .. } = read(bytes)?;
     let extremes = extremes(precision, &buckets);
-    let sums = Sums::Middles;
+    let sums = Sums::Midpoints;
     Ok(Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble())
 }
 

@@ -3,11 +3,11 @@
 //!
 //! The crate documentation of `tachometer` describes the consistency guarantee.
 
+pub mod bucket_delta;
 pub mod columns;
 pub mod cursor;
 pub mod delta;
 mod filter;
-pub mod gain;
 #[cfg(feature = "hdr-v2")]
 pub mod hdr_log;
 #[cfg(feature = "hdr-v2")]

@@ -8,13 +8,13 @@
 //! removed summary appears with all of its parts, so that encoders can still export it as a
 //! summary.
 
+use super::bucket_delta::BucketDeltas;
 use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
-use super::gain::Gains;
 use super::{Columns, Snapshot, SnapshotExt as _};
 use crate::definition::{DefinitionExt as _, is_cumulative, is_histogram, is_summary};
 use crate::histogram::HistogramExt as _;
-use crate::layout::{Constants, FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
+use crate::layout::{ConstantLabels, FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub struct RemovedSeries {
     accumulating: BTreeMap<(String, Labels), FinalValue>,
     gauges: BTreeMap<(String, Labels), FinalValue>,
     /// The number of series that were omitted, for example because the limit was reached.
-    pub left_out: u64,
+    pub omitted_count: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -129,7 +129,7 @@ impl RemovedSeries {
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
             let family = &earlier_columns.layout.families[ended.position.family];
             let FamilyLayout { definition, bounds, series } = family;
-            let series = &series[ended.position.at];
+            let series = &series[ended.position.series];
             if is_excluded(&earlier_columns.layout, family, series) {
                 continue;
             }
@@ -170,12 +170,12 @@ impl RemovedSeries {
     /// Adds the series in `later`, which were removed after those in `self`. `limit` has the same
     /// meaning as in [`RemovedSeries::add`].
     pub fn join(&mut self, later: RemovedSeries, limit: usize) {
-        self.left_out += later.left_out;
+        self.omitted_count += later.omitted_count;
         for (key, newer) in later.gauges {
             if self.gauges.len() < limit || self.gauges.contains_key(&key) {
                 self.gauges.insert(key, newer);
             } else {
-                self.left_out += 1;
+                self.omitted_count += 1;
             }
         }
         for (key, newer) in later.accumulating {
@@ -187,11 +187,11 @@ impl RemovedSeries {
             }
             match self.accumulating.get_mut(&key) {
                 Some(older) if merge_key(&older.definition) != merge_key(&newer.definition) => {
-                    self.left_out += 1;
+                    self.omitted_count += 1;
                     *older = newer;
                 }
                 Some(older) => older.value.add(&newer.value, &newer.definition, &newer.series),
-                None if is_full => self.left_out += 1,
+                None if is_full => self.omitted_count += 1,
                 None => drop(self.accumulating.insert(key, newer)),
             }
         }
@@ -204,7 +204,7 @@ impl RemovedSeries {
 /// Some internal counters have one series for each reason, status or path. Those series are omitted
 /// while they are zero, because they would dominate a small program's output.
 #[derive(Debug, Default)]
-pub struct Outgoing {
+pub struct SnapshotPreparer {
     constant: Labels,
     /// The ID of the layout that `cached_layout` was derived from, or 0 if `cached_layout` includes
     /// removed series and so cannot be reused.
@@ -233,7 +233,7 @@ impl FamilyDraft {
     fn finish(self, constant: &Labels) -> FamilyLayout {
         let FamilyDraft { definition, bounds, mut series, ended } = self;
         series.extend(ended);
-        let labels = Constants::new(constant).add(series.iter().map(|member| &member.labels));
+        let labels = ConstantLabels::new(constant).add(series.iter().map(|member| &member.labels));
         for (member, labels) in series.iter_mut().zip(labels) {
             member.labels = labels;
         }
@@ -267,11 +267,11 @@ fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
     });
 }
 
-impl Outgoing {
+impl SnapshotPreparer {
     /// Creates an instance that adds the `constant` labels to each series. A series' own label
     /// takes precedence over a constant label with the same name.
-    pub fn new(constant: Labels) -> Outgoing {
-        Outgoing { constant, ..Outgoing::default() }
+    pub fn new(constant: Labels) -> SnapshotPreparer {
+        SnapshotPreparer { constant, ..SnapshotPreparer::default() }
     }
 
     /// Returns `now` with the final values in `removed_series` added, and whether any live series
@@ -303,7 +303,7 @@ impl Outgoing {
             exemplars: source.exemplars.clone(),
             spare_rows: Default::default(),
             demand: source.demand.clone(),
-            gains: Gains::default(),
+            bucket_deltas: BucketDeltas::default(),
         };
         let is_cached =
             self.cached_source_id == source.layout.id && self.cached_zero_series == zero_series;

@@ -81,7 +81,7 @@ impl Dialer {
             (setting, _) => Proxy::select(url, setting.as_ref())?,
         };
         #[cfg(feature = "tls")]
-        let tls = if url.encrypted {
+        let tls = if url.is_https {
             Some(TlsClient::new(&url.authority, settings, protocol)?)
         } else {
             None
@@ -90,7 +90,7 @@ impl Dialer {
         Ok(Dialer {
             resolver: Resolver::new(first_hop.clone(), lookup),
             proxy,
-            uses_tunnel: url.encrypted || protocol == Protocol::Http2,
+            uses_tunnel: url.is_https || protocol == Protocol::Http2,
             #[cfg(feature = "tls")]
             tls,
             ..Dialer::direct(url.authority.clone(), None)
@@ -105,10 +105,10 @@ impl Dialer {
         let invalid = |setting, reason: &str| {
             Err(Error::InvalidSetting { setting, reason: reason.to_owned() })
         };
-        if url.encrypted && cfg!(not(feature = "tls")) {
+        if url.is_https && cfg!(not(feature = "tls")) {
             return invalid("url", "https:// requires the `tls` feature of tachometer");
         }
-        if !url.encrypted
+        if !url.is_https
             && let Some(setting) = settings.tls_setting()
         {
             let reason = "this setting requires an https:// URL, but the URL is http://";

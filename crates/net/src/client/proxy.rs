@@ -37,7 +37,7 @@ impl Proxy {
             let names = [name.to_ascii_lowercase(), name.to_owned()];
             names.iter().find_map(|name| variable(name).filter(|value| !value.is_empty()))
         };
-        let name = if url.encrypted { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+        let name = if url.is_https { "HTTPS_PROXY" } else { "HTTP_PROXY" };
         let text = read_either_case(name)?;
         if bypasses_proxy(&url.authority, &read_either_case("NO_PROXY").unwrap_or_default()) {
             return None;

@@ -1,6 +1,6 @@
 //! The client side of TLS: verifies servers, presents a client certificate, and explains errors.
 
-use super::{certificates, key, provider, unusable};
+use super::{key_pair_error, provider, read_certificates, read_key};
 use crate::client::{Failure, FailureKind, Protocol, Socket};
 use crate::reload::Reloading;
 use crate::settings::Settings;
@@ -34,7 +34,7 @@ impl TlsClient {
             let reason = format!("{:?} is not a valid name for a certificate", server.host);
             Error::InvalidSetting { setting: "url", reason }
         })?;
-        let ca = settings.ca.clone();
+        let ca = settings.ca_file.clone();
         let identity = settings.identity.clone();
         let identity_paths = identity.iter().flat_map(|(certificate, key)| [certificate, key]);
         let paths = ca.iter().chain(identity_paths).cloned().collect();
@@ -82,7 +82,7 @@ fn build_config(
         setting: "tls",
         reason: error.to_string(),
     };
-    let ca_certificates = ca.map(certificates).transpose()?.unwrap_or_default();
+    let ca_certificates = ca.map(read_certificates).transpose()?.unwrap_or_default();
     let roots = ca.map_or_else(system_roots, |path| ca_file_roots(&ca_certificates, path))?;
     let webpki = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
     let verifier = Verifier { webpki: webpki.map_err(|error| invalid(&error))?, ca_certificates };
@@ -95,8 +95,8 @@ fn build_config(
     let mut config = match identity {
         None => builder.with_no_client_auth(),
         Some((certificate, key_path)) => builder
-            .with_client_auth_cert(certificates(certificate)?, key(key_path)?)
-            .map_err(|error| unusable(certificate, key_path, &error))?,
+            .with_client_auth_cert(read_certificates(certificate)?, read_key(key_path)?)
+            .map_err(|error| key_pair_error(certificate, key_path, &error))?,
     };
     let alpn_name = if protocol == Protocol::Http2 { "h2" } else { "http/1.1" };
     config.alpn_protocols = vec![alpn_name.into()];

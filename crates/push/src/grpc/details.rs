@@ -44,7 +44,7 @@ pub fn retry_delay(encoded: &[u8]) -> Option<Duration> {
     const ENGINE: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::STANDARD, LENIENT);
     let status = ENGINE.decode(encoded).ok()?;
     // Field 3 of `google.rpc.Status` is `details`.
-    Fields::of(&status).filter_map(|field| field.bytes(3)).find_map(delay_of_detail)
+    Fields::new(&status).filter_map(|field| field.bytes(3)).find_map(delay_of_detail)
 }
 
 /// Parses a protobuf `Any`, and returns its delay if it is a `RetryInfo`. The fields of `Any` are
@@ -52,7 +52,7 @@ pub fn retry_delay(encoded: &[u8]) -> Option<Duration> {
 fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
     let mut type_url: &[u8] = &[];
     let mut value: &[u8] = &[];
-    for field in Fields::of(detail) {
+    for field in Fields::new(detail) {
         type_url = field.bytes(1).unwrap_or(type_url);
         value = field.bytes(2).unwrap_or(value);
     }
@@ -62,7 +62,7 @@ fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
 
     // Field 1 of `RetryInfo` is a `Duration`, whose fields are 1 `seconds` and 2 `nanos`.
     let (mut seconds, mut nanos) = (0, 0);
-    for field in Fields::of(value).filter_map(|field| field.bytes(1)).flat_map(Fields::of) {
+    for field in Fields::new(value).filter_map(|field| field.bytes(1)).flat_map(Fields::new) {
         seconds = field.uint(1).unwrap_or(seconds);
         nanos = field.uint(2).unwrap_or(nanos);
     }

@@ -98,7 +98,7 @@ impl Target {
                 self.environment.files.push((name, path.clone()));
                 Some(path)
             };
-            self.http.ca = path("CERTIFICATE");
+            self.http.ca_file = path("CERTIFICATE");
             self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         }
 

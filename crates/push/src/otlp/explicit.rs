@@ -107,11 +107,11 @@ impl Converter<'_> {
     /// 10 `exponential_histogram`.
     fn convert_metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
         let text = |number| {
-            let bytes = Fields::of(metric).find_map(|field| field.bytes(number));
+            let bytes = Fields::new(metric).find_map(|field| field.bytes(number));
             std::str::from_utf8(bytes.unwrap_or_default()).ok()
         };
         let mut out = Vec::new();
-        for field in Fields::of(metric) {
+        for field in Fields::new(metric) {
             let Some(histogram) = field.bytes(10) else {
                 out.extend_from_slice(field.raw);
                 continue;
@@ -127,7 +127,7 @@ impl Converter<'_> {
     fn convert_point(&self, point: &[u8], bounds: &[f64]) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         let mut buckets = ExponentialBuckets::default();
-        for field in Fields::of(point) {
+        for field in Fields::new(point) {
             let value = field.value;
             // Collect the buckets, and copy each other field to its number in the new message.
             match field.number {
@@ -139,7 +139,7 @@ impl Converter<'_> {
                 7 => buckets.zero_count = value.double().ok()?.to_bits(),
                 // `positive`, whose fields are 1 `offset` and 2 `bucket_counts`
                 8 => {
-                    for field in Fields::of(value.bytes().ok()?) {
+                    for field in Fields::new(value.bytes().ok()?) {
                         if field.number == 1 {
                             buckets.offset = field.value.sint().ok()?;
                         }
@@ -219,7 +219,7 @@ fn map_field(
     convert: impl Fn(&[u8]) -> Option<Vec<u8>>,
 ) -> Option<Vec<u8>> {
     let mut out = Vec::new();
-    let mut fields = Fields::of(message);
+    let mut fields = Fields::new(message);
     for field in &mut fields {
         match field.bytes(number.into()) {
             Some(nested) => write_message(&mut out, number, &convert(nested)?),

@@ -145,9 +145,9 @@ fn parse_protobuf(body: &[u8]) -> Option<(u64, String)> {
     // Field 1 is `partial_success`, whose fields are 1 `rejected_data_points` and 2
     // `error_message`. If a field occurs more than once, protobuf keeps the last value of a scalar
     // and merges messages.
-    for partial in Fields::of(body).filter_map(|field| field.bytes(1)) {
+    for partial in Fields::new(body).filter_map(|field| field.bytes(1)) {
         let (rejected, message) = result.get_or_insert((0, String::new()));
-        for field in Fields::of(partial) {
+        for field in Fields::new(partial) {
             if let Some(count) = field.uint(1) {
                 *rejected = (count as i64).max(0) as u64;
             } else if let Some(text) = field.bytes(2) {

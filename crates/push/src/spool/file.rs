@@ -68,7 +68,7 @@ impl SpoolFile {
     /// Appends a payload. On failure, the file is unchanged.
     pub(super) fn append_entry(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
         let mut records = self.unwritten_removals.clone();
-        record::entry(number, payload, &mut records);
+        record::write_entry(number, payload, &mut records);
         self.log.append(&records)?;
         self.unwritten_removals.clear();
         Ok(())
@@ -77,7 +77,7 @@ impl SpoolFile {
     /// Records the removal of a payload. If the write fails, it is retried together with the next
     /// record.
     pub(super) fn append_removal(&mut self, number: u64) -> io::Result<()> {
-        record::settled(number, &mut self.unwritten_removals);
+        record::write_removal(number, &mut self.unwritten_removals);
         self.log.append(&self.unwritten_removals)?;
         self.unwritten_removals.clear();
         Ok(())
@@ -109,7 +109,7 @@ impl SpoolFile {
             let mut buffer = Vec::new();
             for (number, payload) in queued_payloads {
                 buffer.clear();
-                record::entry(number, payload, &mut buffer);
+                record::write_entry(number, payload, &mut buffer);
                 log.append(&buffer)?;
             }
             std::fs::rename(&path, &self.path)?;

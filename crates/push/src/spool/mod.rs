@@ -116,7 +116,7 @@ impl Spool {
             write_status.set(None);
             self.is_damaged |= is_damaged;
 
-            self.next_number = contents.next;
+            self.next_number = contents.next_number;
             // Renumber the entries in memory, because the file may already use their numbers.
             for entry in &mut self.entries {
                 entry.number = self.next_number;
@@ -124,7 +124,7 @@ impl Spool {
             }
             // The file's payloads go to the front of the queue, but behind an entry in flight.
             let first_index = usize::from(self.is_sending);
-            for (index, (number, payload)) in (first_index..).zip(contents.waiting) {
+            for (index, (number, payload)) in (first_index..).zip(contents.queued_payloads) {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;
                 let payload = Arc::new(payload);

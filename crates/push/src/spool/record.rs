@@ -7,7 +7,7 @@
 
 use crate::protocol::Payload;
 use std::collections::BTreeMap;
-use tachometer_records::{Checksum, FRAME, push, scan};
+use tachometer_records::{Checksum, HEADER_BYTES, push, scan};
 
 /// The first bytes of every spool file.
 pub const MAGIC: [u8; 16] = *b"tachometer-spl 1";
@@ -19,15 +19,15 @@ const REMOVAL: u8 = 2;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Contents {
     /// The payloads that are still queued, by number.
-    pub waiting: BTreeMap<u64, Payload>,
+    pub queued_payloads: BTreeMap<u64, Payload>,
     /// The next unused payload number.
-    pub next: u64,
+    pub next_number: u64,
     /// The length of the valid prefix of the file.
     pub valid_len: usize,
 }
 
 /// Appends the record of a queued payload.
-pub fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
+pub fn write_entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
     push(out, |out| {
         out.push(ENTRY);
         out.extend_from_slice(&number.to_le_bytes());
@@ -41,15 +41,16 @@ pub fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
     });
 }
 
-/// Returns the size of the record that [`entry`] writes: the frame, kind, number, query, header
-/// count, headers and body. A four-byte length precedes the query and each header name and value.
+/// Returns the size of the record that [`write_entry`] writes: the frame, kind, number, query,
+/// header count, headers and body. A four-byte length precedes the query and each header name and
+/// value.
 pub(super) fn entry_bytes(payload: &Payload) -> usize {
     let headers: usize = payload.headers.iter().map(|(n, v)| n.len() + v.len() + 8).sum();
-    FRAME + 1 + 8 + 4 + payload.query.len() + 4 + headers + payload.body.len()
+    HEADER_BYTES + 1 + 8 + 4 + payload.query.len() + 4 + headers + payload.body.len()
 }
 
 /// Appends the record that removes payload `number` from the queue.
-pub fn settled(number: u64, out: &mut Vec<u8>) {
+pub fn write_removal(number: u64, out: &mut Vec<u8>) {
     push(out, |out| {
         out.push(REMOVAL);
         out.extend_from_slice(&number.to_le_bytes());
@@ -88,14 +89,14 @@ fn apply_record(mut record: Reader<'_>, contents: &mut Contents) -> Option<()> {
             let headers = (0..header_count).map(|_| Some((record.text()?, record.text()?)));
             let headers = headers.collect::<Option<_>>()?;
             let payload = Payload { body: record.0.to_vec(), headers, query };
-            contents.waiting.insert(number, payload);
+            contents.queued_payloads.insert(number, payload);
         }
         REMOVAL if record.0.is_empty() => {
-            contents.waiting.remove(&number);
+            contents.queued_payloads.remove(&number);
         }
         _ => return None,
     }
-    contents.next = contents.next.max(next);
+    contents.next_number = contents.next_number.max(next);
     Some(())
 }
 

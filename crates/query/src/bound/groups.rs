@@ -1,15 +1,15 @@
 //! [`SeriesGroups`] groups series by a subset of their labels, and keeps the groups up to date from
 //! one evaluation of a query to the next.
 //!
-//! A series is identified by its index in a [`Shape`], which is a table of label sets.
+//! A series is identified by its index in a [`SeriesTable`], which is a table of label sets.
 
-use super::{LogPosition, NodeResult, Shape, Vector};
+use super::{LogPosition, NodeResult, SeriesTable, Vector};
 use crate::error::Result;
 use crate::label_index::LabelIndex;
 use crate::labels::{Labels, SharedLabel, is_metadata};
 use crate::request::Request;
 
-/// The entry of [`SeriesGroups::ids`] for an index at which the input's shape has no series.
+/// The entry of [`SeriesGroups::ids`] for an index at which the input's table has no series.
 const UNUSED: u32 = u32::MAX;
 /// The memory that a request is charged for each series that is looked up.
 const BYTES_PER_LOOKUP: usize = 48;
@@ -19,17 +19,17 @@ const BYTES_PER_LOOKUP: usize = 48;
 /// for as long as any series has it.
 #[derive(Default)]
 pub(super) struct SeriesGroups {
-    /// For each input, the position that its shape's change log had at the last update.
+    /// For each input, the position that its table's change log had at the last update.
     log_positions: [LogPosition; 2],
     /// For each input, the ID of each of its series.
     ids: [Vec<u32>; 2],
-    /// The kept labels of each ID. An ID is an index in this shape.
-    shape: Shape,
-    /// Finds the ID of a label set in `shape`.
+    /// The kept labels of each ID. An ID is an index in this table.
+    series_table: SeriesTable,
+    /// Finds the ID of a label set in `series_table`.
     index: LabelIndex,
     /// The number of series that have each ID.
     ref_counts: Vec<u32>,
-    /// The memory of the label sets in `shape`.
+    /// The memory of the label sets in `series_table`.
     label_bytes: usize,
 }
 
@@ -43,15 +43,15 @@ impl SeriesGroups {
         keep: impl Fn(&str) -> bool,
     ) -> Result<()> {
         // Start again if most IDs are unused, to free their memory.
-        if self.shape.is_sparse() {
+        if self.series_table.is_sparse() {
             *self = SeriesGroups::default();
         }
         for (side, input) in inputs.iter().enumerate() {
-            let log = input.shape.changes();
+            let log = input.series_table.changes();
             if self.log_positions[side] == log.end() {
                 continue;
             }
-            let limit = input.shape.index_limit();
+            let limit = input.series_table.index_limit();
             let changed: Vec<u32> = match log.since(self.log_positions[side]) {
                 Some(changed) => changed.iter().collect(),
                 // The log does not reach back far enough, so treat every index as changed.
@@ -64,7 +64,7 @@ impl SeriesGroups {
             let keep = |name: &str| keep(name) && !(input.drops_name && is_metadata(name));
             let mut old_ids = Vec::new();
             for index in changed {
-                let labels = input.shape.get(index);
+                let labels = input.series_table.get(index);
                 let id = labels.map_or(UNUSED, |labels| self.acquire(labels.filtered(keep)));
                 let old = std::mem::replace(&mut self.ids[side][index as usize], id);
                 if old != UNUSED {
@@ -83,11 +83,11 @@ impl SeriesGroups {
 
     /// Returns the ID of `labels`, creating it if necessary, and increments its reference count.
     fn acquire(&mut self, labels: Labels) -> u32 {
-        let id = self.index.find(&labels, |id| &self.shape[id]).unwrap_or_else(|| {
+        let id = self.index.find(&labels, |id| &self.series_table[id]).unwrap_or_else(|| {
             self.label_bytes += label_bytes(&labels);
-            let id = self.shape.insert(labels);
-            self.index.insert(id, |id| &self.shape[id]);
-            grow(&mut self.ref_counts, self.shape.index_limit(), 0);
+            let id = self.series_table.insert(labels);
+            self.index.insert(id, |id| &self.series_table[id]);
+            grow(&mut self.ref_counts, self.series_table.index_limit(), 0);
             id
         });
         self.ref_counts[id as usize] += 1;
@@ -98,9 +98,9 @@ impl SeriesGroups {
     fn release(&mut self, id: u32) {
         self.ref_counts[id as usize] -= 1;
         if self.ref_counts[id as usize] == 0 {
-            self.label_bytes -= label_bytes(&self.shape[id]);
-            self.index.remove(id, |id| &self.shape[id]);
-            self.shape.remove(id);
+            self.label_bytes -= label_bytes(&self.series_table[id]);
+            self.index.remove(id, |id| &self.series_table[id]);
+            self.series_table.remove(id);
         }
     }
 
@@ -117,7 +117,7 @@ impl SeriesGroups {
 
     /// Returns the vector of `samples`, whose indices are IDs.
     pub(super) fn vector(&self, samples: Vec<(u32, f64)>) -> Vector {
-        Vector::new(self.shape.clone(), samples)
+        Vector::new(self.series_table.clone(), samples)
     }
 
     /// Adds each sample of the first input to the accumulator of its ID. Returns the IDs in order
@@ -168,7 +168,7 @@ impl SeriesGroups {
     /// Drops the metric name. Returns `None` if two samples would then have the same labels.
     pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> NodeResult {
         // If no duplicates can arise, set the flag instead of building new label sets.
-        if vector.drops_name || vector.shape.has_one_name() {
+        if vector.drops_name || vector.series_table.has_one_name() {
             return Ok(Some(Vector { drops_name: true, ..vector }));
         }
         self.retain_labels(request, vector, |name| !is_metadata(name))
@@ -177,7 +177,10 @@ impl SeriesGroups {
     pub(super) fn bytes(&self) -> usize {
         let u32_count =
             self.ids[0].capacity() + self.ids[1].capacity() + self.ref_counts.capacity();
-        u32_count * size_of::<u32>() + self.shape.bytes() + self.index.bytes() + self.label_bytes
+        u32_count * size_of::<u32>()
+            + self.series_table.bytes()
+            + self.index.bytes()
+            + self.label_bytes
     }
 }
 

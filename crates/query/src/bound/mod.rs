@@ -2,9 +2,9 @@
 //!
 //! An alerting or recording rule reads the same series every second. For each node of the rule's
 //! expression, [`Bindings`] stores which series the node selects and how they are grouped and
-//! matched. An intermediate result is then a list of floats with indices into a [`Shape`], the
-//! table of label sets that the node can return. Each shape has a [`ChangeLog`], so when series are
-//! added or removed, each node processes only those series.
+//! matched. An intermediate result is then a list of floats with indices into a [`SeriesTable`],
+//! the table of label sets that the node can return. Each table has a [`ChangeLog`], so when series
+//! are added or removed, each node processes only those series.
 //!
 //! A node falls back to the stateless [`Evaluator`] if its operation is not supported here, if it
 //! has histograms, or if evaluating it would return an error. Both evaluators give the same results
@@ -15,11 +15,11 @@ mod groups;
 mod operators;
 mod selection;
 mod selectors;
-mod shape;
+mod series_table;
 
 pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
-pub use selection::{Bind, Counts, Found, Gained, Selection};
-pub use shape::Shape;
+pub use selection::{Bind, BucketIncreases, HistogramIncrease, ReadResult, Selection};
+pub use series_table::SeriesTable;
 
 use crate::ast::{HistogramNeeds, Node, Type};
 use crate::context::Context;
@@ -46,7 +46,7 @@ pub struct Inputs<'a> {
     pub source: &'a dyn Source,
     /// Binds selectors to the series of `source`.
     pub bind: &'a dyn Bind,
-    /// Called with [`Found::has_data`] for each selector that is read through `bind`.
+    /// Called with [`ReadResult::has_data`] for each selector that is read through `bind`.
     pub on_read: &'a dyn Fn(bool),
 }
 
@@ -77,7 +77,7 @@ impl Bindings {
         // Bound evaluation returns only instant vectors, does not resolve `step()` or `range()`,
         // and omits most warnings and infos. It would also bypass a source that evaluates queries
         // itself.
-        if query.root.returns() == Type::Vector
+        if query.root.value_type() == Type::Vector
             && !query.uses_step_or_range
             && !inputs.source.evaluates()
             && !context.annotations.is_collecting()
@@ -107,21 +107,22 @@ impl Bindings {
 /// An instant vector of floats.
 #[derive(Default)]
 struct Vector {
-    shape: Shape,
-    /// The index in `shape` and the value of each sample, in the stateless evaluator's order.
+    series_table: SeriesTable,
+    /// The index in `series_table` and the value of each sample, in the stateless evaluator's
+    /// order.
     samples: Vec<(u32, f64)>,
-    /// Whether the metric name in the label sets of `shape` is to be treated as dropped. The flag
-    /// avoids building a copy of the shape without the name.
+    /// Whether the metric name in the label sets of `series_table` is to be treated as dropped. The
+    /// flag avoids building a copy of the table without the name.
     drops_name: bool,
 }
 
 impl Vector {
-    fn new(shape: Shape, samples: Vec<(u32, f64)>) -> Vector {
-        Vector { shape, samples, drops_name: false }
+    fn new(series_table: SeriesTable, samples: Vec<(u32, f64)>) -> Vector {
+        Vector { series_table, samples, drops_name: false }
     }
 
     fn to_samples(&self, time_ms: i64) -> Vec<InstantSample> {
-        let labels = self.samples.iter().map(|&(index, _)| &self.shape[index]);
+        let labels = self.samples.iter().map(|&(index, _)| &self.series_table[index]);
         let samples = clone_labels(labels).zip(&self.samples).map(|(mut labels, &(_, value))| {
             if self.drops_name {
                 labels.drop_name();
@@ -144,7 +145,7 @@ struct NodeState {
     /// Maps the series of the operands to the series of the result.
     results: SeriesGroups,
     /// The series of the last result from the stateless evaluator.
-    fallback_shape: Shape,
+    fallback_table: SeriesTable,
     /// The number of evaluations left until bound evaluation is retried.
     backoff_left: u32,
     /// The value of `backoff_left` after the next fallback to the stateless evaluator.
@@ -162,8 +163,8 @@ impl NodeState {
             + self.selection.as_ref().map_or(0, |selection| selection.bytes())
             + self.signatures.bytes()
             + self.results.bytes()
-            + self.fallback_shape.get(0).map_or(0, Labels::bytes)
-                * self.fallback_shape.index_limit()
+            + self.fallback_table.get(0).map_or(0, Labels::bytes)
+                * self.fallback_table.index_limit()
     }
 }
 
@@ -190,12 +191,12 @@ impl BoundEvaluator<'_> {
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
         let Some(samples) = samples.collect() else { return Ok(None) };
         let labels = nonempty_series.map(|series| &series.labels);
-        // Keep the previous shape if the series are the same, so that the parent node does not have
+        // Keep the previous table if the series are the same, so that the parent node does not have
         // to process their labels again.
-        if !labels.clone().eq(state.fallback_shape.iter().map(|(_, labels)| labels)) {
-            state.fallback_shape = labels.cloned().collect();
+        if !labels.clone().eq(state.fallback_table.iter().map(|(_, labels)| labels)) {
+            state.fallback_table = labels.cloned().collect();
         }
-        Ok(Some(Vector::new(state.fallback_shape.clone(), samples)))
+        Ok(Some(Vector::new(state.fallback_table.clone(), samples)))
     }
 
     /// Evaluates a node from its bindings, and applies the limits to the result. Returns `None` if
@@ -207,7 +208,7 @@ impl BoundEvaluator<'_> {
         }
         let request = self.stateless.request.clone();
         let (bytes, samples) = (request.bytes(), request.samples());
-        let Some(vector) = self.dispatch(state, node.bare())? else {
+        let Some(vector) = self.dispatch(state, node.unwrap_parens())? else {
             request.rewind(bytes, samples);
             // A failed attempt wastes work, so wait for exponentially more evaluations each time.
             state.backoff_left = state.next_backoff;
@@ -234,7 +235,7 @@ impl BoundEvaluator<'_> {
                 }
                 ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
                 ("absent", _, [inner]) => self.absent(state, inner),
-                ("timestamp", _, [inner]) => match inner.bare() {
+                ("timestamp", _, [inner]) => match inner.unwrap_parens() {
                     Node::Selector(selector) => {
                         self.instant_selector(state, selector, SampleField::Timestamp)
                     }

@@ -4,7 +4,7 @@
 //! The arithmetic is shared with the stateless evaluator, which keeps no such state. A method
 //! returns `Ok(None)` if the stateless evaluator must evaluate the node instead.
 
-use super::{BoundEvaluator, NodeResult, NodeState, Shape, Vector};
+use super::{BoundEvaluator, NodeResult, NodeState, SeriesTable, Vector};
 use crate::aggregate::Accumulator;
 use crate::ast::{Aggregate, AggregateOp, Binary, HistogramNeeds, ManySide, Node, Op, Type};
 use crate::binary::apply_to_floats;
@@ -39,7 +39,7 @@ impl BoundEvaluator<'_> {
             if !vector.samples.is_empty() {
                 return Vector::default();
             }
-            Vector::new(Shape::from_iter([absent_labels(inner)]), vec![(0, 1.0)])
+            Vector::new(SeriesTable::from_iter([absent_labels(inner)]), vec![(0, 1.0)])
         }))
     }
 
@@ -85,7 +85,7 @@ impl BoundEvaluator<'_> {
         if expr.op.is_trim() || expr.matching.has_fill() || !expr.matching.include.is_empty() {
             return Ok(None);
         }
-        if expr.lhs.returns() == Type::Scalar {
+        if expr.lhs.value_type() == Type::Scalar {
             let scalar = self.scalar(&expr.lhs)?;
             let rhs = self.operand(state.operand(1), &expr.rhs, HistogramNeeds::All)?;
             let Some(rhs) = rhs else { return Ok(None) };
@@ -93,7 +93,7 @@ impl BoundEvaluator<'_> {
         }
         let lhs = self.operand(state.operand(0), &expr.lhs, HistogramNeeds::All)?;
         let Some(lhs) = lhs else { return Ok(None) };
-        if expr.rhs.returns() == Type::Scalar {
+        if expr.rhs.value_type() == Type::Scalar {
             let scalar = self.scalar(&expr.rhs)?;
             return self.with_scalar(state, expr, lhs, |value| (value, scalar));
         }

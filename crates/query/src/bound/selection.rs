@@ -3,14 +3,14 @@
 //! A bound selector keeps its list of matching series between evaluations, instead of searching the
 //! source each time.
 
-use super::Shape;
+use super::SeriesTable;
 use crate::matcher::Matcher;
 use crate::source::{Ends, Series};
 use std::fmt;
 use std::sync::Arc;
 
-/// The number of buckets that [`Counts::quantile`] sums before it compares the sum with the target
-/// rank.
+/// The number of buckets that [`BucketIncreases::quantile`] sums before it compares the sum with
+/// the target rank.
 const BUCKETS_PER_BLOCK: usize = 16;
 
 /// A source to which selectors can be bound.
@@ -22,8 +22,8 @@ pub trait Bind {
 /// The series of one selector.
 ///
 /// Each method reads the window `from_ms..=to_ms` and calls `visit` at most once per series, in
-/// ascending order of labels, with the series' index in [`Found::shape`]. If a method returns
-/// `None`, the evaluator discards the values passed to `visit` and reads the
+/// ascending order of labels, with the series' index in [`ReadResult::series_table`]. If a method
+/// returns `None`, the evaluator discards the values passed to `visit` and reads the
 /// [`Source`](crate::Source) instead.
 pub trait Selection: Send {
     /// Reads the same samples as [`Source::latest`](crate::Source::latest). `visit` receives the
@@ -33,7 +33,7 @@ pub trait Selection: Send {
         from_ms: i64,
         to_ms: i64,
         visit: &mut dyn FnMut(u32, i64, f64),
-    ) -> Option<Found>;
+    ) -> Option<ReadResult>;
 
     /// Reads the same values as [`Source::ends`](crate::Source::ends).
     fn ends(
@@ -41,15 +41,15 @@ pub trait Selection: Send {
         from_ms: i64,
         to_ms: i64,
         visit: &mut dyn FnMut(u32, &Ends),
-    ) -> Option<Found>;
+    ) -> Option<ReadResult>;
 
     /// Reads the increase of each series. Supports only histograms.
     fn increases(
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        visit: &mut dyn FnMut(u32, Gained<'_>),
-    ) -> Option<Found>;
+        visit: &mut dyn FnMut(u32, HistogramIncrease<'_>),
+    ) -> Option<ReadResult>;
 
     /// Estimates the memory that is kept between reads.
     fn bytes(&self) -> usize;
@@ -57,33 +57,33 @@ pub trait Selection: Send {
 
 /// The outcome of reading a [`Selection`].
 #[derive(Debug)]
-pub struct Found {
+pub struct ReadResult {
     /// The selected series, including those without samples.
-    pub shape: Shape,
+    pub series_table: SeriesTable,
     /// Whether any series had data.
     pub has_data: bool,
 }
 
 /// The increase of one histogram in a window.
-pub enum Gained<'a> {
+pub enum HistogramIncrease<'a> {
     /// The source has already computed the bucket counts.
-    Counts(Counts<'a>),
+    Counts(BucketIncreases<'a>),
     /// The evaluator must call [`Series::increase`].
     Series(&'a dyn Series),
 }
 
-impl fmt::Debug for Gained<'_> {
+impl fmt::Debug for HistogramIncrease<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Gained::Counts(counts) => counts.fmt(f),
-            Gained::Series(series) => series.labels().fmt(f),
+            HistogramIncrease::Counts(counts) => counts.fmt(f),
+            HistogramIncrease::Series(series) => series.labels().fmt(f),
         }
     }
 }
 
 /// The [`Increase`](crate::Increase) of an HDR histogram, as plain bucket counts. The bounds of a
 /// bucket are only computed on demand.
-pub struct Counts<'a> {
+pub struct BucketIncreases<'a> {
     /// The time of the first sample.
     pub first_ms: i64,
     /// The time of the last sample.
@@ -100,13 +100,13 @@ pub struct Counts<'a> {
     pub bounds: &'a dyn Fn(usize) -> [f64; 2],
 }
 
-impl fmt::Debug for Counts<'_> {
+impl fmt::Debug for BucketIncreases<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Counts").field("total", &self.total).finish_non_exhaustive()
+        f.debug_struct("BucketIncreases").field("total", &self.total).finish_non_exhaustive()
     }
 }
 
-impl Counts<'_> {
+impl BucketIncreases<'_> {
     /// Returns the `q`-quantile, for `q` from 0 to 1, of the counts multiplied by `factor`.
     ///
     /// The result has exactly the same floating-point rounding as that of

@@ -4,7 +4,10 @@
 //! `Ok(None)` if the stateless evaluator, which keeps no such state, must evaluate the node
 //! instead.
 
-use super::{BoundEvaluator, Counts, Found, Gained, NodeResult, NodeState, Selection, Vector};
+use super::{
+    BoundEvaluator, BucketIncreases, HistogramIncrease, NodeResult, NodeState, ReadResult,
+    Selection, Vector,
+};
 use crate::ast::{Node, Selector};
 use crate::current::set_counts_from_zero;
 use crate::functions::Body;
@@ -34,7 +37,7 @@ impl BoundEvaluator<'_> {
         state: &'s mut NodeState,
         matrix: &Node,
     ) -> Option<(&'s mut dyn Selection, Span)> {
-        let Node::Matrix(selector, range_ms) = matrix.bare() else { return None };
+        let Node::Matrix(selector, range_ms) = matrix.unwrap_parens() else { return None };
         self.selection(state, selector, *range_ms)
     }
 
@@ -44,15 +47,15 @@ impl BoundEvaluator<'_> {
     fn build_result(
         &mut self,
         state: &mut NodeState,
-        found: Option<Found>,
+        found: Option<ReadResult>,
         samples: Vec<(u32, f64)>,
         read_count: usize,
         keeps_name: bool,
     ) -> NodeResult {
-        let Some(Found { shape, has_data }) = found else { return Ok(None) };
+        let Some(ReadResult { series_table, has_data }) = found else { return Ok(None) };
         (self.inputs.on_read)(has_data);
         self.stateless.count_samples(read_count)?;
-        let vector = Vector::new(shape, samples);
+        let vector = Vector::new(series_table, samples);
         if keeps_name {
             return Ok(Some(vector));
         }
@@ -115,20 +118,22 @@ impl BoundEvaluator<'_> {
         q: &Node,
         inner: &Node,
     ) -> NodeResult {
-        let &Node::Number(q @ 0.0..=1.0) = q.bare() else { return Ok(None) };
-        let Node::Call(_, function, args) = inner.bare() else { return Ok(None) };
+        let &Node::Number(q @ 0.0..=1.0) = q.unwrap_parens() else { return Ok(None) };
+        let Node::Call(_, function, args) = inner.unwrap_parens() else { return Ok(None) };
         let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
         let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
         let Some(scale) = function.counter_scale(span) else { return Ok(None) };
         let _scope = set_counts_from_zero(function.counts_from_zero);
 
-        let quantile = |increase: Gained<'_>| match increase {
-            Gained::Counts(counts @ Counts { first_ms, last_ms, samples, initial, total, .. }) => {
+        let quantile = |increase: HistogramIncrease<'_>| match increase {
+            HistogramIncrease::Counts(
+                counts @ BucketIncreases { first_ms, last_ms, samples, initial, total, .. },
+            ) => {
                 let period = SampledPeriod { first_ms, last_ms, samples };
                 let factor = period.histogram_factor(span, initial as f64, total as f64);
                 Some(counts.quantile(q, factor * scale))
             }
-            Gained::Series(series) => {
+            HistogramIncrease::Series(series) => {
                 // Given a window without samples, the function reads the increase from `series`.
                 let increase = (function.eval_window)(&Window {
                     floats: &[],

@@ -170,7 +170,7 @@ impl Distribution {
             upper: high as f64 / divisor,
             count: count as f64,
         };
-        let buckets = histogram.detail().buckets().map(scaled).collect();
+        let buckets = histogram.hdr_only().buckets().map(scaled).collect();
         let Some(explicit) = histogram.explicit() else {
             return Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets);
         };

@@ -192,7 +192,8 @@ impl Evaluator<'_> {
             return Points::new();
         }
         points.retain_mut(|point| {
-            let time_ms = steps.time(point.step as usize).saturating_sub(selector.shift.offset_ms);
+            let time_ms =
+                steps.time(point.step as usize).saturating_sub(selector.time_modifiers.offset_ms);
             if let Some([before, after]) = neighbors(floats, time_ms) {
                 point.value =
                     Sample::Float(interpolate(before, after, time_ms, /* is_counter */ false));

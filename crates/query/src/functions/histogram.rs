@@ -171,7 +171,7 @@ pub(crate) fn quantile(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<V
     // If the argument is a range function such as `rate`, pass the quantile on to it. It then
     // shrinks each histogram to one bucket, so that the buckets of all series and steps are never
     // in memory together.
-    if matches!(args[1].bare(), Node::Call(_, Function { body: Body::Range(_), .. }, _)) {
+    if matches!(args[1].unwrap_parens(), Node::Call(_, Function { body: Body::Range(_), .. }, _)) {
         evaluator.quantiles = Some(q.clone());
     }
     let histograms = Histograms::collect_from(evaluator, &args[1])?;

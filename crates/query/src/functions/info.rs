@@ -19,7 +19,7 @@ const DEFAULT_INFO_METRIC: &str = "target_info";
 /// Evaluates `info`. The optional second argument selects the info metrics and the labels to add.
 pub(crate) fn info(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let base = evaluator.vector(&args[0])?;
-    let (name_matchers, label_matchers) = match args.get(1).map(Node::bare) {
+    let (name_matchers, label_matchers) = match args.get(1).map(Node::unwrap_parens) {
         Some(Node::Selector(selector)) if !selector.or_matchers.is_empty() => {
             let reason =
                 "the second argument of info() cannot contain `or`; use a regular expression";

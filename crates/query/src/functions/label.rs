@@ -12,7 +12,7 @@ use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 
 /// Returns the value of a string literal, or an empty string for any other node.
 pub(super) fn text(node: &Node) -> &str {
-    match node.bare() {
+    match node.unwrap_parens() {
         Node::Text(text) => text,
         _ => "",
     }
@@ -149,7 +149,7 @@ pub(crate) fn absent_result(node: &Node, present: &[bool]) -> Vec<StepSeries> {
 /// is a selector: `absent(up{job="a"})` has the labels `{job="a"}`. A label is left out if another
 /// matcher on the same label follows its `=` matcher.
 pub(crate) fn absent_labels(node: &Node) -> Labels {
-    let (Node::Selector(selector) | Node::Matrix(selector, _)) = node.bare() else {
+    let (Node::Selector(selector) | Node::Matrix(selector, _)) = node.unwrap_parens() else {
         return Labels::empty();
     };
 

@@ -193,10 +193,10 @@ impl Function {
             return Err(QueryError::invalid(reason));
         }
         for (index, arg) in args.iter().enumerate() {
-            if let Node::Matrix(selector, _) = arg.bare() {
+            if let Node::Matrix(selector, _) = arg.unwrap_parens() {
                 range::check_boundary_modifier(name, selector.boundary)?;
             }
-            let (expected, found) = (types[index.min(types.len() - 1)], arg.returns());
+            let (expected, found) = (types[index.min(types.len() - 1)], arg.value_type());
             if found != expected {
                 return Err(QueryError::invalid(format!(
                     "expected {} as argument {} of {name}(), got {}",
@@ -310,7 +310,7 @@ fn scalar(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<f64>> {
 /// Evaluates `timestamp`, which returns the sample times for a selector, and the evaluation times
 /// for any other expression.
 fn timestamp(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    if let Node::Selector(selector) = args[0].bare() {
+    if let Node::Selector(selector) = args[0].unwrap_parens() {
         let times = evaluator.instant_selector(selector, SampleField::Timestamp)?;
         return map_to_floats(times, |_, time| time.as_float());
     }

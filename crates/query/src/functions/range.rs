@@ -200,7 +200,8 @@ pub(crate) fn call(
     // If this call is the argument of `histogram_quantile`, only these quantiles of its histograms
     // are needed. Each histogram is then reduced to one bucket below, to save memory.
     let quantiles = evaluator.quantiles.take();
-    let is_range = |arg: &&Node| matches!(arg.bare(), Node::Matrix(..) | Node::Subquery(_));
+    let is_range =
+        |arg: &&Node| matches!(arg.unwrap_parens(), Node::Matrix(..) | Node::Subquery(_));
     let Some(matrix) = args.iter().find(is_range) else {
         return Err(QueryError::invalid("expected a range vector"));
     };
@@ -210,7 +211,8 @@ pub(crate) fn call(
 
     // The source may add a counter's initial zero to a range selector, but not to the selectors
     // inside a subquery.
-    let counts_from_zero = function.counts_from_zero && matches!(matrix.bare(), Node::Matrix(..));
+    let counts_from_zero =
+        function.counts_from_zero && matches!(matrix.unwrap_parens(), Node::Matrix(..));
     let scope_guard = set_counts_from_zero(counts_from_zero);
     if let Some(vector) = eval_from_ends(evaluator, function, matrix, annotator)? {
         return Ok(vector);
@@ -272,7 +274,7 @@ fn eval_from_ends(
         return Ok(None);
     }
     let Some(eval_ends) = function.eval_ends else { return Ok(None) };
-    let Node::Matrix(selector, range_ms) = matrix.bare() else { return Ok(None) };
+    let Node::Matrix(selector, range_ms) = matrix.unwrap_parens() else { return Ok(None) };
     let Some(span) = evaluator.plain_selector_span(selector, *range_ms) else { return Ok(None) };
     let summaries = evaluator.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
     let Some(mut summaries) = summaries else { return Ok(None) };

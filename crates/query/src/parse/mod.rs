@@ -193,7 +193,8 @@ impl<'a> Parser<'a> {
         for side in [lhs, rhs] {
             expect_type(start, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
         }
-        let scalar_count = [lhs, rhs].iter().filter(|side| side.returns() == Type::Scalar).count();
+        let scalar_count =
+            [lhs, rhs].iter().filter(|side| side.value_type() == Type::Scalar).count();
         let (Grouping::Only(labels) | Grouping::Without(labels)) = &matching.labels;
         let is_on = matches!(matching.labels, Grouping::Only(_));
         let repeated = matching.include.iter().find(|label| is_on && labels.contains(label));
@@ -277,7 +278,7 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let (text, _) = literal::quoted(token.text).map_err(|reason| token.error(reason))?;
+        let (text, _) = literal::unquote(token.text).map_err(|reason| token.error(reason))?;
         Ok(text)
     }
 
@@ -399,7 +400,7 @@ impl<'a> Parser<'a> {
 
 /// Fails unless `node` has one of `types`. The error message names the enclosing `construct`.
 fn expect_type(start: Token<'_>, node: &Node, types: &[Type], construct: &str) -> Result<()> {
-    let found = node.returns();
+    let found = node.value_type();
     if types.contains(&found) {
         return Ok(());
     }

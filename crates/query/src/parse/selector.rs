@@ -2,7 +2,7 @@
 
 use super::token::{Token, TokenKind};
 use super::{MAX_DURATION_MS, Parser, add_position, expect_type};
-use crate::ast::{At, Boundary, Node, Selector, Shift, Subquery, Type};
+use crate::ast::{At, Boundary, Node, Selector, Subquery, TimeModifiers, Type};
 use crate::error::{QueryError, Result};
 use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
@@ -95,13 +95,20 @@ impl<'a> Parser<'a> {
             expect_type(start, &node, &[Type::Vector], "a subquery")?;
             let step_ms =
                 if self.peek().is("]") { None } else { Some(self.range_ms("a subquery's step")?) };
-            let subquery = Subquery { inner: node, range_ms, step_ms, shift: Shift::default() };
+            let subquery = Subquery {
+                inner: node,
+                range_ms,
+                step_ms,
+                time_modifiers: TimeModifiers::default(),
+            };
             return Ok(Node::Subquery(Box::new(subquery)));
         }
         let reason = "a range must directly follow a selector, before `offset` and `@`; for a \
                       subquery, add a colon: [5m:]";
         match node {
-            Node::Selector(inner) if inner.shift.is_none() => Ok(Node::Matrix(inner, range_ms)),
+            Node::Selector(inner) if inner.time_modifiers.is_none() => {
+                Ok(Node::Matrix(inner, range_ms))
+            }
             _ => Err(start.error(reason)),
         }
     }
@@ -110,19 +117,20 @@ impl<'a> Parser<'a> {
     /// modifier's token.
     pub(super) fn shift_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<()> {
         let problem = |what| Err(start.error(format!("`{}` {what}", start.text)));
-        let shift = match node {
-            Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.shift,
-            Node::Subquery(subquery) => &mut subquery.shift,
+        let time_modifiers = match node {
+            Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.time_modifiers,
+            Node::Subquery(subquery) => &mut subquery.time_modifiers,
             _ => return problem("must follow a selector or a subquery"),
         };
-        let is_repeated = if start.is("@") { shift.at.is_some() } else { shift.offset_ms != 0 };
+        let is_repeated =
+            if start.is("@") { time_modifiers.at.is_some() } else { time_modifiers.offset_ms != 0 };
         if is_repeated {
             return problem("cannot be specified twice");
         }
         if start.is("@") {
-            shift.at = Some(self.at_argument()?);
+            time_modifiers.at = Some(self.at_argument()?);
         } else {
-            shift.offset_ms = self.offset_ms()?;
+            time_modifiers.offset_ms = self.offset_ms()?;
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use tachometer_engine::runtime::{EngineExt as _, register_own_metrics};
+use tachometer_engine::runtime::{EngineExt as _, register_self_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::{Labels, Source};
@@ -147,7 +147,7 @@ impl RuleManagerBuilder {
         }
 
         let handle = engine.handle();
-        let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
+        let metrics = register_self_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = duration_to_ms(handle.now().unix);

@@ -20,7 +20,9 @@ use tachometer_engine::runtime::{
 };
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
-use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
+use tachometer_history::rules::{
+    PriorityGuard, RuleSelectors, now_ms, prioritize, record, retention_ms,
+};
 use tachometer_query::Source;
 use tachometer_query::syntax::Inspect;
 use tachometer_support::sync::{Mutex, MutexGuard};
@@ -28,7 +30,7 @@ use tachometer_support::worker::Worker;
 
 /// One evaluation, as an [`EvaluationSubscriber`] receives it.
 #[derive(Debug)]
-pub struct Round<'a> {
+pub struct EvaluationEvent<'a> {
     /// The generation (sequence number) of the evaluated snapshot, or `None` if none arrived.
     pub generation: Option<u64>,
     /// The time of the evaluation, in milliseconds since the Unix epoch.
@@ -42,7 +44,7 @@ pub struct Round<'a> {
 /// quick.
 pub trait EvaluationSubscriber: Send + Sync {
     /// Called after each evaluation.
-    fn on_round(&self, round: &Round<'_>);
+    fn on_evaluation(&self, event: &EvaluationEvent<'_>);
 }
 
 /// Evaluates the rules of a [`RuleManager`](super::RuleManager). It is shared by the manager, the
@@ -69,7 +71,7 @@ pub struct Evaluator {
     pub(super) state_file: Option<StateFile>,
     pub(super) conditions: Conditions,
     /// While this guard exists, the history prioritizes the series that the rules select.
-    pub(super) priority: Mutex<Option<Priority>>,
+    pub(super) priority: Mutex<Option<PriorityGuard>>,
 }
 
 impl fmt::Debug for Evaluator {
@@ -186,16 +188,16 @@ impl Evaluator {
         }
         self.conditions.on_rules_loaded(rules);
 
-        let mut interest = Interest::default();
+        let mut rule_selectors = RuleSelectors::default();
         let mut selectors = Vec::new();
         for (group, rule, _) in rules.iter() {
             for (matchers, max_age_ms) in rule.query.selectors() {
                 let max_age_ms = max_age_ms.saturating_add(duration_to_ms(group.query_offset()));
-                interest.add(matchers, max_age_ms);
+                rule_selectors.add(matchers, max_age_ms);
                 selectors.push((matchers, max_age_ms));
             }
         }
-        let priority = prioritize(history, interest);
+        let priority = prioritize(history, rule_selectors);
         *self.priority.lock() = Some(priority);
         self.recorded.write().mark_stored_in_history(&selectors);
     }
@@ -233,7 +235,7 @@ impl Evaluator {
     fn evaluate(&self, generation: Option<u64>, now_ms: i64) {
         let started = Instant::now();
         // Counts this evaluation against the CPU budget until the guard is dropped.
-        let _budget_guard = self.mailbox.pace.begin();
+        let _budget_guard = self.mailbox.throttle.begin();
         let mut rules = self.rules.lock();
         rules.advance_to(now_ms);
         let evaluations_before = rules.evaluations;
@@ -262,7 +264,7 @@ impl Evaluator {
                 self.report_panic();
             }
         }
-        self.notify_subscribers(&Round { generation, now_ms, evaluation: &evaluation });
+        self.notify_subscribers(&EvaluationEvent { generation, now_ms, evaluation: &evaluation });
         if let Some(metrics) = &self.metrics {
             let count = rules.evaluations - evaluations_before;
             metrics.record_evaluation(&evaluation, &rules, count, started.elapsed());
@@ -282,18 +284,18 @@ impl Evaluator {
         }
     }
 
-    fn notify_subscribers(&self, round: &Round<'_>) {
+    fn notify_subscribers(&self, event: &EvaluationEvent<'_>) {
         let mut subscribers = self.subscribers.lock();
         subscribers.retain(|subscriber| subscriber.strong_count() > 0);
         let live_subscribers: Vec<_> = subscribers.iter().filter_map(Weak::upgrade).collect();
         drop(subscribers);
         for subscriber in &live_subscribers {
-            subscriber.on_round(round);
+            subscriber.on_evaluation(event);
         }
     }
 
     /// Adds a subscriber, from the next evaluation on.
-    pub fn add_follower(&self, subscriber: Weak<dyn EvaluationSubscriber>) {
+    pub fn subscribe(&self, subscriber: Weak<dyn EvaluationSubscriber>) {
         self.subscribers.lock().push(subscriber);
     }
 

@@ -2,7 +2,7 @@
 //! evaluates rules. Posting never waits for an evaluation.
 
 use std::time::{Duration, Instant};
-use tachometer_engine::resources::{Pace, Work};
+use tachometer_engine::resources::{Throttle, Work};
 use tachometer_support::limits::RULE_OVERDUE_INTERVALS;
 use tachometer_support::sync::{Condvar, Mutex};
 
@@ -13,7 +13,7 @@ pub(super) struct Mailbox {
     /// The engine's interval between snapshots.
     interval: Duration,
     /// The CPU budget, which can delay the evaluation of the newest snapshot.
-    pub(super) pace: Pace,
+    pub(super) throttle: Throttle,
 }
 
 #[derive(Debug, Default)]
@@ -45,13 +45,13 @@ pub(super) enum Message {
 impl Mailbox {
     pub(super) fn new(interval: Duration) -> Mailbox {
         let inner = Inner { overdue_at: overdue_deadline(interval), ..Inner::default() };
-        let pace = Pace::new(Work::Rules);
-        Mailbox { inner: Mutex::new(inner), changed: Condvar::new(), interval, pace }
+        let throttle = Throttle::new(Work::Rules);
+        Mailbox { inner: Mutex::new(inner), changed: Condvar::new(), interval, throttle }
     }
 
     /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
     pub(super) fn post(&self, generation: u64, time_ms: i64) -> bool {
-        self.pace.record_due();
+        self.throttle.record_due();
         let mut inner = self.inner.lock();
         if inner.is_stopping {
             // The thread may already have ended.
@@ -103,7 +103,7 @@ impl Mailbox {
             // The final snapshot is evaluated without delay.
             let is_urgent = inner.is_engine_stopping || inner.is_stopping;
             let budget_delay =
-                if is_urgent { Duration::ZERO } else { self.pace.time_until_next_run() };
+                if is_urgent { Duration::ZERO } else { self.throttle.time_until_next_run() };
             if budget_delay.is_zero()
                 && let Some((generation, time_ms)) = inner.snapshot.take()
             {

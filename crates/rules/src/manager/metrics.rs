@@ -63,7 +63,8 @@ impl Manager {
         self.duration.record_duration(elapsed);
         self.alerts.at(ActiveState::Pending).set(rules.count(AlertState::Pending) as f64);
         self.alerts.at(ActiveState::Firing).set(rules.count(AlertState::Firing) as f64);
-        self.left_out.set(rules.iter().map(|(_, _, state)| state.left_out).sum::<usize>() as f64);
+        self.left_out
+            .set(rules.iter().map(|(_, _, state)| state.omitted_alerts).sum::<usize>() as f64);
         self.dropped.set(rules.dropped() as f64);
     }
 }

@@ -14,7 +14,7 @@ mod metrics;
 mod state_file;
 
 pub use builder::RuleManagerBuilder;
-pub use evaluator::{EvaluationSubscriber, Evaluator, Round};
+pub use evaluator::{EvaluationEvent, EvaluationSubscriber, Evaluator};
 pub use metrics::self_monitoring_declarations;
 pub use state_file::SavedState;
 

@@ -4,7 +4,7 @@
 use super::union::{Layer, Union};
 use super::{Layers, Recorded};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, Found, Gained, Selection};
+use tachometer_query::bound::{Bind, HistogramIncrease, ReadResult, Selection};
 use tachometer_query::{Ends, Matcher};
 
 impl Bind for Layers<&Recorded, &dyn Bind> {
@@ -55,13 +55,13 @@ impl Selection for OverlaySelection {
         from_ms: i64,
         to_ms: i64,
         visit: &mut dyn FnMut(u32, i64, f64),
-    ) -> Option<Found> {
+    ) -> Option<ReadResult> {
         if !self.update_recorded() {
             return self.base.latest(from_ms, to_ms, visit);
         }
         let mut base_samples = Vec::with_capacity(self.union.members.len());
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
-        let base_shape = self.base.latest(from_ms, to_ms, &mut push)?.shape;
+        let base_shape = self.base.latest(from_ms, to_ms, &mut push)?.series_table;
         let all_positions = || base_shape.iter().map(|(index, _)| index).collect();
         let labels_at = |index| base_shape.get(index);
         self.union.update(Layer::Base, base_shape.changes(), labels_at, all_positions);
@@ -88,7 +88,7 @@ impl Selection for OverlaySelection {
             visit(member.index, time_ms, value);
             has_data = true;
         }
-        Some(Found { shape: self.union.shape.clone(), has_data })
+        Some(ReadResult { series_table: self.union.series_table.clone(), has_data })
     }
 
     fn ends(
@@ -96,7 +96,7 @@ impl Selection for OverlaySelection {
         from_ms: i64,
         to_ms: i64,
         visit: &mut dyn FnMut(u32, &Ends),
-    ) -> Option<Found> {
+    ) -> Option<ReadResult> {
         if self.update_recorded() { None } else { self.base.ends(from_ms, to_ms, visit) }
     }
 
@@ -104,8 +104,8 @@ impl Selection for OverlaySelection {
         &mut self,
         from_ms: i64,
         to_ms: i64,
-        visit: &mut dyn FnMut(u32, Gained<'_>),
-    ) -> Option<Found> {
+        visit: &mut dyn FnMut(u32, HistogramIncrease<'_>),
+    ) -> Option<ReadResult> {
         if self.update_recorded() { None } else { self.base.increases(from_ms, to_ms, visit) }
     }
 

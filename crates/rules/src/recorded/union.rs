@@ -2,14 +2,15 @@
 //! recorded, and the series of the underlying source (the base).
 
 use tachometer_query::Labels;
-use tachometer_query::bound::{ChangeLog, LogPosition, Shape, insert_all};
+use tachometer_query::bound::{ChangeLog, LogPosition, SeriesTable, insert_all};
 
 /// The position of a series in a layer that does not have the series.
 const ABSENT: u32 = u32::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layer {
-    /// The underlying source. A position is an index in the [`Shape`] of the series selected there.
+    /// The underlying source. A position is an index in the [`SeriesTable`] of the series selected
+    /// there.
     Base,
     /// The recorded series. A position is an index in their table.
     Recorded,
@@ -18,7 +19,7 @@ pub(super) enum Layer {
 /// A series that is in one or both layers.
 #[derive(Clone, Copy)]
 pub(super) struct Member {
-    /// The index in [`Union::shape`].
+    /// The index in [`Union::series_table`].
     pub(super) index: u32,
     /// The position in each [`Layer`], or [`ABSENT`].
     positions: [u32; 2],
@@ -35,7 +36,7 @@ impl Member {
 #[derive(Default)]
 pub(super) struct Union {
     /// The label sets of the members, each at a stable index.
-    pub(super) shape: Shape,
+    pub(super) series_table: SeriesTable,
     /// Sorted by labels.
     pub(super) members: Vec<Member>,
     /// For each layer, how far its change log had been read at the last update.
@@ -56,9 +57,9 @@ impl Union {
         matching_labels: impl Fn(u32) -> Option<&'a Labels>,
         all_positions: impl FnOnce() -> Vec<u32>,
     ) {
-        // Rebuild the union if most of the shape's indices are unused. Do so only for the layer
+        // Rebuild the union if most of the table's indices are unused. Do so only for the layer
         // that is updated first, so that both layers are added again before the union is read.
-        if layer == Layer::Recorded && self.shape.is_sparse() {
+        if layer == Layer::Recorded && self.series_table.is_sparse() {
             *self = Union::default();
         }
         let last_position = std::mem::replace(&mut self.log_positions[layer as usize], log.end());
@@ -83,7 +84,7 @@ impl Union {
         self.members.retain(|member| {
             let is_removed = member.positions == [ABSENT; 2];
             if is_removed {
-                self.shape.remove(member.index);
+                self.series_table.remove(member.index);
             }
             !is_removed
         });
@@ -101,12 +102,15 @@ impl Union {
         added.sort_by_key(|(labels, _)| *labels);
         let mut new_members = Vec::new();
         for (labels, position) in added {
-            match self.members.binary_search_by(|member| self.shape[member.index].cmp(labels)) {
+            match self
+                .members
+                .binary_search_by(|member| self.series_table[member.index].cmp(labels))
+            {
                 Ok(found) => self.members[found].positions[layer as usize] = position,
                 Err(insert_index) => {
                     let mut positions = [ABSENT; 2];
                     positions[layer as usize] = position;
-                    let index = self.shape.insert(labels.clone());
+                    let index = self.series_table.insert(labels.clone());
                     new_members.push((insert_index, Member { index, positions }));
                 }
             }
@@ -115,6 +119,6 @@ impl Union {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.shape.bytes() + self.members.capacity() * size_of::<Member>()
+        self.series_table.bytes() + self.members.capacity() * size_of::<Member>()
     }
 }

@@ -5,7 +5,7 @@ use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::Value;
 use std::collections::BTreeMap;
 use std::mem;
-use tachometer_query::literal::quoted;
+use tachometer_query::literal::unquote;
 use tachometer_support::limits::MAX_TEMPLATE_DEPTH;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
@@ -196,7 +196,7 @@ impl<'a> Parser<'a> {
     fn name_and_pipe(&mut self) -> Result<(String, Pipeline), String> {
         self.skip_spaces();
         let start = self.offset;
-        let (name, length) = match quoted(self.rest()) {
+        let (name, length) = match unquote(self.rest()) {
             Ok(found) if self.rest().starts_with(['"', '`']) => found,
             _ => return self.fail("expected a quoted template name"),
         };
@@ -369,7 +369,7 @@ impl<'a> Parser<'a> {
                 ArgKind::Variable(name.to_owned())
             }
             '"' | '`' => {
-                let (text, length) = quoted(rest).or_else(|reason| self.fail(reason))?;
+                let (text, length) = unquote(rest).or_else(|reason| self.fail(reason))?;
                 self.offset += length;
                 ArgKind::Constant(Value::Text(text))
             }

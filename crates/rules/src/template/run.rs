@@ -5,7 +5,7 @@ use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::Value;
 use super::{Template, TemplateInputs, functions, time};
 use std::mem;
-use tachometer_query::literal::quoted;
+use tachometer_query::literal::unquote;
 use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 
 /// Prometheus puts this text before each template. To report the same columns in errors, its length
@@ -172,7 +172,7 @@ impl Expansion<'_> {
         let template = self.template;
         let name_end = || {
             let rest = template.text.get(pipe.start..).unwrap_or_default();
-            pipe.start + quoted(rest).map_or(0, |(_, length)| length)
+            pipe.start + unquote(rest).map_or(0, |(_, length)| length)
         };
         let end = pipe.commands.last().map_or_else(name_end, |command| command.end);
         let fail =

@@ -5,7 +5,7 @@
 
 use super::parameters::{StepRange, client_settings, limit, parse_range, query, time};
 use super::serialize::{
-    decimal_number, number, points, quoted, response_too_large, timestamped, to_json,
+    decimal_number, number, quoted, response_too_large, timestamped, to_json, write_points,
 };
 use super::{Api, ApiError, Endpoint, Form, JsonResult, warn_if_truncated};
 use crate::json::{Json, Value, raw};
@@ -192,7 +192,7 @@ fn write_series(
                 timestamped(*time, &**value).write(out);
                 1
             }
-            rest => points(&mut out.text, rest, target_len),
+            rest => write_points(&mut out.text, rest, target_len),
         };
     }
     out.text.push_str(if total > 0 { "]}" } else { "}" });

@@ -253,7 +253,7 @@ impl Api {
             "status": status,
             "degraded": list(degraded.iter().map(|problem| object! { "what": &*problem.what })),
             "state": engine_status.state(),
-            "why": engine_status.why(self.engine.interval()),
+            "why": engine_status.problem(self.engine.interval()),
         })
     }
 }

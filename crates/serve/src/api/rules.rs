@@ -9,11 +9,11 @@ use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
 use tachometer_query::calendar::rfc3339;
-use tachometer_query::number::scientific;
+use tachometer_query::number::write_scientific;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher};
 use tachometer_rules::status::{
-    EvaluationSubscriber, Evaluator, GroupState, Round, RuleState, formatted,
+    EvaluationEvent, EvaluationSubscriber, Evaluator, GroupState, RuleState, formatted,
 };
 use tachometer_rules::{Alert, AlertState, Rule, Transition};
 
@@ -70,10 +70,10 @@ impl RulesProvider for Evaluator {
 impl EvaluationSubscriber for EventLog {
     /// Publishes an `alert` event for each state change in one evaluation of the rules, and a
     /// `generation` event with the sequence number of the evaluated snapshot, if there was one.
-    fn on_round(&self, round: &Round<'_>) {
-        let changes = round.evaluation.transitions.iter().map(alert_event).collect();
-        let now_ms = round.now_ms;
-        let generation = round.generation.map(|number| -> LazyEvent {
+    fn on_evaluation(&self, evaluated: &EvaluationEvent<'_>) {
+        let changes = evaluated.evaluation.transitions.iter().map(alert_event).collect();
+        let now_ms = evaluated.now_ms;
+        let generation = evaluated.generation.map(|number| -> LazyEvent {
             Box::new(move || {
                 event("generation", object! { "generation": number, "at": rfc3339(now_ms) })
             })
@@ -204,7 +204,7 @@ fn evaluation_time(last_ms: Option<i64>) -> String {
 
 fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
     let rules = rules_of(group).filter(|(rule, _)| filter.matches_rule(rule));
-    let (last_ms, elapsed) = group.last.unzip();
+    let (last_ms, elapsed) = group.last_evaluation.unzip();
     object! {
         "name": group.group.name(),
         "file": &*group.file,
@@ -257,7 +257,7 @@ fn alert_json(alert: &Alert) -> impl Value {
 
 /// Writes the fields of an alert except `state`, because an event has `from` and `to` instead.
 fn alert_fields(alert: &Alert) -> impl Value {
-    let write_number = if alert.value.is_finite() { scientific } else { decimal_number };
+    let write_number = if alert.value.is_finite() { write_scientific } else { decimal_number };
     move |out: &mut Json| {
         out.field("labels", &alert.labels);
         out.field("annotations", &alert.annotations);

@@ -4,7 +4,7 @@ use super::JsonResult;
 use crate::json::{Json, Value, list, map, object, omit_if_none};
 use tachometer_query::current::{self, charge};
 pub(super) use tachometer_query::number::write_number as decimal_number;
-pub(super) use tachometer_query::number::{number, points, seconds};
+pub(super) use tachometer_query::number::{number, write_points, write_seconds};
 use tachometer_query::{Bucket, Distribution, Labels, QueryError};
 use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
@@ -52,14 +52,14 @@ impl Value for &Labels {
 
 /// A time in seconds.
 pub(super) fn timestamp(time_ms: i64) -> impl Value {
-    move |out: &mut Json| seconds(&mut out.text, time_ms)
+    move |out: &mut Json| write_seconds(&mut out.text, time_ms)
 }
 
 /// A `[time, value]` pair.
 pub(super) fn timestamped(time_ms: i64, value: impl Value) -> impl Value {
     move |out: &mut Json| {
         out.text.push('[');
-        seconds(&mut out.text, time_ms);
+        write_seconds(&mut out.text, time_ms);
         out.text.push(',');
         value.write(out);
         out.text.push(']');
@@ -115,13 +115,13 @@ fn boundary_rule(bucket: &Bucket) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tachometer_query::number::scientific;
+    use tachometer_query::number::write_scientific;
 
     #[test]
     fn alert_values_use_scientific_notation() {
         for (value, expected) in [(0.0, "0e+00"), (-0.25, "-2.5e-01"), (1.5e300, "1.5e+300")] {
             let mut out = String::new();
-            scientific(&mut out, value);
+            write_scientific(&mut out, value);
             assert_eq!(out, expected);
         }
     }

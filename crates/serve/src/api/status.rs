@@ -6,7 +6,7 @@ use super::serialize::to_json;
 use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES, host_name};
 use crate::json::{self, Value, list, object};
 use std::collections::BTreeMap;
-use tachometer_engine::resources::Memory;
+use tachometer_engine::resources::MemoryUsage;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{METRIC_NAME, Request, duration};
 use tachometer_support::limits::HTTP_QUERY_THREADS;
@@ -51,7 +51,7 @@ impl Api {
             "corruptionCount": 0,
             "goroutineCount": 0,
             "GOMAXPROCS": std::thread::available_parallelism().map_or(1, usize::from),
-            "GOMEMLIMIT": Memory::now().limit,
+            "GOMEMLIMIT": MemoryUsage::now().limit,
             "GOGC": "",
             "GODEBUG": "",
             "storageRetention": "",

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tachometer_query::Matcher;
 use tachometer_query::number::number_text;
 use tachometer_query::syntax::{
-    At, Binary, Boundary, Grouping, Inspect, ManySide, Node, Selector, Shift, Type,
+    At, Binary, Boundary, Grouping, Inspect, ManySide, Node, Selector, TimeModifiers, Type,
 };
 
 pub(super) fn format(form: &Form) -> JsonResult {
@@ -31,12 +31,12 @@ fn tree(node: &Node) -> Result<Value, ApiError> {
             tree
         }
         Node::Subquery(expr) => {
-            let (timestamp, start_or_end) = at_modifier(&expr.shift);
+            let (timestamp, start_or_end) = at_modifier(&expr.time_modifiers);
             json!({
                 "type": "subquery",
                 "expr": tree(&expr.inner)?,
                 "range": expr.range_ms,
-                "offset": expr.shift.offset_ms,
+                "offset": expr.time_modifiers.offset_ms,
                 "step": expr.step_ms.unwrap_or(0),
                 "timestamp": timestamp,
                 "startOrEnd": start_or_end,
@@ -46,7 +46,7 @@ fn tree(node: &Node) -> Result<Value, ApiError> {
         Node::Negate(inner) => json!({ "type": "unaryExpr", "op": "-", "expr": tree(inner)? }),
         Node::Binary(expr) => {
             let both_are_vectors =
-                [&expr.lhs, &expr.rhs].iter().all(|side| side.returns() == Type::Vector);
+                [&expr.lhs, &expr.rhs].iter().all(|side| side.value_type() == Type::Vector);
             json!({
                 "type": "binaryExpr",
                 "op": expr.op.name(),
@@ -69,7 +69,7 @@ fn tree(node: &Node) -> Result<Value, ApiError> {
         }
         Node::Call(name, function, args) => {
             let (types, variadic) = function.parameters();
-            let types: Vec<_> = types.iter().map(|kind| kind.word()).collect();
+            let types: Vec<_> = types.iter().map(|kind| kind.api_name()).collect();
             json!({
                 "type": "call",
                 "args": args.iter().map(tree).collect::<Result<Vec<_>, _>>()?,
@@ -77,7 +77,7 @@ fn tree(node: &Node) -> Result<Value, ApiError> {
                     "name": name,
                     "argTypes": types,
                     "variadic": variadic,
-                    "returnType": node.returns().word(),
+                    "returnType": node.value_type().api_name(),
                 },
             })
         }
@@ -124,11 +124,11 @@ fn selector(expr: &Selector, kind: &str) -> Result<Value, ApiError> {
         |m: &Matcher| json!({ "name": m.name(), "value": m.value(), "type": m.op().as_str() });
     // If the metric name precedes the braces, Prometheus lists its matcher last.
     let (name, label_matchers) = expr.matchers.split_at(usize::from(expr.is_named));
-    let (timestamp, start_or_end) = at_modifier(&expr.shift);
+    let (timestamp, start_or_end) = at_modifier(&expr.time_modifiers);
     Ok(json!({
         "type": kind,
         "name": name.first().map_or("", |name| name.value()),
-        "offset": expr.shift.offset_ms,
+        "offset": expr.time_modifiers.offset_ms,
         "matchers": label_matchers.iter().chain(name).map(matcher).collect::<Vec<_>>(),
         "timestamp": timestamp,
         "startOrEnd": start_or_end,
@@ -139,8 +139,8 @@ fn selector(expr: &Selector, kind: &str) -> Result<Value, ApiError> {
 
 /// Returns the argument of the `@` modifier, either as a time in milliseconds or as the word
 /// `start` or `end`. At most one of the two is `Some`.
-fn at_modifier(shift: &Shift) -> (Option<i64>, Option<&'static str>) {
-    match shift.at {
+fn at_modifier(time_modifiers: &TimeModifiers) -> (Option<i64>, Option<&'static str>) {
+    match time_modifiers.at {
         Some(At::Start) => (None, Some("start")),
         Some(At::End) => (None, Some("end")),
         Some(At::Time(time_ms)) => (Some(time_ms), None),

@@ -120,8 +120,8 @@ impl BackendBuilder {
 
         let mut http = self.http.clone();
         // The CA file applies only to `https://` URLs.
-        if !url.encrypted {
-            http.ca = None;
+        if !url.is_https {
+            http.ca_file = None;
         }
         let client = Client::new(&url, &http, Options::keep_alive())?;
         Ok((client, text.trim_end_matches('/').to_owned()))

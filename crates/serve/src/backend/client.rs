@@ -5,7 +5,7 @@ use crate::dispatch::Endpoint;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::escape;
 use tachometer_net::client::{Client, Failure, FailureKind, Method};
-use tachometer_net::url::form;
+use tachometer_net::url::encode_form;
 
 /// The maximum number of characters of a response that an error message quotes.
 const EXCERPT_CHARS: usize = 200;
@@ -56,7 +56,7 @@ impl Server {
         };
 
         let fixed_pairs = self.parameters.iter().map(|(name, value)| (&**name, &**value));
-        let form = form(fixed_pairs.chain(pairs.iter().copied()));
+        let form = encode_form(fixed_pairs.chain(pairs.iter().copied()));
         let accept = ("accept", "application/json");
         let response = if method == Method::POST {
             let content_type = ("content-type", "application/x-www-form-urlencoded");

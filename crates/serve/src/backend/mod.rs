@@ -46,7 +46,7 @@ use client::Server;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::runtime::register_own_metrics;
+use tachometer_engine::runtime::register_self_metrics;
 use tachometer_engine::{Error, Registry};
 use tachometer_net::client::Method;
 use tachometer_query::{Answer, Times};
@@ -222,6 +222,6 @@ impl Backend {
 
     /// Returns a client that records its calls in `registry`, if self-monitoring is enabled.
     pub(crate) fn with_metrics(self, registry: &Registry) -> Result<Backend, Error> {
-        Ok(Backend { metrics: register_own_metrics(registry, metrics::Calls::register)?, ..self })
+        Ok(Backend { metrics: register_self_metrics(registry, metrics::Calls::register)?, ..self })
     }
 }

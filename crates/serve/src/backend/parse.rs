@@ -129,7 +129,7 @@ fn read_all<'a, T>(
     read: impl Fn(Json<'a>) -> Result<T, String>,
 ) -> Result<Vec<T>, String> {
     let count = items.clone().count();
-    allowance.take(count.saturating_mul(size_of::<T>()))?;
+    allowance.charge(count.saturating_mul(size_of::<T>()))?;
     let mut values = Vec::with_capacity(count);
     for item in items {
         values.push(read(item)?);
@@ -193,7 +193,7 @@ fn histogram_point(
             _ => Err(type_error("a bucket", "a list of four elements")),
         }
     };
-    allowance.take(size_of::<Distribution>())?;
+    allowance.charge(size_of::<Distribution>())?;
     let buckets = read_all(optional_list(histogram, "buckets")?, allowance, bucket)?;
     let count = number(field(histogram, "count")?)?;
     let sum = number(field(histogram, "sum")?)?;
@@ -204,7 +204,7 @@ fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
     let mut pairs = Vec::new();
     for (name, value) in members(field(series, "metric")?, "metric")? {
         let value = string(value, "a label's value")?;
-        allowance.take_label(name, value)?;
+        allowance.charge_label(name, value)?;
         pairs.push((name, value));
     }
     Ok(Labels::new(pairs))
@@ -260,7 +260,7 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
         for (metric, entries) in members(data, "data")? {
             values.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
                 // Each entry gets its own copy of the metric's name.
-                allowance.take(metric.len())?;
+                allowance.charge(metric.len())?;
                 let text =
                     |name| optional_field(entry, name).map_or(Ok(""), |text| string(text, name));
                 let kind = string(field(entry, "type")?, "type")?;

@@ -171,7 +171,7 @@ impl ListenerBuilder {
     pub fn rules(mut self, manager: &RuleManager) -> Self {
         let evaluator = tachometer_rules::status::evaluator(manager);
         let events = Arc::new(EventLog::new());
-        evaluator.add_follower(Arc::<EventLog>::downgrade(&events));
+        evaluator.subscribe(Arc::<EventLog>::downgrade(&events));
 
         self.config.events = Some(events);
         self.queries.rules = Some(evaluator.clone());

@@ -16,7 +16,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
-use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::limits::{
     HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
@@ -108,10 +108,10 @@ impl Job {
     /// Handles the call. Returns `None` if it must be retried on the query threads.
     fn run(&mut self, dispatcher: &Dispatcher) -> Option<Reply> {
         let queue = self.call.queue();
-        // Attribute this thread's CPU time to queries or to other HTTP requests (`Pages`).
-        let _working = Working::begin(match queue {
+        // Attribute this thread's CPU time to queries or to other HTTP requests (`Responses`).
+        let _cpu_guard = CpuGuard::begin(match queue {
             Queue::Queries => Work::Queries,
-            Queue::Status | Queue::Dashboard => Work::Pages,
+            Queue::Status | Queue::Dashboard => Work::Responses,
         });
 
         // All dashboards share the dashboard queue's thread, so an update that is evaluated locally

@@ -3,7 +3,7 @@
 use crate::limits::SOURCE_SERIES_BYTES;
 use crate::{PollLimits, SourceError};
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
-use tachometer_support::input::{Allowance, Exceeded};
+use tachometer_support::input::{Allowance, AllowanceExceeded};
 
 /// Returns the memory limit for parsing `input`: an amount proportional to its size, plus extra
 /// memory for each series that `limits` permits.
@@ -19,6 +19,6 @@ pub(crate) fn allowance(input: &[u8], limits: Option<&PollLimits>) -> Allowance 
 }
 
 /// Returns the error for a response that exceeds its allowance.
-pub(crate) fn exceeded_error(error: Exceeded) -> SourceError {
+pub(crate) fn exceeded_error(error: AllowanceExceeded) -> SourceError {
     SourceError::failed(format!("{error}; expose fewer series or labels, or raise `max_series`"))
 }

@@ -25,7 +25,9 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
         let family = parse_family(delimited(&mut input).map_err(malformed_error)?, allowance);
         // Once the memory allowance is exceeded, every later `take` fails. If `parse_family`
         // exceeded it, this call therefore stops the parsing instead of skipping only one family.
-        allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded_error)?;
+        allowance
+            .charge(size_of::<SampleFamily>() + size_of::<Sample>())
+            .map_err(exceeded_error)?;
         let family =
             family.unwrap_or_else(|reason| SampleFamily::malformed("", malformed_error(reason)));
         samples.families.push(family);
@@ -37,7 +39,7 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
 /// each. Unknown fields are skipped.
 macro_rules! read_fields {
     ($message:expr, $field:ident { $($number:pat $(if $guard:expr)? => $read:expr,)* }) => {
-        let mut fields = Fields::of($message);
+        let mut fields = Fields::new($message);
         for entry in fields.by_ref() {
             let $field = entry.value;
             match entry.number {
@@ -59,7 +61,7 @@ fn parse_family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, Str
         2 => family.help = field.text()?,
         3 => kind = field.uint()?,
         4 => {
-            allowance.take(size_of::<Sample>())?;
+            allowance.charge(size_of::<Sample>())?;
             metrics.push(field.bytes()?);
         },
         5 => family.unit = field.text()?,
@@ -91,12 +93,12 @@ fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result
     if is_histogram || kind == SampleKind::Summary {
         // Check that the temporary memory for the buckets fits. The memory that remains in use is
         // charged below.
-        allowance.borrow(BUCKET_EXPANSION * bytes.len())?;
+        allowance.check_fits(BUCKET_EXPANSION * bytes.len())?;
     }
     read_fields!(bytes, field {
         1 => {
             let (name, value) = parse_label(field.bytes()?)?;
-            allowance.take_label(&name, &value)?;
+            allowance.charge_label(&name, &value)?;
             labels.push((name, value));
         },
         2 if kind == SampleKind::Gauge => value = Some(parse_scalar(field.bytes()?, &mut created)?),
@@ -107,7 +109,7 @@ fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result
         7 if is_histogram => value = Some(parse_histogram(field.bytes()?, &mut created)?),
     });
     let value = value.ok_or_else(|| format!("a series has no {} value", kind.name()))?;
-    allowance.take(value.heap_bytes())?;
+    allowance.charge(value.heap_bytes())?;
     let sample = Sample { time_ms, created, ..Sample::new(labels, value) };
     check_unique_names(&sample.labels)?;
     Ok(sample)

@@ -54,7 +54,7 @@ pub(super) fn parse(
         // Each label has an equals sign, so counting those signs gives an upper bound.
         let label_count = line.bytes().filter(|byte| *byte == b'=').count();
         let bytes = size_of::<Sample>() + label_count * size_of::<(String, String)>() + line.len();
-        allowance.take(bytes).map_err(too_large)?;
+        allowance.charge(bytes).map_err(too_large)?;
         let family_bytes_before = families.memory_bytes();
         let result = match line.strip_prefix('#') {
             Some(comment) if is_open_metrics && comment.trim_end() == " EOF" => {
@@ -70,7 +70,7 @@ pub(super) fn parse(
         if let Err(reason) = result {
             families.mark_malformed(&name_on_line(line), malformed(line_number, &reason));
         }
-        allowance.take(families.memory_bytes() - family_bytes_before).map_err(too_large)?;
+        allowance.charge(families.memory_bytes() - family_bytes_before).map_err(too_large)?;
     }
     if is_open_metrics && !saw_eof {
         let reason = "the text does not end with # EOF, so it may have been cut off";

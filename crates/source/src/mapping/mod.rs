@@ -205,7 +205,7 @@ impl Mapping {
         let families = families.collect::<Result<_, _>>();
         // Check the memory allowance before the result, so that exceeding it is not reported as
         // malformed input. Taking 0 bytes fails only if the allowance was already exceeded.
-        allowance.take(0).map_err(exceeded_error)?;
+        allowance.charge(0).map_err(exceeded_error)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
 }
@@ -218,7 +218,7 @@ impl CompiledMetric {
             let converted = value::read(value, family.kind, self.metric.scale)
                 .map_err(|reason| format!("{}{reason}", self.path.format_with(matches)))?;
             let Some(value) = converted else { return Ok(()) };
-            allowance.take(size_of::<Sample>() + value.heap_bytes())?;
+            allowance.charge(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
             for ((name, path), last_lookup) in self.labels.iter().zip(&mut last_lookups) {
                 if let Some(text) = label_value(root, path, matches, last_lookup)? {
@@ -226,7 +226,7 @@ impl CompiledMetric {
                 }
             }
             for (name, value) in &labels {
-                allowance.take_label(name, value)?;
+                allowance.charge_label(name, value)?;
             }
             family.series.push(Sample::new(labels, value));
             Ok(())

@@ -7,8 +7,8 @@ use crate::input::limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_B
 
 /// A limit on the memory that a parser may allocate for one input.
 ///
-/// The parser calls [`take`](Allowance::take) with the size of each value and the length of each
-/// string that it builds. The allocator's overhead is not counted.
+/// The parser calls [`charge`](Allowance::charge) with the size of each value and the length of
+/// each string that it builds. The allocator's overhead is not counted.
 #[derive(Debug)]
 pub struct Allowance {
     limit: usize,
@@ -17,7 +17,7 @@ pub struct Allowance {
 
 /// The error returned when an [`Allowance`] is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Exceeded {
+pub struct AllowanceExceeded {
     limit: usize,
 }
 
@@ -38,22 +38,22 @@ impl Allowance {
     ///
     /// # Errors
     /// Returns an error if the limit is exceeded. Every later call then fails too.
-    pub fn take(&self, bytes: usize) -> Result<(), Exceeded> {
+    pub fn charge(&self, bytes: usize) -> Result<(), AllowanceExceeded> {
         self.used.set(self.used.get().saturating_add(bytes));
-        if self.is_exceeded() { Err(Exceeded { limit: self.limit }) } else { Ok(()) }
+        if self.is_exceeded() { Err(AllowanceExceeded { limit: self.limit }) } else { Ok(()) }
     }
 
     /// Checks that `bytes` more would fit, without keeping the charge. Use this for memory that is
-    /// freed before the next charge. A failure is final, as with [`take`](Allowance::take).
-    pub fn borrow(&self, bytes: usize) -> Result<(), Exceeded> {
-        self.take(bytes)?;
+    /// freed before the next charge. A failure is final, as with [`charge`](Allowance::charge).
+    pub fn check_fits(&self, bytes: usize) -> Result<(), AllowanceExceeded> {
+        self.charge(bytes)?;
         self.used.set(self.used.get() - bytes);
         Ok(())
     }
 
     /// Charges the name and value of a label to the allowance.
-    pub fn take_label(&self, name: &str, value: &str) -> Result<(), Exceeded> {
-        self.take(2 * size_of::<String>() + name.len() + value.len())
+    pub fn charge_label(&self, name: &str, value: &str) -> Result<(), AllowanceExceeded> {
+        self.charge(2 * size_of::<String>() + name.len() + value.len())
     }
 
     /// Returns the number of bytes charged so far.
@@ -67,16 +67,16 @@ impl Allowance {
     }
 }
 
-impl fmt::Display for Exceeded {
+impl fmt::Display for AllowanceExceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the input expands to more than {} bytes in memory", self.limit)
     }
 }
 
-impl std::error::Error for Exceeded {}
+impl std::error::Error for AllowanceExceeded {}
 
-impl From<Exceeded> for String {
-    fn from(error: Exceeded) -> String {
+impl From<AllowanceExceeded> for String {
+    fn from(error: AllowanceExceeded) -> String {
         error.to_string()
     }
 }
@@ -88,8 +88,8 @@ mod tests {
     #[test]
     fn borrowed_bytes_are_returned_and_a_refusal_is_final() {
         let allowance = Allowance::new(10);
-        assert_eq!((allowance.borrow(10), allowance.take(10)), (Ok(()), Ok(())));
-        assert_eq!(allowance.borrow(1), Err(Exceeded { limit: 10 }));
-        assert_eq!(allowance.take(0), Err(Exceeded { limit: 10 }));
+        assert_eq!((allowance.check_fits(10), allowance.charge(10)), (Ok(()), Ok(())));
+        assert_eq!(allowance.check_fits(1), Err(AllowanceExceeded { limit: 10 }));
+        assert_eq!(allowance.charge(0), Err(AllowanceExceeded { limit: 10 }));
     }
 }

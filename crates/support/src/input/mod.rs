@@ -14,5 +14,5 @@ pub mod limits;
 mod read;
 pub mod text;
 
-pub use allowance::{Allowance, Exceeded};
+pub use allowance::{Allowance, AllowanceExceeded};
 pub use read::{read_at_most, read_file};

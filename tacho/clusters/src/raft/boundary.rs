@@ -232,7 +232,7 @@ mod tests {
 
     #[tokio::test]
     async fn iterators_are_attributed_to_the_caller() {
-        let machine = || StateMachine::restored(Default::default()).unwrap();
+        let machine = || StateMachine::restore(Default::default()).unwrap();
         assert_eq!(application(machine()).apply(entries(true)).await.unwrap().len(), 1);
         assert_eq!(hook(application(machine())).apply(entries(false)).await.unwrap().len(), 1);
 

@@ -88,7 +88,7 @@ impl Node {
             let next_stall = NextStall::default();
             let log =
                 log.attach(router.clone(), hooks.append_timer()).with_stalls(next_stall.clone());
-            let machine = StateMachine::restored(snapshots)?.with_stalls(next_stall.clone());
+            let machine = StateMachine::restore(snapshots)?.with_stalls(next_stall.clone());
             let log_handle = log.handle();
             let state = machine.handle();
             let network = Network { node: id, router: router.clone() };

@@ -52,7 +52,7 @@ pub struct StateMachine {
 
 impl StateMachine {
     /// Restores the state from the latest snapshot.
-    pub fn restored(snapshots: Arc<Snapshots>) -> io::Result<Self> {
+    pub fn restore(snapshots: Arc<Snapshots>) -> io::Result<Self> {
         let state = match snapshots.latest() {
             Some(stored) => decode(&stored.meta, &stored.state)?,
             None => State::default(),

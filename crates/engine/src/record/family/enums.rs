@@ -7,7 +7,7 @@
 use super::{Metric, SeriesAt};
 use crate::declaration::Label;
 use crate::record::handle::{Combinations, RawHandle, discard_route, histogram_setters};
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::{Buckets, Error, Kind};
 use std::fmt;
 use std::marker::PhantomData;
@@ -224,7 +224,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         &self.raw
     }
 
-    pub(crate) fn from_guard(guard: HeldSlot) -> Self {
+    pub(crate) fn from_guard(guard: SlotGuard) -> Self {
         Self::from_raw(RawHandle::bound(guard))
     }
 

@@ -12,7 +12,7 @@ use once_cell::race::OnceBox;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fmt, mem};
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::sync::reentrancy::Busy;
 
 /// The state and logic common to [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily).
 /// `K` is the array of label names.

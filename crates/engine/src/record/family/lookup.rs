@@ -8,8 +8,8 @@ use crate::{Counter, Gauge, Histogram, Kind, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
-use tachometer_kernel::record::{Access, Entry, GaugeChange, Traced, Update};
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::record::{Access, FastAccess, GaugeChange, TracedValue, Update};
+use tachometer_kernel::sync::reentrancy::Busy;
 
 /// A series of a [`Family`](crate::Family) or a [`TypedFamily`](crate::TypedFamily), identified by
 /// its label values. The lookup happens when the series is updated.
@@ -57,7 +57,7 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
         update: impl Fn(u32) -> Update,
     ) {
         let LabelSet { hash, values } = self.labels;
-        if let Some(entry) = Entry::try_enter()
+        if let Some(entry) = FastAccess::try_enter()
             && let Some(member) = family.get(&entry, hash, &values)
             && entry.try_apply(update(member.lease.peek(&entry)))
         {
@@ -159,7 +159,7 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
 
     /// Records `value` with an exemplar; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        let traced = Traced::new(value, trace_id, span_id);
+        let traced = TracedValue::new(value, trace_id, span_id);
         self.apply(move |slot| Update::Traced { slot, traced });
     }
 
@@ -199,7 +199,7 @@ pub fn record_duration_with_exemplar<const N: usize>(
     (trace, span): ([u8; 16], [u8; 8]),
 ) {
     let Some(family) = series.family else { return };
-    let traced = Traced::new(family.scale.value(duration), trace, span);
+    let traced = TracedValue::new(family.scale.value(duration), trace, span);
     series.apply_to(family, SeriesReservation::NONE, |slot| Update::Traced {
         slot: family.scale.slot(slot),
         traced,

@@ -19,7 +19,7 @@ use super::handle::RawHandle;
 use super::histogram::{Histogram, HistogramRef};
 use super::updown::{UpDownCounter, UpDownCounterRef};
 use crate::Kind;
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
@@ -50,7 +50,7 @@ pub struct SeriesAt<'a> {
     family: PhantomData<&'a ()>,
 }
 
-impl HeldSlot {
+impl SlotGuard {
     /// Converts this slot to a handle, or returns `None` if its metric is not of the type `M`.
     pub fn into_handle<M: Metric>(self) -> Option<M> {
         (self.definition().kind == M::KIND).then(|| M::handle(RawHandle::bound(self)))

@@ -4,7 +4,7 @@ use crate::{Definition, Kind};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use tachometer_kernel::locks;
-use tachometer_kernel::sync::held::lock;
+use tachometer_kernel::sync::reentrancy::lock;
 use tachometer_model::definition::DefinitionExt as _;
 
 /// The largest allowed difference between the keys of the highest and the lowest positive bound.

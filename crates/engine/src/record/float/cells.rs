@@ -8,7 +8,7 @@
 
 use super::bounds::Bounds;
 use crate::registry::allocation::NO_HDR_SLOT;
-use tachometer_kernel::record::{Update, try_observe, try_observe_in_detail};
+use tachometer_kernel::record::{Update, try_observe, try_observe_with_hdr};
 
 /// Where a float histogram records.
 #[derive(Clone, Copy, Debug)]
@@ -30,9 +30,7 @@ impl BucketCells {
         // given slots. The first cell is the sum, so the buckets start at offset 1.
         let offset = (bounds.bucket(value) + 1) as u16;
         match self.to_hdr_value(value) {
-            Some(rounded) => {
-                try_observe_in_detail(self.slot, offset, value, self.hdr_slot, rounded)
-            }
+            Some(rounded) => try_observe_with_hdr(self.slot, offset, value, self.hdr_slot, rounded),
             None => try_observe(self.slot, offset, value),
         }
     }

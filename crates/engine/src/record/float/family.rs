@@ -4,7 +4,7 @@ use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatHistogram};
 use crate::Kind;
 use crate::record::label_values::with_packed;
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::registry::dynamic::DynamicFamily;
 use std::fmt;
 use std::marker::PhantomData;
@@ -28,7 +28,7 @@ pub trait Sealed: Clone + Send + Sync + 'static {
 /// The storage of one series of a family, and the family's bucket bounds, which are empty for
 /// counters.
 #[derive(Debug)]
-pub struct Series(HeldSlot, &'static Bounds);
+pub struct Series(SlotGuard, &'static Bounds);
 
 impl Sealed for FloatCounter {
     const SERIES_KIND: Kind = Kind::FloatCounter;

@@ -4,11 +4,11 @@ use super::bounds::Bounds;
 use super::cells::{BucketCells, accumulate};
 use crate::logging::warn_once;
 use crate::record::read::{current_total, with_cut};
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::{Kind, Stamp};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-use tachometer_kernel::cut::{self, Banks};
+use tachometer_kernel::cut::{self, Buffers};
 use tachometer_kernel::record::{Access, Update, apply, try_add_float};
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
@@ -29,12 +29,12 @@ pub struct FloatCounter {
     /// The index of the series' storage.
     slot: u32,
     /// Keeps `slot` allocated.
-    guard: HeldSlot,
+    guard: SlotGuard,
 }
 
 impl FloatCounter {
     #[inline]
-    pub(super) fn new(guard: HeldSlot) -> Self {
+    pub(super) fn new(guard: SlotGuard) -> Self {
         FloatCounter { slot: guard.slot() as u32, guard }
     }
 
@@ -94,12 +94,12 @@ pub struct FloatHistogram {
     cells: BucketCells,
     bounds: &'static Bounds,
     /// Keeps the storage in `cells` allocated.
-    guard: HeldSlot,
+    guard: SlotGuard,
 }
 
 impl FloatHistogram {
     #[inline]
-    pub(super) fn new(guard: HeldSlot, bounds: &'static Bounds) -> Self {
+    pub(super) fn new(guard: SlotGuard, bounds: &'static Bounds) -> Self {
         let scale = guard.definition().unit.divisor() as f64;
         let cells = BucketCells { slot: guard.slot() as u32, hdr_slot: guard.hdr_slot(), scale };
         FloatHistogram { cells, bounds, guard }
@@ -143,7 +143,7 @@ impl FloatHistogram {
 
     /// Returns the number of values; see [`Counter::value`](crate::Counter::value) for the cost.
     pub fn count(&self) -> u64 {
-        cut::latest(self.bucket_slots(), Banks::All)
+        cut::latest(self.bucket_slots(), Buffers::All)
     }
 
     /// Returns the sum of all values; see [`Counter::value`](crate::Counter::value) for the cost.
@@ -181,7 +181,7 @@ impl Drop for Timer<'_> {
     }
 }
 
-impl HeldSlot {
+impl SlotGuard {
     /// Converts this slot to a handle, or returns `None` if it is not a float counter.
     pub fn into_float_counter(self) -> Option<FloatCounter> {
         (self.definition().kind == Kind::FloatCounter).then(|| FloatCounter::new(self))

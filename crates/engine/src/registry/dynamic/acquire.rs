@@ -1,4 +1,4 @@
-//! Finds a member (a series) of a family, and returns a [`HeldSlot`] that keeps its storage
+//! Finds a member (a series) of a family, and returns a [`SlotGuard`] that keeps its storage
 //! allocated for a handle. This takes no lock if the member exists.
 //!
 //! The [sweep](super::sweep) that runs during each snapshot must not remove a member that a lookup
@@ -10,39 +10,39 @@
 use super::insert::Purpose;
 use super::key::Packed;
 use super::{DynamicFamily, Member, hash_of};
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use std::sync::atomic::Ordering;
-use tachometer_kernel::record::{Access, Entry, Inside};
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::record::{Access, FastAccess, InUpdate};
+use tachometer_kernel::sync::reentrancy::Busy;
 
 impl DynamicFamily {
     /// Returns the series of `values`, creating it if necessary. If that fails, returns the
     /// overflow series.
     #[inline]
-    pub(crate) fn acquire(&self, values: &[Packed<'_>]) -> HeldSlot {
+    pub(crate) fn acquire(&self, values: &[Packed<'_>]) -> SlotGuard {
         let hash = hash_of(values);
         let guard =
-            Entry::try_enter().and_then(|entry| self.acquire_existing(&entry, hash, values));
+            FastAccess::try_enter().and_then(|entry| self.acquire_existing(&entry, hash, values));
         guard.unwrap_or_else(|| self.acquire_slowly(hash, values))
     }
 
     #[inline(always)]
     fn acquire_existing(
         &self,
-        inside: &impl Inside,
+        inside: &impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
-    ) -> Option<HeldSlot> {
+    ) -> Option<SlotGuard> {
         let member = self.claim_existing(inside, hash, values)?;
         member.touch();
-        member.registration.upgrade().map(HeldSlot::new)
+        member.registration.upgrade().map(SlotGuard::new)
     }
 
     /// Returns the member for `values` unless it has expired, and cancels a pending expiry.
     #[inline(always)]
     fn claim_existing<'a>(
         &'a self,
-        inside: &'a impl Inside,
+        inside: &'a impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<&'a Member> {
@@ -51,7 +51,7 @@ impl DynamicFamily {
 
     #[cold]
     #[inline(never)]
-    fn acquire_slowly(&self, hash: u64, values: &[Packed<'_>]) -> HeldSlot {
+    fn acquire_slowly(&self, hash: u64, values: &[Packed<'_>]) -> SlotGuard {
         let access = Access::enter();
         if let Some(guard) = self.acquire_existing(&access, hash, values) {
             return guard;
@@ -75,7 +75,7 @@ impl DynamicFamily {
     #[inline]
     pub(crate) fn reserve(&self, hash: u64, values: &[Packed<'_>]) -> SeriesReservation {
         let removals = self.removals.count();
-        let exists = Entry::try_enter()
+        let exists = FastAccess::try_enter()
             .is_some_and(|entry| self.claim_existing(&entry, hash, values).is_some())
             || self.reserve_slowly(hash, values);
         SeriesReservation(exists.then_some(removals))

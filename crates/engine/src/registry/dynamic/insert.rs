@@ -2,9 +2,9 @@
 
 use super::key::{Packed, is_key};
 use super::{DynamicFamily, Member, MemberState, Position, hash_of};
-use crate::registry::HeldSlot;
+use crate::registry::SlotGuard;
 use crate::registry::allocation::Allocation;
-use crate::registry::idle::Idle;
+use crate::registry::idle::IdleState;
 use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
 use crate::registry::series_labels::SeriesLabels;
@@ -34,13 +34,13 @@ pub(super) fn new_series(
     scope: &Arc<Scope>,
     constant_labels: &Labels,
     own_labels: Labels,
-) -> HeldSlot {
+) -> SlotGuard {
     // If the scope supplies all the constant labels, the series stores only its own labels.
     if constant_labels.len() == scope.labels.len() {
-        return HeldSlot::owning(definition, allocation, scope, &[own_labels]);
+        return SlotGuard::owning(definition, allocation, scope, &[own_labels]);
     }
     let guard =
-        HeldSlot::owning(definition, allocation, scope, &[constant_labels.union(&own_labels)]);
+        SlotGuard::owning(definition, allocation, scope, &[constant_labels.union(&own_labels)]);
     guard.registration().set(Flag::IncludesScope);
     guard
 }
@@ -52,7 +52,7 @@ impl DynamicFamily {
         &self,
         values: &[Packed<'_>],
         purpose: Purpose,
-    ) -> Option<HeldSlot> {
+    ) -> Option<SlotGuard> {
         if self.are_valid(values)
             && let Some(guard) = self.get_or_insert(values, purpose)
         {
@@ -72,7 +72,7 @@ impl DynamicFamily {
         &self,
         values: &[Packed<'_>],
         purpose: Purpose,
-    ) -> Option<HeldSlot> {
+    ) -> Option<SlotGuard> {
         let creates_handle = purpose != Purpose::Update;
         let is_owned_by_handles = purpose == Purpose::OwningHandle;
         let registry = self.scope.registry()?;
@@ -162,7 +162,7 @@ impl DynamicFamily {
         members.states.push(MemberState {
             member,
             guard: guard.clone(),
-            idle: Idle::default(),
+            idle: IdleState::default(),
             had_handle: creates_handle,
             is_owned_by_handles,
             is_forgotten: false,

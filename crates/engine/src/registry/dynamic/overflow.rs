@@ -8,14 +8,14 @@
 use super::DynamicFamily;
 use super::bloom_filter::BloomFilter;
 use crate::Kind;
-use crate::registry::{HeldSlot, RegistryInner, Tables};
+use crate::registry::{RegistryInner, SlotGuard, Tables};
 use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
 
 impl DynamicFamily {
     /// Returns the overflow series without exporting it, for an update that must not wait for a
     /// lock. A later call of [`DynamicFamily::export_pending_overflow`] exports the series.
-    pub(crate) fn overflow_with_pending_export(&self) -> &HeldSlot {
+    pub(crate) fn overflow_with_pending_export(&self) -> &SlotGuard {
         // Relaxed: the same thread later calls `export_pending_overflow`.
         self.is_export_pending.store(true, Ordering::Relaxed);
         &self.overflow

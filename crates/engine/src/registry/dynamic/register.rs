@@ -11,7 +11,7 @@ use crate::registry::configure::configured_buckets;
 use crate::registry::family::DynamicFamilyEntry;
 use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
-use crate::registry::{HeldSlot, Registry, Tables};
+use crate::registry::{Registry, SlotGuard, Tables};
 use crate::{Definition, Error, Kind};
 use once_cell::race::OnceBox;
 use std::fmt::Debug;
@@ -192,7 +192,7 @@ impl DynamicFamily {
         scope: Arc<Scope>,
         constant_labels: Labels,
         config: Arc<Config>,
-        overflow: HeldSlot,
+        overflow: SlotGuard,
     ) -> DynamicFamily {
         let definition = overflow.definition();
         DynamicFamily {

@@ -13,7 +13,7 @@ use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOV
 use crate::Kind;
 use crate::registry::Tables;
 use crate::registry::allocation::is_float;
-use crate::registry::idle::{Step, SweepContext};
+use crate::registry::idle::{ExpiryAction, SweepContext};
 use crate::registry::scan::CHUNK_LEN;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -83,10 +83,10 @@ impl DynamicFamily {
                     all_await_handle_drop &= has_handle && will_notify;
                 }
                 match self.step(entry, context, has_handle, was_skipped) {
-                    Step::Keep => {}
-                    Step::Revoke => entry.member.lease.revoke(),
-                    Step::Renew => entry.cancel_removal(),
-                    Step::Unregister => expired.push(entry.member.clone()),
+                    ExpiryAction::Keep => {}
+                    ExpiryAction::Revoke => entry.member.lease.revoke(),
+                    ExpiryAction::Renew => entry.cancel_removal(),
+                    ExpiryAction::Unregister => expired.push(entry.member.clone()),
                 }
             }
             end = start;
@@ -115,7 +115,7 @@ impl DynamicFamily {
         context: &SweepContext<'_>,
         has_handle: bool,
         was_skipped: bool,
-    ) -> Step {
+    ) -> ExpiryAction {
         let kind = self.definition.kind;
         let value = context.count_of(&entry.guard);
         let take_touched_flag = || entry.member.is_touched.swap(false, Ordering::Relaxed);

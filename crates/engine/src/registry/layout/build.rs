@@ -20,7 +20,7 @@ use crate::registry::series_labels::{Labelled as _, SeriesLabels};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_model::layout::{Constants, Labels, Layout, SeriesLayout, SeriesList};
+use tachometer_model::layout::{ConstantLabels, Labels, Layout, SeriesLayout, SeriesList};
 
 /// Returns the current layout of `registry`. The caller holds the cutter's lock.
 ///
@@ -139,7 +139,7 @@ impl<'a> Reader<'a> {
     /// Builds the layout from the copied series. See [`current_layout`] for the arguments.
     fn finish(self, constant_labels: &Labels, previous: &Layout) -> Layout {
         let mut layout = self.layout;
-        let mut constants = Constants::new(constant_labels);
+        let mut constants = ConstantLabels::new(constant_labels);
         for (definition, series) in self.families.into_iter().filter(|family| !family.1.is_empty())
         {
             let mut series = with_all_labels(series, &mut constants);
@@ -158,7 +158,7 @@ impl<'a> Reader<'a> {
 /// Adds the labels of its scope and the constant labels to each series, and sorts the series.
 fn with_all_labels(
     mut scoped_series: Vec<ScopedSeries>,
-    constants: &mut Constants<'_>,
+    constants: &mut ConstantLabels<'_>,
 ) -> Vec<SeriesLayout> {
     // Sort by registration ID first, for speed. The labels are then read roughly in the order in
     // which they were allocated, and that order is often close to the final order.
@@ -180,7 +180,7 @@ fn with_all_labels(
     }
 
     // Adding the constant labels has made two series equal, so one of the two must go without them.
-    // `Constants::add` chooses that series by the order of its input. To make the choice
+    // `ConstantLabels::add` chooses that series by the order of its input. To make the choice
     // deterministic, first sort the series by their labels without the constant labels.
     let mut series = sorted_with(&mut |scope, own| SeriesLabels { scope, own }.to_labels());
     let labels = constants.add(series.iter().map(|entry| &entry.labels));

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::layout::{
-    Changes, Constants, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList,
+    Changes, ConstantLabels, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList,
 };
 
 /// A layout may have this many unused column indices, plus one for every four series. A layout with
@@ -33,7 +33,7 @@ struct FamilyEdits<'a> {
 struct Updater<'a> {
     layout: Layout,
     changes: Changes,
-    constants: Constants<'a>,
+    constants: ConstantLabels<'a>,
     /// The creation time of new series.
     created_at: Duration,
 }
@@ -73,7 +73,7 @@ pub(super) fn apply_edits(
     let mut updater = Updater {
         layout: Layout { scalars: last.scalars, histograms: last.histograms, unused, ..next },
         changes: Changes { since: last.id, ..Changes::default() },
-        constants: Constants::new(constant_labels),
+        constants: ConstantLabels::new(constant_labels),
         created_at,
     };
     for family in by_name.values_mut() {
@@ -106,7 +106,7 @@ impl Updater<'_> {
         edits.removed_indices.sort_unstable();
         edits.removed_indices.dedup();
         for &index in &edits.removed_indices {
-            self.changes.removed.push(Position { family, at: index });
+            self.changes.removed.push(Position { family, series: index });
             self.layout.free_index(definition.kind, series[index].value_index);
         }
     }
@@ -158,7 +158,7 @@ impl Updater<'_> {
             // Convert the position in the old list to a position in the new list.
             let index =
                 *index + added_before - removed_indices.partition_point(|removed| removed < index);
-            self.changes.added.push(Position { family, at: index });
+            self.changes.added.push(Position { family, series: index });
         }
         self.layout.push_family(definition.clone(), series.edited(removed_indices, added));
         Some(())

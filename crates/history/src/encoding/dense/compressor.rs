@@ -8,7 +8,7 @@ use crate::encoding::dense::{
 };
 use crate::encoding::plain;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The fixed work of compressing a row, as an equivalent number of bytes.
@@ -39,10 +39,10 @@ impl Compressor {
     /// Returns `None` if there are too many values for this encoding.
     pub(crate) fn new(
         precision: Precision,
-        base: Option<&Gain>,
+        base: Option<&BucketDelta>,
         plain_rows: &[u8],
     ) -> Option<Compressor> {
-        let value_count = |delta: &Gain| {
+        let value_count = |delta: &BucketDelta| {
             delta.buckets.iter().try_fold(0u64, |count, bucket| count.checked_add(bucket.1))
         };
         if base.is_some_and(|base| value_count(base).is_none_or(|count| count > MAX_BASE_VALUES)) {
@@ -102,7 +102,7 @@ impl Compressor {
         let mut rows = Vec::new();
         while self.consumed_bytes < plain_rows.len() {
             let mut rest = &plain_rows[self.consumed_bytes..];
-            let mut delta = Gain::default();
+            let mut delta = BucketDelta::default();
             let row = self.last_row.wrapping_add(plain::take_next_row(&mut rest, &mut delta));
             if row >= end {
                 break;
@@ -120,7 +120,7 @@ impl Compressor {
         }
 
         let mut array = BucketArray::new(&self.model.groups);
-        let mut total = Gain::default();
+        let mut total = BucketDelta::default();
         for (_, delta) in &rows {
             array.add(&self.model.groups, &delta.buckets);
             total.sum = total.sum.wrapping_add(delta.sum);

@@ -12,7 +12,7 @@ use crate::encoding::dense::{
     rows_per_sub_block,
 };
 use tachometer_engine::Precision;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The weight of one observed value.
@@ -54,7 +54,11 @@ pub(super) struct TotalsModel {
 
 impl TotalsModel {
     /// Creates the model for a block. `base` is the histogram's cumulative value before the block.
-    pub(super) fn new(precision: Precision, header: Header, base: Option<&Gain>) -> TotalsModel {
+    pub(super) fn new(
+        precision: Precision,
+        header: Header,
+        base: Option<&BucketDelta>,
+    ) -> TotalsModel {
         let Header { values, groups } = header;
         let expected_total =
             (values << 16) / u64::from(HISTORY_BLOCK_ROWS as u32 / rows_per_sub_block(values));
@@ -139,7 +143,7 @@ impl TotalsModel {
 
     /// Codes the counts and the sum of `delta`, the histogram's increase over a whole sub-block.
     /// Then updates the weights with those counts.
-    pub(super) fn code(&mut self, coder: &mut impl Coder, delta: &mut Gain) {
+    pub(super) fn code(&mut self, coder: &mut impl Coder, delta: &mut BucketDelta) {
         let total = self.array.add(&self.groups, &delta.buckets);
         let max = if self.observed.is_empty() { 0 } else { MAX_BLOCK_VALUES };
         let total = self.totals.code(coder, 0, self.expected_total, 0..=max, total);

@@ -12,7 +12,7 @@ use crate::encoding::dense::counts::{
 use crate::encoding::dense::range::{Coder, NumberModel, Probability};
 use crate::encoding::dense::{BucketArray, BucketGroups, GROUP_BUCKETS, Share, SumModel};
 use tachometer_engine::Precision;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::BucketDelta;
 
 /// The counts that remain for a sub-block's later rows, and the model adapted to the earlier ones.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl<'a> SubBlock<'a> {
         precision: Precision,
         groups: &'a BucketGroups,
         rows: u64,
-        total: &Gain,
+        total: &BucketDelta,
     ) -> SubBlock<'a> {
         let bucket_remainders = groups.expand(&total.buckets);
         let group_remainders: Vec<u64> =
@@ -80,7 +80,7 @@ impl<'a> SubBlock<'a> {
         min_row: u32,
         row: &mut u32,
         end_row: u32,
-        delta: &mut Gain,
+        delta: &mut BucketDelta,
     ) -> bool {
         if self.rows_left == 0 {
             return false;

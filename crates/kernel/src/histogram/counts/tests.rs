@@ -3,7 +3,7 @@
 use super::*;
 use std::collections::BTreeMap;
 
-const SHAPE: Shape = Shape::COMMON;
+const SHAPE: Shape = Shape::DEFAULT;
 const NO_EXTREMES: Extremes = Extremes { max: 0, not_min: 0 };
 
 /// A seeded linear congruential generator.

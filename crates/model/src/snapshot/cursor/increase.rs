@@ -47,7 +47,7 @@ impl HistogramIncrease {
     }
 
     /// Returns `true` if the [HDR buckets](HistogramIncrease::octaves) hold all of the values.
-    pub fn is_detail_complete(&self) -> bool {
+    pub fn is_hdr_complete(&self) -> bool {
         self.hdr_count == self.count
     }
 
@@ -219,7 +219,7 @@ mod tests {
         let mut increase = HistogramIncrease::default();
         let mut since = |now: HistogramSnapshot| {
             let change = increase.set(&now, Some(&earlier));
-            assert_eq!(increase.is_detail_complete(), increase.count() == 0);
+            assert_eq!(increase.is_hdr_complete(), increase.count() == 0);
             (change, increase.cumulative().to_vec(), increase.count(), increase.sum())
         };
         assert_eq!(since(earlier.clone()), (Change::Unchanged, vec![0, 0], 0, 0.0));

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// A series of the earlier layout that has been removed, replaced or renamed in the later layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ended {
+pub struct EndedSeries {
     /// The series' position in the earlier layout.
     pub position: Position,
     /// Whether another series of the same type has taken its name and labels. A receiver cannot
@@ -58,7 +58,7 @@ pub(crate) struct Matching {
     later_layout_id: u64,
     scalars: Column<u64>,
     histograms: Column<Arc<HistogramSnapshot>>,
-    ended: Vec<Ended>,
+    ended: Vec<EndedSeries>,
 }
 
 impl Matching {
@@ -83,7 +83,7 @@ impl Matching {
         self.histograms.reset(later.histograms, |index| Some(index as u32));
         for position in &changes.added {
             let family = &later.families[position.family];
-            let (definition, series) = (&family.definition, &family.series[position.at]);
+            let (definition, series) = (&family.definition, &family.series[position.series]);
             // An added series is not new if it continues a registration of the earlier layout.
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
                 Some(same) => self.set_earlier_index(definition, series, Some(same.value_index)),
@@ -92,7 +92,7 @@ impl Matching {
         }
         for &position in &changes.removed {
             let family = &earlier.families[position.family];
-            if find_same(later, &family.definition, &family.series[position.at]).is_none() {
+            if find_same(later, &family.definition, &family.series[position.series]).is_none() {
                 let is_renamed = false;
                 self.mark_ended(earlier, later, position, is_renamed);
             }
@@ -124,9 +124,11 @@ impl Matching {
                     Some((metric, same)) => {
                         self.set_earlier_index(metric, same, Some(series.value_index))
                     }
-                    None => {
-                        unmatched_earlier.push((Position { family, at: index }, definition, series))
-                    }
+                    None => unmatched_earlier.push((
+                        Position { family, series: index },
+                        definition,
+                        series,
+                    )),
                 }
             }
         }
@@ -192,13 +194,13 @@ impl Matching {
         let FamilyLayout { definition, series, .. } = &earlier.families[position.family];
         let is_replaced = later.family(&definition.name).is_some_and(|family| {
             is_same_type(&family.definition, definition)
-                && family.find(&series[position.at].labels).is_some()
+                && family.find(&series[position.series].labels).is_some()
         });
-        self.ended.push(Ended { position, is_replaced, is_renamed });
+        self.ended.push(EndedSeries { position, is_replaced, is_renamed });
     }
 
     /// The series that have ended, in the order of the earlier layout.
-    pub(crate) fn ended(&self) -> &[Ended] {
+    pub(crate) fn ended(&self) -> &[EndedSeries] {
         &self.ended
     }
 

@@ -28,7 +28,7 @@ pub enum RecoveryError {
         offset: usize,
     },
     /// Entries are missing before this index.
-    Hole {
+    MissingEntries {
         segment: PathBuf,
         index: u64,
     },
@@ -48,7 +48,7 @@ impl fmt::Display for RecoveryError {
                 let segment = segment.display();
                 write!(f, "log segment {segment} is damaged at byte {offset}")
             }
-            Self::Hole { segment, index } => {
+            Self::MissingEntries { segment, index } => {
                 let segment = segment.display();
                 write!(f, "log segment {segment}: entries are missing before index {index}")
             }
@@ -60,7 +60,7 @@ impl std::error::Error for RecoveryError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
             Self::Io(error) => Some(error),
-            Self::Damaged { .. } | Self::Hole { .. } => None,
+            Self::Damaged { .. } | Self::MissingEntries { .. } => None,
         }
     }
 }
@@ -93,7 +93,7 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
     if let Some(index) = entries.first_index()
         && index != last_purged.map_or(0, |id| id.index + 1)
     {
-        return Err(RecoveryError::Hole { segment: folder.to_path_buf(), index });
+        return Err(RecoveryError::MissingEntries { segment: folder.to_path_buf(), index });
     }
 
     let next_number = numbers.last().map_or(1, |last| last + 1);
@@ -131,7 +131,7 @@ fn replay_segment(
         Ok(())
     });
     match index_after_hole {
-        Some(index) => Err(RecoveryError::Hole { segment: path.to_path_buf(), index }),
+        Some(index) => Err(RecoveryError::MissingEntries { segment: path.to_path_buf(), index }),
         None => Ok((intact_bytes, last_index)),
     }
 }

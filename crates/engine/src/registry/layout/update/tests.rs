@@ -29,15 +29,16 @@ fn apply_operation(registry: &Registry, operation: u8, group: u8, host: u8) {
 type Row = (String, Labels, Identity);
 
 /// Returns the series at a position, and the index of its value in the columns.
-fn row(layout: &Layout, Position { family, at }: Position) -> (Row, usize) {
+fn row(layout: &Layout, Position { family, series: at }: Position) -> (Row, usize) {
     let (family, entry) = (&layout.families[family], &layout.families[family].series[at]);
     ((family.definition.name.clone(), entry.labels.clone(), entry.identity()), entry.value_index)
 }
 
 fn positions(layout: &Layout) -> impl Iterator<Item = Position> {
     let families = layout.families.iter().enumerate();
-    families
-        .flat_map(|(family, entry)| (0..entry.series.len()).map(move |at| Position { family, at }))
+    families.flat_map(|(family, entry)| {
+        (0..entry.series.len()).map(move |at| Position { family, series: at })
+    })
 }
 
 fn rows(layout: &Layout) -> Vec<Row> {

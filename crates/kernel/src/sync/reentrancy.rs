@@ -38,7 +38,7 @@ impl Drop for Busy {
 
 /// A mutex guard that also marks the calling thread as [`Busy`].
 #[derive(Debug)]
-pub struct Held<'a, T> {
+pub struct BusyMutexGuard<'a, T> {
     // Declared first so that it is dropped first, which keeps the thread busy for as long as it
     // holds the lock.
     guard: MutexGuard<'a, T>,
@@ -47,19 +47,19 @@ pub struct Held<'a, T> {
 
 /// Locks `mutex`. Poisoning is ignored, because every holder keeps the value valid at each step,
 /// and so cannot break it by panicking.
-pub fn lock<T>(mutex: &Mutex<T>) -> Held<'_, T> {
+pub fn lock<T>(mutex: &Mutex<T>) -> BusyMutexGuard<'_, T> {
     let busy = Busy::enter_nested();
-    Held { guard: mutex.lock().unwrap_or_else(PoisonError::into_inner), _busy: busy }
+    BusyMutexGuard { guard: mutex.lock().unwrap_or_else(PoisonError::into_inner), _busy: busy }
 }
 
-impl<T> Deref for Held<'_, T> {
+impl<T> Deref for BusyMutexGuard<'_, T> {
     type Target = T;
     fn deref(&self) -> &T {
         &self.guard
     }
 }
 
-impl<T> DerefMut for Held<'_, T> {
+impl<T> DerefMut for BusyMutexGuard<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
         &mut self.guard
     }

@@ -1,6 +1,6 @@
 //! Storage for external series, whose values come from another library or process.
 //!
-//! The values of one source, such as one scrape target, are stored together in a [`Page`].
+//! The values of one source, such as one scrape target, are stored together in a [`ValueStore`].
 
 use crate::HistogramSnapshot;
 use once_cell::race::OnceBox;
@@ -20,9 +20,9 @@ pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 /// histogram has this version, and as an `f64` it is an unusual NaN.
 pub const UNREAD: u64 = u64::MAX;
 
-/// The position of a value in a page.
+/// The position of a value in a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum StoreIndex {
     /// An index in [`Values::scalars`].
     Scalar(usize),
     /// An index in [`Values::histograms`].
@@ -43,15 +43,15 @@ pub enum Role {
 /// The location and state of an external series' value.
 #[derive(Debug)]
 pub struct ExternalSeries {
-    /// The page that holds the value.
-    pub page: Arc<Page>,
-    /// A copy of `page` from when the series was removed from its source. Once set, the copy is
-    /// read instead of `page`, so later updates of the source do not change the final value.
-    pub frozen_page: OnceBox<Page>,
+    /// The store that holds the value.
+    pub store: Arc<ValueStore>,
+    /// A copy of `store` from when the series was removed from its source. Once set, the copy is
+    /// read instead of `store`, so later updates of the source do not change the final value.
+    pub frozen_store: OnceBox<ValueStore>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub last_read_fingerprint: AtomicU64,
-    /// The position of the value in the page.
-    pub place: Place,
+    /// The position of the value in the store.
+    pub index: StoreIndex,
     /// The special meaning of the series, if any.
     pub role: Role,
     /// Whether the series was zero when it was registered in this process.
@@ -62,12 +62,12 @@ pub struct ExternalSeries {
 
 impl ExternalSeries {
     /// Creates a series that no snapshot has read yet.
-    pub fn new(page: Arc<Page>, place: Place, role: Role) -> ExternalSeries {
+    pub fn new(store: Arc<ValueStore>, index: StoreIndex, role: Role) -> ExternalSeries {
         ExternalSeries {
-            page,
-            frozen_page: OnceBox::new(),
+            store,
+            frozen_store: OnceBox::new(),
             last_read_fingerprint: AtomicU64::new(UNREAD),
-            place,
+            index,
             role,
             starts_at_zero: false,
             baseline: None,
@@ -76,18 +76,18 @@ impl ExternalSeries {
 }
 
 /// The values of the external series of one source, which are replaced all at once.
-pub struct Page {
+pub struct ValueStore {
     values: ArcSwap<Values>,
     is_scraped: bool,
 }
 
-/// The contents of a page. An update must not shorten either list.
+/// The contents of a store. An update must not shorten either list.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
     /// The values of counters and gauges, in the exported unit.
     pub scalars: Vec<f64>,
     /// The histograms, each with its version.
-    pub histograms: Vec<Versioned>,
+    pub histograms: Vec<VersionedHistogram>,
 }
 
 /// The last value of a counter or histogram before its series was interrupted, for example by a
@@ -107,34 +107,34 @@ pub enum Baseline {
 
 /// A histogram with a version number, which is unique among all states of all histograms.
 #[derive(Clone, Debug)]
-pub struct Versioned {
+pub struct VersionedHistogram {
     /// The values.
     pub histogram: Arc<HistogramSnapshot>,
     /// Changes whenever the values do.
     pub version: u64,
 }
 
-impl Versioned {
+impl VersionedHistogram {
     /// Gives `histogram` a new version.
-    pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
+    pub fn new(histogram: Arc<HistogramSnapshot>) -> VersionedHistogram {
         // Start at 2⁶³ to avoid the versions of the histograms that the engine records itself,
         // which count up from zero.
         static NEXT_VERSION: AtomicU64 = AtomicU64::new(1 << 63);
         // Relaxed: the version only has to be unique.
-        Versioned { histogram, version: NEXT_VERSION.fetch_add(1, Ordering::Relaxed) }
+        VersionedHistogram { histogram, version: NEXT_VERSION.fetch_add(1, Ordering::Relaxed) }
     }
 }
 
-impl std::fmt::Debug for Page {
+impl std::fmt::Debug for ValueStore {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Page").finish_non_exhaustive()
+        f.debug_struct("ValueStore").finish_non_exhaustive()
     }
 }
 
-impl Page {
-    /// Creates an empty page. `is_scraped` is `true` if its values come from another process.
-    pub fn new(is_scraped: bool) -> Page {
-        Page { values: ArcSwap::default(), is_scraped }
+impl ValueStore {
+    /// Creates an empty store. `is_scraped` is `true` if its values come from another process.
+    pub fn new(is_scraped: bool) -> ValueStore {
+        ValueStore { values: ArcSwap::default(), is_scraped }
     }
 
     /// Whether the values were read from another process.
@@ -142,9 +142,9 @@ impl Page {
         self.is_scraped
     }
 
-    /// Returns the page that holds the value of a series.
-    pub fn of(external: &ExternalSeries) -> &Page {
-        external.frozen_page.get().unwrap_or(&external.page)
+    /// Returns the store that holds the value of a series.
+    pub fn of(external: &ExternalSeries) -> &ValueStore {
+        external.frozen_store.get().unwrap_or(&external.store)
     }
 
     /// Returns the current values.
@@ -164,9 +164,9 @@ impl Page {
 impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
     fn fingerprint_in(&self, values: &Values) -> u64 {
-        match self.place {
-            Place::Scalar(index) => values.scalars[index].to_bits(),
-            Place::Histogram(index) => values.histograms[index].version,
+        match self.index {
+            StoreIndex::Scalar(index) => values.scalars[index].to_bits(),
+            StoreIndex::Histogram(index) => values.histograms[index].version,
         }
     }
 
@@ -176,66 +176,66 @@ impl ExternalSeries {
     }
 
     /// If no snapshot has read the current value, keeps that value in
-    /// [`frozen_page`](ExternalSeries::frozen_page) and returns `true`.
+    /// [`frozen_store`](ExternalSeries::frozen_store) and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
-        let values = self.page.values();
+        let values = self.store.values();
         let is_unread =
             self.last_read_fingerprint.load(Ordering::Relaxed) != self.fingerprint_in(&values);
         if is_unread {
-            let copy = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
-            self.frozen_page.get_or_init(copy);
+            let copy = || Box::new(ValueStore { values: ArcSwap::new(values), is_scraped: false });
+            self.frozen_store.get_or_init(copy);
         }
         is_unread
     }
 
     /// Returns the value of a counter or a gauge.
-    pub fn number(&self) -> Option<f64> {
-        let Place::Scalar(index) = self.place else { return None };
-        Some(Page::of(self).values().scalars[index])
+    pub fn scalar(&self) -> Option<f64> {
+        let StoreIndex::Scalar(index) = self.index else { return None };
+        Some(ValueStore::of(self).values().scalars[index])
     }
 
-    /// Replaces the value of a counter or a gauge. The series must have ended, so that its page has
-    /// no other writer.
-    pub fn set_number(&self, value: f64) {
-        let Place::Scalar(index) = self.place else { return };
-        let page = Page::of(self);
-        let mut values = Values::clone(&page.values());
+    /// Replaces the value of a counter or a gauge. The series must have ended, so that its store
+    /// has no other writer.
+    pub fn set_scalar(&self, value: f64) {
+        let StoreIndex::Scalar(index) = self.index else { return };
+        let store = ValueStore::of(self);
+        let mut values = Values::clone(&store.values());
         values.scalars[index] = value;
-        page.set(values);
+        store.set(values);
     }
 
     /// Adds the value of `other` to that of this series. Both series must have ended, so that their
-    /// pages have no other writer.
+    /// stores have no other writer.
     pub fn add(&self, other: &ExternalSeries) {
-        let page = Page::of(self);
-        let other_values = Page::of(other).values();
-        let mut values = Values::clone(&page.values());
-        match (self.place, other.place) {
-            (Place::Scalar(to), Place::Scalar(from)) => {
+        let store = ValueStore::of(self);
+        let other_values = ValueStore::of(other).values();
+        let mut values = Values::clone(&store.values());
+        match (self.index, other.index) {
+            (StoreIndex::Scalar(to), StoreIndex::Scalar(from)) => {
                 values.scalars[to] += other_values.scalars[from]
             }
-            (Place::Histogram(to), Place::Histogram(from)) => {
+            (StoreIndex::Histogram(to), StoreIndex::Histogram(from)) => {
                 let mut sum = HistogramSnapshot::clone(&values.histograms[to].histogram);
                 // Cannot fail: the series of a family have the same precision and unit.
                 let _ = sum.merge(&other_values.histograms[from].histogram);
-                values.histograms[to] = Versioned::new(Arc::new(sum));
+                values.histograms[to] = VersionedHistogram::new(Arc::new(sum));
             }
             _ => {}
         }
-        page.set(values);
+        store.set(values);
     }
 }
 
-/// Reads pages for one snapshot. Each page is loaded only once, so that the snapshot never mixes
-/// values from before and after an update of the page.
+/// Reads stores for one snapshot. Each store is loaded only once, so that the snapshot never mixes
+/// values from before and after an update of the store.
 #[derive(Debug, Default)]
-pub struct PageReader(HashMap<*const Page, Arc<Values>>);
+pub struct StoreReader(HashMap<*const ValueStore, Arc<Values>>);
 
-impl PageReader {
-    /// Returns the values of the series' page, and marks the series as read.
+impl StoreReader {
+    /// Returns the values of the series' store, and marks the series as read.
     pub fn values(&mut self, external: &ExternalSeries) -> &Values {
-        let page = Page::of(external);
-        let values = self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());
+        let store = ValueStore::of(external);
+        let values = self.0.entry(std::ptr::from_ref(store)).or_insert_with(|| store.values());
         external.last_read_fingerprint.store(external.fingerprint_in(values), Ordering::Relaxed);
         values
     }

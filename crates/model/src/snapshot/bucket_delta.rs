@@ -8,7 +8,7 @@ use tachometer_kernel::histogram::{LOG_VALUES, Shape};
 
 /// The observations that were added to a histogram's HDR buckets between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Gain {
+pub struct BucketDelta {
     /// The ordinal and the increase of each bucket whose count rose, in ascending order. An
     /// *ordinal* is a bucket's index among all buckets of the histogram.
     pub buckets: Vec<(u32, u64)>,
@@ -17,8 +17,8 @@ pub struct Gain {
     pub sum: u128,
 }
 
-impl Gain {
-    /// Returns `true` if nothing was gained.
+impl BucketDelta {
+    /// Returns `true` if nothing was added.
     pub fn is_empty(&self) -> bool {
         self.buckets.is_empty() && self.sum == 0
     }
@@ -28,27 +28,27 @@ impl Gain {
         self.buckets.capacity() * size_of::<(u32, u64)>()
     }
 
-    /// Clears the gain, keeping its allocation.
+    /// Clears the delta, keeping its allocation.
     pub fn clear(&mut self) {
         self.buckets.clear();
         self.sum = 0;
     }
 
-    /// Returns all observations of a histogram as a gain.
-    pub fn whole(histogram: &HistogramSnapshot) -> Gain {
+    /// Returns all observations of a histogram as a delta.
+    pub fn whole(histogram: &HistogramSnapshot) -> BucketDelta {
         let counts = histogram.counts().to_counts();
         let buckets = HistogramCells(&counts).ordinals().map(|(ordinal, n)| (ordinal as u32, n));
-        Gain { buckets: buckets.collect(), sum: counts.sum() }
+        BucketDelta { buckets: buckets.collect(), sum: counts.sum() }
     }
 
-    /// Sets the gain to the difference between `later` and `earlier`. If any count decreased, sets
-    /// the gain to all of `later` instead and returns `false`.
+    /// Sets the delta to the difference between `later` and `earlier`. If any count decreased, sets
+    /// the delta to all of `later` instead and returns `false`.
     pub fn set(&mut self, later: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.buckets.clear();
         let sum = append_increases(later, earlier, &mut self.buckets);
         match sum {
             Some(sum) => self.sum = sum,
-            None => *self = Gain::whole(later),
+            None => *self = BucketDelta::whole(later),
         }
         sum.is_some()
     }
@@ -130,44 +130,44 @@ fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut 
     buckets.truncate(end);
 }
 
-/// The gain of each histogram since the previous snapshot. It is computed while the snapshot is
+/// The delta of each histogram since the previous snapshot. It is computed while the snapshot is
 /// taken, when the buckets are in the CPU cache.
 #[derive(Debug, Default)]
-pub struct Gains {
+pub struct BucketDeltas {
     /// One word for each bucket that rose, with the ordinal in its upper half and the increase in
     /// its lower half. If the increase does not fit in 16 bits, the lower half is zero and the next
     /// two words hold the increase.
     words: Vec<u32>,
     /// One entry for each histogram, by its index in the snapshot.
-    entries: Vec<GainEntry>,
-    /// Scratch space for the histogram that [`Gains::push`] is adding.
+    entries: Vec<DeltaEntry>,
+    /// Scratch space for the histogram that [`BucketDeltas::push`] is adding.
     buckets: Vec<(u32, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct GainEntry {
-    /// The address of the earlier histogram that the gain was computed from, or 0 if the gain is
+struct DeltaEntry {
+    /// The address of the earlier histogram that the delta was computed from, or 0 if the delta is
     /// unknown. No other histogram can have that address while a reader holds the earlier one.
     earlier_address: usize,
-    /// The end of this histogram's words in `Gains::words`.
+    /// The end of this histogram's words in `BucketDeltas::words`.
     end: usize,
     sum: u128,
 }
 
-impl Gains {
-    /// Removes all gains. Keeps or reserves capacity for `histograms` histograms, and for slightly
-    /// more changed buckets than the `previous` snapshot's gains have.
-    pub fn reset(&mut self, histograms: usize, previous: &Gains) {
+impl BucketDeltas {
+    /// Removes all deltas. Keeps or reserves capacity for `histograms` histograms, and for slightly
+    /// more changed buckets than the `previous` snapshot's deltas have.
+    pub fn reset(&mut self, histograms: usize, previous: &BucketDeltas) {
         clear_for(&mut self.words, previous.words.len());
         clear_for(&mut self.entries, histograms);
     }
 
-    /// Computes and stores the gain from `before` to `now`, which are two states of the histogram
+    /// Computes and stores the delta from `before` to `now`, which are two states of the histogram
     /// at `index`. The index must increase from call to call.
     pub fn push(&mut self, index: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
-        let unknown = GainEntry { earlier_address: 0, end: self.words.len(), sum: 0 };
+        let unknown = DeltaEntry { earlier_address: 0, end: self.words.len(), sum: 0 };
         self.entries.resize(index + 1, unknown);
-        // Skip a histogram that is unchanged or was empty. Readers can work out its gain
+        // Skip a histogram that is unchanged or was empty. Readers can work out its delta
         // themselves: it is nothing, or the whole histogram.
         if std::ptr::eq(now, &**before) || before.is_empty() {
             return;
@@ -183,16 +183,16 @@ impl Gains {
             }
         }
         let earlier_address = Arc::as_ptr(before).addr();
-        self.entries[index] = GainEntry { earlier_address, end: self.words.len(), sum };
+        self.entries[index] = DeltaEntry { earlier_address, end: self.words.len(), sum };
     }
 
-    /// Sets `gain` to the gain of histogram `index` since its earlier state `before`. Returns
-    /// `false` if that gain was not computed.
+    /// Sets `delta` to the delta of histogram `index` since its earlier state `before`. Returns
+    /// `false` if that delta was not computed.
     pub fn copy_into(
         &self,
         index: usize,
         before: &Arc<HistogramSnapshot>,
-        gain: &mut Gain,
+        delta: &mut BucketDelta,
     ) -> bool {
         let Some(entry) = self.entries.get(index) else { return false };
         if entry.earlier_address != Arc::as_ptr(before).addr() {
@@ -200,20 +200,20 @@ impl Gains {
         }
 
         let begin = if index == 0 { 0 } else { self.entries[index - 1].end };
-        gain.buckets.clear();
+        delta.buckets.clear();
         let mut words = self.words[begin..entry.end].iter().copied();
         while let Some(word) = words.next() {
             let count = match word & 0xFFFF {
                 0 => words.by_ref().take(2).fold(0, |high, low| high << 32 | u64::from(low)),
                 count => count.into(),
             };
-            gain.buckets.push((word >> 16, count));
+            delta.buckets.push((word >> 16, count));
         }
-        gain.sum = entry.sum;
+        delta.sum = entry.sum;
         true
     }
 
-    /// Returns `true` if no gains were computed.
+    /// Returns `true` if no deltas were computed.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

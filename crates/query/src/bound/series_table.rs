@@ -1,20 +1,21 @@
-//! [`Shape`]: the series that a selector or an operation can return.
+//! [`SeriesTable`]: the series that a selector or an operation can return.
 
 use super::changes::ChangeLog;
 use crate::labels::Labels;
 use std::ops::Index;
 use std::sync::Arc;
 
-/// A shape with up to this many unused indices is never [sparse](Shape::is_sparse).
+/// A table with up to this many unused indices is never [sparse](SeriesTable::is_sparse).
 const MAX_IGNORED_GAPS: usize = 64;
 
 /// A table of distinct label sets, in no particular order. A set keeps its index until it is
 /// removed, so results that refer to the index stay valid while other sets are added and removed.
 ///
-/// Cloning is cheap, but changing a shape while a clone exists copies the whole table. Between
-/// evaluations, readers therefore keep only their position in [`Shape::changes`], and no clone.
+/// Cloning is cheap, but changing a table while a clone exists copies the whole table. Between
+/// evaluations, readers therefore keep only their position in [`SeriesTable::changes`], and no
+/// clone.
 #[derive(Clone, Debug, Default)]
-pub struct Shape(Arc<Table>);
+pub struct SeriesTable(Arc<Table>);
 
 #[derive(Clone, Debug, Default)]
 struct Table {
@@ -28,8 +29,8 @@ struct Table {
     has_mixed_names: bool,
 }
 
-impl Shape {
-    /// Adds a set that the shape does not contain, and returns its index.
+impl SeriesTable {
+    /// Adds a set that the table does not contain, and returns its index.
     pub fn insert(&mut self, labels: Labels) -> u32 {
         if self.0.free.is_empty() {
             self.reserve(1);
@@ -81,8 +82,8 @@ impl Shape {
         &self.0.changes
     }
 
-    /// Returns `true` if more than three quarters of the indices are unused, and the shape is not
-    /// small. The owner should then build a new shape.
+    /// Returns `true` if more than three quarters of the indices are unused, and the table is not
+    /// small. The owner should then build a new table.
     pub fn is_sparse(&self) -> bool {
         self.0.free.len() > MAX_IGNORED_GAPS.max(self.index_limit() / 4 * 3)
     }
@@ -105,7 +106,7 @@ impl Shape {
     }
 }
 
-impl Index<u32> for Shape {
+impl Index<u32> for SeriesTable {
     type Output = Labels;
 
     #[inline]
@@ -115,12 +116,12 @@ impl Index<u32> for Shape {
 }
 
 /// Assigns the indices in order, starting at zero.
-impl FromIterator<Labels> for Shape {
-    fn from_iter<I: IntoIterator<Item = Labels>>(sets: I) -> Shape {
-        let mut shape = Shape::default();
+impl FromIterator<Labels> for SeriesTable {
+    fn from_iter<I: IntoIterator<Item = Labels>>(sets: I) -> SeriesTable {
+        let mut series_table = SeriesTable::default();
         for labels in sets {
-            shape.insert(labels);
+            series_table.insert(labels);
         }
-        shape
+        series_table
     }
 }
