@@ -38,7 +38,7 @@ struct RecipeOptions {
     label: Option<(String, String)>,
     annotation: Option<(String, String)>,
     /// How long the condition must hold before the alert fires.
-    hold: DurationInput,
+    pending_for: DurationInput,
     keep_firing: DurationInput,
     interval: Option<DurationInput>,
 }
@@ -51,7 +51,7 @@ enum Kind {
     RateOfChange(Text, DurationInput, f64),
     Drift(Text, DurationInput, f64),
     Anomaly {
-        of: Text,
+        expression: Text,
         window: DurationInput,
         offset: DurationInput,
         /// The threshold, in standard deviations from the mean.
@@ -166,7 +166,8 @@ fn recipe(options: &RecipeOptions, kind: &Kind) -> Recipe {
             format!("A{}", format!("{kind:?}").bytes().take(5).map(char::from).collect::<String>())
         }
     };
-    let recipe = match kind {
+
+    let mut recipe = match kind {
         Kind::Threshold(text, side, value) => {
             let bound = match side {
                 Side::Above => Bound::Above(*value),
@@ -182,14 +183,16 @@ fn recipe(options: &RecipeOptions, kind: &Kind) -> Recipe {
         Kind::Drift(text, window, value) => {
             Recipe::drift(name, text.get(), window.get(), Bound::Above(*value))
         }
-        Kind::Anomaly { of, window, offset, z, side, floor } => {
-            let anomaly = Anomaly::of(of.get(), window.get()).offset(offset.get());
-            let anomaly = match side {
+        Kind::Anomaly { expression, window, offset, z, side, floor } => {
+            let anomaly = Anomaly::of(expression.get(), window.get()).offset(offset.get());
+            let mut anomaly = match side {
                 Side::Above | Side::AtLeast => anomaly.above(*z),
                 Side::Below => anomaly.below(*z),
                 Side::AtMost => anomaly.beyond(*z),
             };
-            let anomaly = floor.map_or(anomaly.clone(), |floor| anomaly.floor(floor));
+            if let Some(floor) = floor {
+                anomaly = anomaly.floor(*floor);
+            }
             Recipe::anomaly(name, anomaly)
         }
         Kind::Absence(text, window) => Recipe::absence(name, text.get(), window.get()),
@@ -212,21 +215,21 @@ fn recipe(options: &RecipeOptions, kind: &Kind) -> Recipe {
         }
         Kind::StaleData(text, age) => Recipe::stale_data(name, text.get(), age.get()),
     };
-    let recipe = recipe.hold(options.hold.get()).keep_firing(options.keep_firing.get());
-    let recipe =
-        options.interval.map_or(recipe.clone(), |interval| recipe.interval(interval.get()));
-    let recipe = match &options.component {
-        Some(component) => recipe.component(component.replace("{{", "{")),
-        None => recipe,
-    };
-    let recipe = match &options.label {
-        Some((name, value)) => recipe.label(name, value),
-        None => recipe,
-    };
-    match &options.annotation {
-        Some((name, text)) => recipe.annotation(name, text),
-        None => recipe,
+
+    recipe = recipe.hold(options.pending_for.get()).keep_firing(options.keep_firing.get());
+    if let Some(interval) = options.interval {
+        recipe = recipe.interval(interval.get());
     }
+    if let Some(component) = &options.component {
+        recipe = recipe.component(component.replace("{{", "{"));
+    }
+    if let Some((name, value)) = &options.label {
+        recipe = recipe.label(name, value);
+    }
+    if let Some((name, text)) = &options.annotation {
+        recipe = recipe.annotation(name, text);
+    }
+    recipe
 }
 
 /// Checks that the YAML parses to the same rules and serializes to the same text again.

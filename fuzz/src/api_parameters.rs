@@ -142,10 +142,10 @@ fn percent_encoded(text: &str) -> String {
 fn value(text: &Text) -> String {
     match text {
         Text::Raw(text) => text.clone(),
-        Text::Common(which) => COMMON_VALUES[usize::from(*which) % COMMON_VALUES.len()].to_owned(),
+        Text::Common(index) => COMMON_VALUES[usize::from(*index) % COMMON_VALUES.len()].to_owned(),
         Text::Seconds(seconds) => seconds.to_string(),
         Text::Units(a, first, b, second) => {
-            let unit = |which: &u8| UNITS[usize::from(*which) % UNITS.len()];
+            let unit = |index: &u8| UNITS[usize::from(*index) % UNITS.len()];
             format!("{a}{}{b}{}", unit(first), unit(second))
         }
     }
@@ -203,22 +203,22 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
         input.parameters.iter().filter(has_name).map(|(_, text)| value(text)).collect()
     };
     let kind = values_of("type").first().map(|kind| kind.to_ascii_lowercase()).unwrap_or_default();
-    let is_known = ["", "alert", "record"].contains(&kind.as_str());
+    let is_valid_type = ["", "alert", "record"].contains(&kind.as_str());
     // An unknown type must get a 400. The converse does not hold, because a request can also have
     // too many parameters.
-    assert!(is_known || status == 400);
+    assert!(is_valid_type || status == 400);
     if status != 200 {
         return;
     }
-    let answer: Value = serde_json::from_slice(body).expect("JSON");
-    let groups = answer["data"]["groups"].as_array().expect("groups").iter();
+    let response: Value = serde_json::from_slice(body).expect("JSON");
+    let groups = response["data"]["groups"].as_array().expect("groups").iter();
     let rules = groups.flat_map(|group| group["rules"].as_array().expect("rules").clone());
     let returned: Vec<_> =
         rules.map(|rule| rule["name"].as_str().expect("a name").to_owned()).collect();
     let is_selected = |filter_values: Vec<String>, candidate: &str| {
         filter_values.is_empty() || filter_values.iter().any(|a| a == candidate)
     };
-    let wanted = RULES.iter().filter(|(name, is_alert)| {
+    let expected = RULES.iter().filter(|(name, is_alert)| {
         // In `RULE_FILE`, the rule `0` is in the group `x`, and the other rules are in `a`.
         let group = if *name == "0" { "x" } else { "a" };
         (kind.is_empty() || (kind == "alert") == *is_alert)
@@ -226,13 +226,16 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
             && is_selected(values_of("rule_group[]"), group)
             && is_selected(values_of("file[]"), "rules.yml")
     });
-    let wanted: Vec<_> = wanted.map(|(name, _)| (*name).to_owned()).collect();
+    let expected: Vec<_> = expected.map(|(name, _)| (*name).to_owned()).collect();
     if values_of("match[]").is_empty() {
-        assert_eq!(returned, wanted);
+        assert_eq!(returned, expected);
     } else {
         // `match[]` also filters by label, which this check does not model. It can only remove
         // rules from the result.
-        assert!(returned.iter().all(|name| wanted.contains(name)), "{returned:?} of {wanted:?}");
+        assert!(
+            returned.iter().all(|name| expected.contains(name)),
+            "{returned:?} of {expected:?}"
+        );
     }
 }
 
@@ -244,6 +247,7 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     let milliseconds = i64::from(timestamp.milliseconds % 86_400_000);
     let offset = i64::from(timestamp.offset_minutes) % (24 * 60);
     let unix_ms = days * 86_400_000 + milliseconds;
+
     // Compute the date by counting off years and months, independently of the parser.
     let local_ms = unix_ms + offset * 60_000;
     // 719,162 days lie between 0001-01-01 and 1970-01-01, and 400 years have 146,097 days.
@@ -261,6 +265,7 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
         day -= month_lengths[month];
         month += 1;
     }
+
     let ms_of_day = local_ms.rem_euclid(86_400_000);
     let time_of_day = format!(
         "{:02}:{:02}:{:02}.{:03}",
@@ -272,6 +277,7 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     let sign = if offset < 0 { '-' } else { '+' };
     let zone = format!("{sign}{:02}:{:02}", offset.abs() / 60, offset.abs() % 60);
     let rfc3339 = format!("{year:04}-{:02}-{:02}T{time_of_day}{zone}", month + 1, day + 1);
+
     let query_time = |time: &str| {
         request(
             "GET",

@@ -15,19 +15,19 @@ type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 /// Runs one input.
 pub fn run(text: &str) {
     match parse_answer(text) {
-        Ok(answer) => {
+        Ok(result) => {
             // `utf8` removes a byte order mark, which the parser accepts but `serde_json` rejects.
             let tree: Value = serde_json::from_slice(&utf8(text.as_bytes()))
                 .expect("an accepted response is valid JSON");
             assert_eq!(tree["status"], "success");
-            let kind = match &answer {
+            let kind = match &result {
                 Answer::Scalar { .. } => "scalar",
                 Answer::Text { .. } => "string",
                 Answer::Vector(_) => "vector",
                 Answer::Matrix(_) => "matrix",
             };
             assert_eq!(tree["data"]["resultType"], kind);
-            assert_eq!(flatten_answer(&answer), flatten_json(&tree["data"]), "{text}");
+            assert_eq!(flatten_result(&result), flatten_json(&tree["data"]), "{text}");
         }
         Err(reason) => assert!(!reason.is_empty()),
     }
@@ -38,8 +38,8 @@ fn bits(value: f64) -> u64 {
     if value.is_nan() { f64::NAN.to_bits() } else { value.to_bits() }
 }
 
-fn flatten_answer(answer: &Answer) -> FlatSeries {
-    match answer {
+fn flatten_result(result: &Answer) -> FlatSeries {
+    match result {
         Answer::Scalar { time_ms, value } => {
             vec![(Labels::empty(), vec![(*time_ms, bits(*value))], 0)]
         }

@@ -178,10 +178,10 @@ impl Adapter for Meter {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     let registry = Registry::new();
-    let recorder = Recorder::new(&registry).expect("a registry of its own");
+    let recorder = Recorder::new(&registry).expect("a new registry");
     check(plan, &registry, &recorder.limit(usize::from(plan.limit)));
     let registry = Registry::new();
-    let provider = MeterProvider::new(&registry).expect("a registry of its own");
+    let provider = MeterProvider::new(&registry).expect("a new registry");
     check(plan, &registry, &provider.limit(usize::from(plan.limit)).meter("fuzz"));
 }
 
@@ -207,22 +207,24 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
                 ModelMetric { kind: update.kind, weight, scale, update_count: 0 },
             );
         }
-        let entry = models.get_mut(&key).expect("inserted above");
-        if entry.kind != update.kind {
-            adapter.record(&name, update, update.kind, entry.weight);
+        let model = models.get_mut(&key).expect("inserted above");
+        if model.kind != update.kind {
+            adapter.record(&name, update, update.kind, model.weight);
             expected_refusals += 1;
-        } else if entry.update_count < MAX_UPDATES {
-            adapter.record(&name, update, update.kind, entry.weight);
-            entry.update_count += 1;
+        } else if model.update_count < MAX_UPDATES {
+            adapter.record(&name, update, update.kind, model.weight);
+            model.update_count += 1;
         }
     }
+
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(registry).manual(&clock).start();
     let mut bytes = Vec::new();
     let mut encoder = TextEncoder::new();
-    encoder.encode(&engine.expect("a registry of its own").refresh(), &mut bytes);
+    encoder.encode(&engine.expect("a new registry").refresh(), &mut bytes);
     let families = text_parser::read(&bytes)
         .unwrap_or_else(|error| panic!("{error}:\n{}", String::from_utf8_lossy(&bytes)));
+
     let mut totals: Vec<(f64, String)> = Vec::new();
     let mut refused = 0;
     for family in &families {
@@ -238,20 +240,21 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
         let is_total = |sample: &&text_parser::Sample| !is_histogram || sample.name == sum_name;
         totals.push((family.samples.iter().filter(is_total).map(value).sum(), family.name.clone()));
     }
+
     // Either a metric is exported with its own total, or all of its updates are counted as refused.
-    for (name, entry) in &models {
-        let expected = (entry.weight * u64::from(entry.update_count)) as f64 * entry.scale;
+    for (name, model) in &models {
+        let expected = (model.weight * u64::from(model.update_count)) as f64 * model.scale;
         let is_expected_total =
             |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
         match totals.iter().position(is_expected_total) {
             Some(index) => drop(totals.swap_remove(index)),
             None => {
                 assert!(
-                    expected_refusals + entry.update_count <= refused,
+                    expected_refusals + model.update_count <= refused,
                     "{name:?} ({expected}) is lost: {totals:?}\n{}",
                     String::from_utf8_lossy(&bytes)
                 );
-                expected_refusals += entry.update_count;
+                expected_refusals += model.update_count;
             }
         }
     }

@@ -66,12 +66,12 @@ pub fn run(plan: &Plan) {
 }
 
 fn spawn_worker() -> Worker {
-    let (plans, inbox) = channel();
-    let (outbox, done) = channel();
+    let (plans, plan_receiver) = channel();
+    let (done_sender, done) = channel();
     let thread = std::thread::spawn(move || {
-        for plan in inbox {
+        for plan in plan_receiver {
             check(&plan);
-            if outbox.send(()).is_err() {
+            if done_sender.send(()).is_err() {
                 return;
             }
         }
@@ -154,7 +154,7 @@ fn expected_count<'a>(
     let labels: Labels = pairs.filter(|(_, value)| !value.is_empty()).collect();
     let overflow = vec![("overflow".to_owned(), "true".to_owned())];
     let member_count = model.len() - usize::from(model.contains_key(&overflow));
-    let too_long = values.iter().any(|value| value.len() > limits::MAX_LABEL_VALUE_BYTES);
-    let has_own_series = model.contains_key(&labels) || (!too_long && member_count < limit);
+    let is_too_long = values.iter().any(|value| value.len() > limits::MAX_LABEL_VALUE_BYTES);
+    let has_own_series = model.contains_key(&labels) || (!is_too_long && member_count < limit);
     model.entry(if has_own_series { labels } else { overflow }).or_default()
 }

@@ -46,7 +46,8 @@ pub fn run(plan: &Plan) {
         _ => Operation::Send(value >= 0),
     };
     let operations = Vec::from_iter(plan.operations.iter().take(MAX_OPERATIONS).map(operation));
-    let (mut text, mut openmetrics) = (TextEncoder::new(), OpenMetricsEncoder::new());
+    let mut text = TextEncoder::new();
+    let mut openmetrics = OpenMetricsEncoder::new();
     floats::run(BOUNDS[usize::from(plan.bounds) % BOUNDS.len()], &operations, |snapshot| {
         text_parser::read(&text.to_vec(snapshot)).expect("valid text");
         openmetrics_parser::read(&openmetrics.to_vec(snapshot)).expect("valid OpenMetrics");

@@ -20,7 +20,7 @@ pub struct Plan {
     /// An index into `BOUNDS`.
     bounds: u8,
     /// Whether the values are nanoseconds, which are exported as seconds.
-    nanoseconds: bool,
+    is_nanoseconds: bool,
     /// Values recorded before the first of two snapshots.
     first: Vec<Entry>,
     /// Values recorded between the two snapshots.
@@ -59,7 +59,7 @@ pub fn run(plan: &Plan) {
     // input takes ten times as long.
     let figures = [1, 2, 1, 2, 1, 2, 1, 3][usize::from(plan.figures) % 8];
     let (unit, name) =
-        if plan.nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };
+        if plan.is_nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder()
@@ -87,7 +87,7 @@ pub fn run(plan: &Plan) {
     check_parts(&late, name, [&expected_first, &expected_second]);
     check_since(&early, &late, name, &expected_second);
     check_conversions(&find(&late, name), plan, figures);
-    check_text_format(&late, name, &total, plan.nanoseconds);
+    check_text_format(&late, name, &total, plan.is_nanoseconds);
 }
 
 fn find(snapshot: &Snapshot, name: &str) -> HistogramSnapshot {
@@ -116,7 +116,7 @@ fn check_total(
 ) {
     total.check(actual);
     if intervals.iter().all(|interval| interval.is_sum_exact()) {
-        assert_eq!(actual.sum(), total.sum(), "sum over two generations");
+        assert_eq!(actual.sum(), total.sum(), "sum over two snapshots");
     }
 }
 
@@ -222,13 +222,18 @@ fn check_quantiles(
 }
 
 /// Each exported bucket counts all HDR buckets up to the one that contains its bound.
-fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, nanoseconds: bool) {
+fn check_text_format(
+    snapshot: &Snapshot,
+    name: &str,
+    total: &NaiveHistogram,
+    is_nanoseconds: bool,
+) {
     let mut text = Vec::new();
     TextEncoder::new().encode(snapshot, &mut text);
-    let families = text_parser::read(&text).expect("a valid page");
-    let family = families.iter().find(|family| family.name == name).expect("on the page");
+    let families = text_parser::read(&text).expect("valid text");
+    let family = families.iter().find(|family| family.name == name).expect("an exported family");
     let histogram = text_parser::histograms(family).expect("a histogram").remove(0);
-    let divisor = if nanoseconds { 1_000_000_000 } else { 1 };
+    let divisor = if is_nanoseconds { 1_000_000_000 } else { 1 };
     let actual = find(snapshot, name);
     assert_eq!(histogram.count, total.count);
     assert_eq!(

@@ -1,6 +1,5 @@
-//! Fuzzes the loading of a persisted history. On disk, a history is a log of files, called
-//! *segments*, that consist of checksummed *rows*. Each segment belongs to one *tier*, which stores
-//! the series at one time resolution.
+//! Fuzzes the loading of a persisted history. On disk, a history is a log of segment files, which
+//! consist of checksummed rows. Each segment belongs to one tier (one time resolution).
 //!
 //! The inputs are arbitrary segments, valid segments with arbitrary rows, and a valid log that was
 //! then corrupted. The corrupted log must return only recorded values and report any damage.
@@ -42,7 +41,7 @@ pub struct RowEdit {
     /// The offset of the byte in the row.
     offset: u16,
     /// A mask of the bits to invert.
-    flip: u8,
+    mask: u8,
     /// Bytes to insert at `offset`.
     inserted: Vec<u8>,
 }
@@ -77,14 +76,13 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
             let registry = Registry::new();
             let clock = ManualClock::at(Duration::from_secs(START_SECONDS + 100 * restart));
             let engine = Engine::builder().registry(&registry).manual(&clock).start();
-            let engine = engine.expect("a registry of its own");
-            let tier = |(step, span): (i64, i64)| {
-                (Duration::from_millis(step as u64), Duration::from_millis(span as u64))
-            };
-            let builder = History::builder().directory(&directory);
-            let builder =
-                TIERS.map(tier).into_iter().fold(builder, |b, (step, span)| b.tier(step, span));
-            let _history = builder.start(&engine).expect("a directory of its own");
+            let engine = engine.expect("a new registry");
+            let mut builder = History::builder().directory(&directory);
+            for (resolution_ms, retention_ms) in TIERS {
+                let resolution = Duration::from_millis(resolution_ms as u64);
+                builder = builder.tier(resolution, Duration::from_millis(retention_ms as u64));
+            }
+            let _history = builder.start(&engine).expect("an unused directory");
             let work = registry.counter("work_total", "Work.").expect("a counter");
             let level = registry.gauge("level", "Level.").expect("a gauge");
             let size = registry.histogram("size", "Size.").expect("a histogram");
@@ -97,19 +95,19 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
             let score = score.expect("a float histogram");
             let median = SummarySettings::new().quantiles(&[0.5]);
             let pause = registry.summary("pause_seconds", "Pauses.", median).expect("a summary");
-            for generation in 1..=12 {
+            for step in 1..=12 {
                 spent.add(0.25);
-                score.record(generation as f64 / 2.0 - 2.0);
+                score.record(step as f64 / 2.0 - 2.0);
                 pause.record(0.5);
-                work.add(generation);
-                level.set(generation as f64 / 4.0);
-                size.record_n(generation * 100, generation);
-                keys.at([["a", "b", "c"][generation as usize / 4 % 3]]).inc();
+                work.add(step);
+                level.set(step as f64 / 4.0);
+                size.record_n(step * 100, step);
+                keys.at([["a", "b", "c"][step as usize / 4 % 3]]).inc();
                 clock.advance(Duration::from_secs(1));
                 engine.refresh();
-                let time_ms = (START_SECONDS + 100 * restart + generation) as i64 * 1_000;
-                let counted = (generation * (generation + 1) / 2) as f64;
-                expected.insert(time_ms, (counted, generation as f64 / 4.0));
+                let time_ms = (START_SECONDS + 100 * restart + step) as i64 * 1_000;
+                let work_total = (step * (step + 1) / 2) as f64;
+                expected.insert(time_ms, (work_total, step as f64 / 4.0));
             }
         }
         let entries = std::fs::read_dir(&directory).expect("the directory exists");
@@ -130,7 +128,7 @@ fn read(segments: &[Vec<u8>]) -> (History, usize) {
 
 /// Formats every series with its samples, for comparison.
 fn dump(history: &History) -> Vec<String> {
-    // The time range covers every sample, but leaves room for arithmetic without overflow.
+    // The time range covers every sample, but is narrow enough that arithmetic cannot overflow.
     let select = |matchers: &[Matcher]| {
         history
             .select(matchers, i64::MIN / 4, i64::MAX / 4)
@@ -142,7 +140,8 @@ fn dump(history: &History) -> Vec<String> {
         series.extend(select(&[Matcher::new("__name__", MatchOp::Equal, part).expect("a name")]));
     }
     let describe = |series: &std::sync::Arc<dyn Series>| {
-        let (mut floats, mut histograms) = (Vec::new(), Vec::new());
+        let mut floats = Vec::new();
+        let mut histograms = Vec::new();
         series.floats(i64::MIN / 4, i64::MAX / 4, &mut floats);
         series.histograms(i64::MIN / 4, i64::MAX / 4, &mut histograms);
         let sample_count =
@@ -182,9 +181,9 @@ fn check_corrupted(index: u8, corruption: &Corruption) {
             segments[index].truncate(usize::from(*new_length) % length);
             expect_damage = Some(!is_intact(&segments[index]));
         }
-        Corruption::Flip(byte, flip) => {
-            segments[index][usize::from(*byte) % length] ^= flip;
-            expect_damage = Some(*flip != 0);
+        Corruption::Flip(byte, mask) => {
+            segments[index][usize::from(*byte) % length] ^= mask;
+            expect_damage = Some(*mask != 0);
         }
         Corruption::Append(inserted) => {
             segments[index].extend_from_slice(inserted);
@@ -205,8 +204,8 @@ fn check_corrupted(index: u8, corruption: &Corruption) {
         let end = Duration::from_secs(2 * START_SECONDS);
         let Ok(window) = history.between(name, &[], Duration::ZERO, end) else { continue };
         let points = window.series().next().expect("a series").points();
-        for (time, actual) in points.into_iter().filter_map(|(time, actual)| Some((time, actual?)))
-        {
+        for (time, actual) in points {
+            let Some(actual) = actual else { continue };
             let time_ms = time.as_millis() as i64;
             let &(work, level) = expected.get(&time_ms).expect("a snapshot was taken at this time");
             assert_eq!(actual, if is_work_total { work } else { level }, "{name} at {time:?}");
@@ -239,29 +238,29 @@ pub fn run(plan: &Plan) {
     match plan {
         Plan::Raw(segments) => check_arbitrary(segments),
         Plan::Checksummed(contents) => {
-            let segments = contents.iter().zip(1..).map(|((finest, rows), number)| {
+            let segments = contents.iter().zip(1..).map(|((is_finest, rows), number)| {
                 let rows: Vec<_> = rows.iter().filter(|row| !row.is_empty()).cloned().collect();
-                formats::segment(if *finest { 1_000 } else { 5_000 }, *finest, number, &rows)
+                formats::segment(if *is_finest { 1_000 } else { 5_000 }, *is_finest, number, &rows)
             });
             check_arbitrary(&segments.collect::<Vec<_>>());
         }
         Plan::Edited(edits) => {
             let mut payloads: Vec<_> =
                 valid_log().0.iter().map(|bytes| formats::payloads(bytes)).collect();
-            for RowEdit { segment, row, offset, flip, inserted } in edits {
+            for RowEdit { segment, row, offset, mask, inserted } in edits {
                 let count = payloads.len();
                 let rows = &mut payloads[usize::from(*segment) % count];
                 let count = rows.len();
                 let row = &mut rows[usize::from(*row) % count];
                 let offset = usize::from(*offset) % row.len();
-                row[offset] ^= flip;
+                row[offset] ^= mask;
                 row.splice(offset..offset, inserted.iter().copied());
             }
             let segments =
                 payloads.iter().zip(&valid_log().0).zip(1..).map(|((rows, original), number)| {
                     // Byte 32 of the header says whether the segment belongs to the finest tier.
-                    let finest = original[32] == 1;
-                    formats::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
+                    let is_finest = original[32] == 1;
+                    formats::segment(if is_finest { 1_000 } else { 5_000 }, is_finest, number, rows)
                 });
             check_arbitrary(&segments.collect::<Vec<_>>());
         }

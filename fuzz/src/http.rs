@@ -15,7 +15,7 @@ pub struct Input {
     raw: RawRequest,
     filter: Filter,
     /// The entries of `Accept`.
-    ranges: Vec<Range>,
+    ranges: Vec<MediaRange>,
     /// The entries of `Accept-Encoding`: an index into `CODINGS`, and a weight in thousandths.
     codings: Vec<(u8, u16)>,
     /// Whether to use IPv6, the network address, the prefix length, and an address to test.
@@ -47,7 +47,7 @@ struct Filter {
 
 /// A media range, and its weight in thousandths.
 #[derive(Arbitrary, Debug)]
-struct Range {
+struct MediaRange {
     /// An index into `RANGES` in `check_content_type`.
     index: u8,
     weight: u16,
@@ -79,9 +79,16 @@ impl Encoder for CustomEncoder {
     }
 }
 
-/// Returns the responder that all inputs share, with the registry, engine and rules that it serves.
-fn fixture() -> &'static (Registry, Engine, Responder, RuleManager) {
-    static FIXTURE: OnceLock<(Registry, Engine, Responder, RuleManager)> = OnceLock::new();
+/// The responder that all inputs share, with the registry, engine and rules that it serves.
+struct Fixture {
+    _registry: Registry,
+    engine: Engine,
+    responder: Responder,
+    _rules: RuleManager,
+}
+
+fn fixture() -> &'static Fixture {
+    static FIXTURE: OnceLock<Fixture> = OnceLock::new();
     FIXTURE.get_or_init(|| {
         let registry = Registry::new();
         for name in &NAMES[..3] {
@@ -94,13 +101,13 @@ fn fixture() -> &'static (Registry, Engine, Responder, RuleManager) {
         }
         let clock = ManualClock::at(std::time::Duration::ZERO);
         let engine = Engine::builder().registry(&registry).manual(&clock);
-        let engine = engine.start().expect("a registry of its own");
+        let engine = engine.start().expect("a new registry");
         let history = History::builder().start(&engine).expect("a history");
         let manager = RuleManager::builder().start(&engine, &history).expect("rules");
         let builder =
             Listener::builder().format(CUSTOM_TYPE, || Box::new(CustomEncoder)).rules(&manager);
         let responder = builder.responder(&engine).expect("valid settings");
-        (registry, engine, responder, manager)
+        Fixture { _registry: registry, engine, responder, _rules: manager }
     })
 }
 
@@ -110,13 +117,13 @@ pub fn run(input: &Input) {
     check_filter(&input.filter);
     check_content_type(&input.ranges);
     check_content_encoding(&input.codings);
-    for network in &input.networks {
-        check_network(network);
+    for &(is_ipv6, address, prefix, candidate) in &input.networks {
+        check_network(is_ipv6, address, prefix, candidate);
     }
 }
 
 fn get(target: &str, headers: &[(&str, &[u8])]) -> Answer {
-    fixture().2.respond("GET", target, headers.iter().copied())
+    fixture().responder.respond("GET", target, headers.iter().copied())
 }
 
 fn check_raw_request(raw: &RawRequest) {
@@ -126,11 +133,11 @@ fn check_raw_request(raw: &RawRequest) {
     let path = path[usize::from(raw.path % 9)];
     let names = ["Accept", "accept-encoding", "Authorization", "Last-Event-ID"];
     let headers = raw.headers.iter().map(|(name, value)| (names[usize::from(name % 4)], &**value));
-    let answer = fixture().2.respond(method, &format!("{path}?{}", raw.query), headers);
-    assert!([200, 400, 404, 405, 406, 501].contains(&answer.status()), "{}", answer.status());
+    let response = fixture().responder.respond(method, &format!("{path}?{}", raw.query), headers);
+    assert!([200, 400, 404, 405, 406, 501].contains(&response.status()), "{}", response.status());
     // Only the event stream may return 501. It needs an open connection, which a `Responder` lacks.
-    assert!(answer.status() != 501 || path == "/api/v1/events");
-    assert!(answer.headers().all(|(_, value)| !value.contains(['\r', '\n'])));
+    assert!(response.status() != 501 || path == "/api/v1/events");
+    assert!(response.headers().all(|(_, value)| !value.contains(['\r', '\n'])));
     if let Ok(network) = raw.network.parse::<Network>() {
         assert_eq!(network.to_string().parse(), Ok(network));
     }
@@ -163,21 +170,21 @@ fn check_filter(filter: &Filter) {
         let parameter = format!("label[{key}]");
         query += &format!("&{}={}", percent_encode(&parameter), percent_encode(value));
     }
-    let answer = get(&format!("/metrics?{query}"), &[("accept", CUSTOM_TYPE.as_bytes())]);
-    assert_eq!(answer.status(), 200, "{query}");
+    let response = get(&format!("/metrics?{query}"), &[("accept", CUSTOM_TYPE.as_bytes())]);
+    assert_eq!(response.status(), 200, "{query}");
     let passes_label_filter = |key: &str, actual: Option<&str>| {
-        let mut wanted = labels.iter().filter(|(wanted, _)| *wanted == key).peekable();
-        wanted.peek().is_none() || wanted.any(|(_, value)| *value == actual.unwrap_or_default())
+        let mut filters = labels.iter().filter(|(name, _)| *name == key).peekable();
+        filters.peek().is_none() || filters.any(|(_, value)| *value == actual.unwrap_or_default())
     };
     let mut expected = String::new();
-    for series in fixture().1.snapshot().series() {
+    for series in fixture().engine.snapshot().series() {
         let (name, labels) = (&*series.definition.name, series.labels);
         let is_name_selected = names.is_empty() || names.contains(&name);
         if is_name_selected && KEYS.iter().all(|key| passes_label_filter(key, series.label(key))) {
             expected += &format!("{name} {labels:?}\n");
         }
     }
-    assert_eq!(String::from_utf8_lossy(answer.body()), expected, "{query}");
+    assert_eq!(String::from_utf8_lossy(response.body()), expected, "{query}");
 }
 
 /// Reduces `weight` to at most 1,000 thousandths, and returns it with its text as a `q` value.
@@ -188,7 +195,7 @@ fn weight_text(weight: u16) -> (u16, String) {
 
 /// Checks the choice between the text and custom formats. Each format takes its weight from the
 /// most specific media range that matches it, and the higher weight must win.
-fn check_content_type(ranges: &[Range]) {
+fn check_content_type(ranges: &[MediaRange]) {
     const RANGES: [&str; 6] =
         ["text/plain", CUSTOM_TYPE, "text/*", "application/*", "*/*", "text/plain;version=1"];
     let mut accept = Vec::new();
@@ -211,9 +218,9 @@ fn check_content_type(ranges: &[Range]) {
             *best = (*best).max((specificity, weight));
         }
     }
-    let answer = get("/metrics?refresh=0", &[("Accept", accept.join(", ").as_bytes())]);
+    let response = get("/metrics?refresh=0", &[("Accept", accept.join(", ").as_bytes())]);
     let content_type_header =
-        answer.headers().find(|(name, _)| *name == "Content-Type").expect("one").1;
+        response.headers().find(|(name, _)| *name == "Content-Type").expect("one").1;
     let weights = best.map(|(_, weight)| weight);
     match content_type_header {
         CUSTOM_TYPE => assert!(weights[1] > 0 && weights[1] >= weights[0], "{accept:?}"),
@@ -234,29 +241,30 @@ fn check_content_encoding(codings: &[(u8, u16)]) {
         // The first occurrence wins.
         weights[index].get_or_insert(weight);
     }
-    let answer = get("/metrics?refresh=0", &[("accept-encoding", accept.join(",").as_bytes())]);
+    let response = get("/metrics?refresh=0", &[("accept-encoding", accept.join(",").as_bytes())]);
     let [identity, gzip, zstd, _, wildcard] = weights;
     // An unlisted encoding gets the weight of `*`. Without `*`, an unlisted compression is
     // unacceptable, but `identity` remains the fallback.
-    let compressed = [gzip, zstd].map(|weight| weight.or(wildcard).unwrap_or(0));
-    let best = compressed.into_iter().max().unwrap_or(0);
+    let gzip_weight = gzip.or(wildcard).unwrap_or(0);
+    let zstd_weight = zstd.or(wildcard).unwrap_or(0);
+    let best = gzip_weight.max(zstd_weight);
     let identity_weight = identity.or(wildcard);
-    let coding = answer.headers().find(|(name, _)| *name == "Content-Encoding");
-    let is_correct = match (answer.status(), coding.map(|header| header.1)) {
+    let coding = response.headers().find(|(name, _)| *name == "Content-Encoding");
+    let is_correct = match (response.status(), coding.map(|header| header.1)) {
         (406, _) => best == 0 && identity_weight == Some(0),
         (200, None) => identity_weight != Some(0) && identity_weight.unwrap_or(0) >= best,
         (200, Some("gzip")) => {
-            compressed[0] > 0 && compressed[0] >= best.max(identity_weight.unwrap_or(0))
+            gzip_weight > 0 && gzip_weight >= best.max(identity_weight.unwrap_or(0))
         }
         (200, Some("zstd")) => {
-            compressed[1] > 0 && compressed[1] >= best.max(identity_weight.unwrap_or(0))
+            zstd_weight > 0 && zstd_weight >= best.max(identity_weight.unwrap_or(0))
         }
         _ => false,
     };
-    assert!(is_correct, "{} {coding:?} for {accept:?}", answer.status());
+    assert!(is_correct, "{} {coding:?} for {accept:?}", response.status());
 }
 
-fn check_network(&(is_ipv6, address, prefix, candidate): &(bool, u128, u8, u128)) {
+fn check_network(is_ipv6: bool, address: u128, prefix: u8, candidate: u128) {
     let ip = |bits: u128| {
         if is_ipv6 {
             IpAddr::from(Ipv6Addr::from(bits))
@@ -275,7 +283,7 @@ fn check_network(&(is_ipv6, address, prefix, candidate): &(bool, u128, u8, u128)
             IpAddr::V4(v4) => v4.octets().to_vec(),
             IpAddr::V6(v6) => v6.octets().to_vec(),
         };
-        octets.iter().flat_map(|octet| (0..8).rev().map(move |at| octet >> at & 1 == 1)).collect()
+        octets.iter().flat_map(|octet| (0..8).rev().map(move |bit| octet >> bit & 1 == 1)).collect()
     };
     let prefix = usize::from(prefix) % (width + 1);
     let parsed = format!("{address}/{prefix}").parse::<Network>();

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::{
     CsvEncoder, Encoder, Engine, Error, GraphiteEncoder, HistogramSnapshot, InfluxEncoder,
-    JsonEncoder, JsonSnapshot, JsonValue, ManualClock, Registry, Snapshot, StatsdEncoder, Unit,
-    Value, limits,
+    JsonEncoder, JsonSnapshot, JsonValue, ManualClock, Registry, SeriesView, Snapshot,
+    StatsdEncoder, Unit, Value, limits,
 };
 
 /// The fuzz input.
@@ -99,21 +99,22 @@ pub fn run(plan: &Plan) {
     check_graphite(&snapshot);
     check_csv(&snapshot);
     check_json(&snapshot);
-    let limit = limits::MIN_STATSD_DATAGRAM_BYTES + usize::from(plan.extra_datagram_bytes);
+    let max_datagram_bytes =
+        limits::MIN_STATSD_DATAGRAM_BYTES + usize::from(plan.extra_datagram_bytes);
     for plain in [false, true] {
-        check_statsd(&snapshot, plain, limit);
+        check_statsd(&snapshot, plain, max_datagram_bytes);
     }
 }
 
 /// Returns the value of a counter or gauge in its exported unit, or `None` for other types.
-fn scalar(value: Value<'_>, unit: Unit) -> Option<f64> {
-    let value = match value {
+pub(crate) fn scalar(series: &SeriesView<'_>) -> Option<f64> {
+    let value = match series.value {
         Value::Counter(count) => count as f64,
         Value::UpDownCounter(count) => count as f64,
         Value::Gauge(value) => value,
         _ => return None,
     };
-    Some(value / unit.divisor() as f64)
+    Some(value / series.definition.unit.divisor() as f64)
 }
 
 /// The statistics that are exported for a histogram.
@@ -142,8 +143,8 @@ fn expected_numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
                 let pairs = statistics(histogram).into_iter();
                 all.extend(pairs.map(|(statistic, value)| (format!("{name}.{statistic}"), value)));
             }
-            value => {
-                let value = scalar(value, series.definition.unit).expect("a scalar");
+            _ => {
+                let value = scalar(&series).expect("a scalar");
                 if value.is_finite() || !only_finite {
                     all.push((format!("{name}.value"), value));
                 }
@@ -153,16 +154,16 @@ fn expected_numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
     all
 }
 
-fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, output: &[u8]) {
+fn assert_same_numbers(mut actual: Numbers, mut expected: Numbers, output: &[u8]) {
     let sort =
         |numbers: &mut Numbers| numbers.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
-    sort(&mut found);
+    sort(&mut actual);
     sort(&mut expected);
-    let near =
+    let is_near =
         |a: f64, b: f64| a == b || (a - b).abs() <= b.abs() * 1e-14 || a.is_nan() && b.is_nan();
-    let equal = |(a, b): (&(String, f64), &(String, f64))| a.0 == b.0 && near(a.1, b.1);
-    let is_match = found.len() == expected.len() && found.iter().zip(&expected).all(equal);
-    assert!(is_match, "{found:?}\n{expected:?}\n{}", String::from_utf8_lossy(output));
+    let equal = |(a, b): (&(String, f64), &(String, f64))| a.0 == b.0 && is_near(a.1, b.1);
+    let is_match = actual.len() == expected.len() && actual.iter().zip(&expected).all(equal);
+    assert!(is_match, "{actual:?}\n{expected:?}\n{}", String::from_utf8_lossy(output));
 }
 
 /// Returns `output` as text, after checking that it ends with a complete line.
@@ -176,13 +177,13 @@ fn checked_text(output: &[u8]) -> &str {
 fn split_unescaped(text: &str, separator: char) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut from = 0;
-    let mut escaped = false;
-    for (at, c) in text.char_indices() {
-        if c == separator && !escaped {
-            parts.push(&text[from..at]);
-            from = at + 1;
+    let mut is_escaped = false;
+    for (offset, c) in text.char_indices() {
+        if c == separator && !is_escaped {
+            parts.push(&text[from..offset]);
+            from = offset + 1;
         }
-        escaped = c == '\\';
+        is_escaped = c == '\\';
     }
     parts.push(&text[from..]);
     parts
@@ -192,7 +193,8 @@ fn split_unescaped(text: &str, separator: char) -> Vec<&str> {
 /// integer.
 fn check_influx(snapshot: &Snapshot) {
     let output = InfluxEncoder::new().with_buckets(true).to_vec(snapshot);
-    let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
+    let mut actual = Numbers::new();
+    let mut keys = BTreeSet::new();
     for line in checked_text(&output).split_terminator('\n') {
         let parts = split_unescaped(line, ' ');
         let [key, fields, time] = parts[..] else { panic!("{line:?}") };
@@ -211,17 +213,18 @@ fn check_influx(snapshot: &Snapshot) {
             assert!(!is_integer || digits.parse::<i64>().is_ok(), "{line:?}");
             // The bucket counts are not compared.
             if !name.starts_with("le_") {
-                found.push((format!("{}.{name}", key[0]), digits.parse().expect("a number")));
+                actual.push((format!("{}.{name}", key[0]), digits.parse().expect("a number")));
             }
         }
     }
-    assert_same_numbers(found, expected_numbers(snapshot, true), &output);
+    assert_same_numbers(actual, expected_numbers(snapshot, true), &output);
 }
 
 /// Checks lines of the form `name;tag=value number time`.
 fn check_graphite(snapshot: &Snapshot) {
     let output = GraphiteEncoder::new().to_vec(snapshot);
-    let (mut found, mut paths) = (Numbers::new(), BTreeSet::new());
+    let mut actual = Numbers::new();
+    let mut paths = BTreeSet::new();
     for line in checked_text(&output).split_terminator('\n') {
         // Split at any whitespace, as Graphite's receiver, Carbon, does.
         let parts: Vec<_> = line.split_whitespace().collect();
@@ -235,9 +238,9 @@ fn check_graphite(snapshot: &Snapshot) {
             assert!(!value.starts_with('~') && has_valid_escapes(value), "{line:?}");
         }
         let name = if name.contains('.') { name.to_owned() } else { format!("{name}.value") };
-        found.push((name, value.parse().expect("a number")));
+        actual.push((name, value.parse().expect("a number")));
     }
-    assert_same_numbers(found, expected_numbers(snapshot, true), &output);
+    assert_same_numbers(actual, expected_numbers(snapshot, true), &output);
 }
 
 /// Returns whether two hexadecimal digits follow each `%`.
@@ -248,14 +251,16 @@ fn has_valid_escapes(value: &str) -> bool {
 
 /// Parses CSV records according to RFC 4180.
 fn parse_csv(output: &str) -> Vec<Vec<String>> {
-    let (mut rows, mut row, mut field) = (Vec::new(), Vec::new(), String::new());
+    let mut rows = Vec::new();
+    let mut row = Vec::new();
+    let mut field = String::new();
     let mut chars = output.chars().peekable();
-    let mut quoted = false;
+    let mut in_quotes = false;
     while let Some(c) = chars.next() {
         match c {
-            '"' if quoted && chars.peek() == Some(&'"') => field.extend(chars.next()),
-            '"' => quoted = !quoted,
-            c if quoted => field.push(c),
+            '"' if in_quotes && chars.peek() == Some(&'"') => field.extend(chars.next()),
+            '"' => in_quotes = !in_quotes,
+            c if in_quotes => field.push(c),
             ',' => row.push(std::mem::take(&mut field)),
             '\r' => {
                 assert_eq!(chars.next(), Some('\n'));
@@ -266,20 +271,21 @@ fn parse_csv(output: &str) -> Vec<Vec<String>> {
             c => field.push(c),
         }
     }
-    assert!(!quoted && row.is_empty() && field.is_empty());
+    assert!(!in_quotes && row.is_empty() && field.is_empty());
     rows
 }
 
 fn check_csv(snapshot: &Snapshot) {
     let output = CsvEncoder::new().to_vec(snapshot);
-    let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
+    let mut actual = Numbers::new();
+    let mut keys = BTreeSet::new();
     // The first row is the header: `unix_time_ns,name,type,unit,labels,statistic,value`.
     for row in &parse_csv(checked_text(&output))[1..] {
         assert_eq!(row.len(), 7);
         assert!(keys.insert(&row[1..6]), "{row:?} appears twice");
-        found.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
+        actual.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
     }
-    assert_same_numbers(found, expected_numbers(snapshot, false), &output);
+    assert_same_numbers(actual, expected_numbers(snapshot, false), &output);
 }
 
 fn check_json(snapshot: &Snapshot) {
@@ -313,7 +319,9 @@ fn parse_statsd_line(line: &str) -> (String, f64, &str, f64) {
     let (name, rest) = line.split_once(':').expect("a value");
     let mut parts = rest.split('|');
     let value = parts.next().expect("a value").parse().expect("a number");
-    let (kind, mut rate, mut tags) = (parts.next().expect("a type"), 1.0, "");
+    let kind = parts.next().expect("a type");
+    let mut rate = 1.0;
+    let mut tags = "";
     for part in parts {
         match part.as_bytes()[0] {
             b'@' => rate = part[1..].parse().expect("a rate"),
@@ -326,14 +334,14 @@ fn parse_statsd_line(line: &str) -> (String, f64, &str, f64) {
     (format!("{name}|{tags}"), value, kind, rate)
 }
 
-/// Checks plain StatsD if `plain` is set, and DogStatsD otherwise. `limit` is the maximum size of a
-/// datagram, in bytes.
-fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
+/// Checks plain StatsD if `plain` is set, and DogStatsD otherwise.
+fn check_statsd(snapshot: &Snapshot, plain: bool, max_datagram_bytes: usize) {
     let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
-    let mut encoder = encoder.datagram_bytes(limit).expect("the limit is at least the minimum");
+    let mut encoder =
+        encoder.datagram_bytes(max_datagram_bytes).expect("the limit is at least the minimum");
     let output = encoder.to_vec(snapshot);
     let datagrams: Vec<_> = encoder.datagrams(&output).collect();
-    assert!(datagrams.iter().all(|datagram| datagram.len() <= limit));
+    assert!(datagrams.iter().all(|datagram| datagram.len() <= max_datagram_bytes));
     let mut counters = BTreeMap::new();
     let mut gauges = BTreeMap::<_, f64>::new();
     // For each histogram: the number of values, and the number of lines.
@@ -356,11 +364,12 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
             }
         }
     }
+
     let mut expected_counters = Vec::new();
     let mut expected_gauges = Vec::new();
     let mut expected_counts = Vec::new();
     for series in snapshot.series() {
-        let value = scalar(series.value, series.definition.unit);
+        let value = scalar(&series);
         match series.value {
             Value::Counter(0) => {}
             Value::Counter(_) => expected_counters.extend(value),

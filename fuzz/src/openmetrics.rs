@@ -75,7 +75,7 @@ pub fn run(plan: &Plan) {
         let snapshot = engine.refresh();
         let body = encoder.to_vec(&snapshot);
         let families = openmetrics_parser::read(&body).unwrap_or_else(|error| {
-            panic!("{error}, on the page {}", String::from_utf8_lossy(&body));
+            panic!("{error}, in the output {}", String::from_utf8_lossy(&body));
         });
         check(&snapshot, &families, plan.created);
         // The reused encoder has cached text from earlier rounds, and must still produce the same
@@ -120,13 +120,11 @@ impl Metric {
             Type::Histogram => {
                 let histogram = metric.histogram()?;
                 for value in values {
-                    match value % 3 {
-                        0 => histogram.record(value),
-                        _ => histogram.record_with_exemplar(
-                            value,
-                            exemplar_ids(value).0,
-                            exemplar_ids(value).1,
-                        ),
+                    if value % 3 == 0 {
+                        histogram.record(value);
+                    } else {
+                        let (trace, span) = exemplar_ids(value);
+                        histogram.record_with_exemplar(value, trace, span);
                     }
                 }
             }
@@ -233,11 +231,14 @@ fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
 fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exemplars: bool) {
     let labels: Labels = series.labels.iter().cloned().collect();
     let sample = samples.iter().find(|sample| sample.name == name && sample.labels == labels);
-    let sample = sample.unwrap_or_else(|| panic!("{name} {labels:?} is not on the page"));
+    let sample = sample.unwrap_or_else(|| panic!("{name} {labels:?} was not exported"));
     let divisor = series.definition.unit.divisor() as f64;
-    let assert_near = |actual: f64, wanted: f64| {
-        let same = actual == wanted || actual.is_nan() && wanted.is_nan();
-        assert!(same || (actual - wanted).abs() <= 1e-12 * wanted.abs(), "{actual}, not {wanted}");
+    let assert_near = |actual: f64, expected: f64| {
+        let is_equal = actual == expected || actual.is_nan() && expected.is_nan();
+        assert!(
+            is_equal || (actual - expected).abs() <= 1e-12 * expected.abs(),
+            "{actual}, not {expected}"
+        );
     };
     match series.value {
         Value::Counter(count) => assert_near(sample.value, count as f64 / divisor),
@@ -263,7 +264,7 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
 
 fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exemplar, divisor: f64) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let found = series.exemplars().iter().any(|recorded| {
+    let was_recorded = series.exemplars().iter().any(|recorded| {
         let (trace, span) = exemplar_ids(recorded.value);
         (recorded.trace_id, recorded.span_id) == (trace, span)
             && exported.labels["trace_id"] == hex(&trace)
@@ -271,7 +272,7 @@ fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exempl
             && (exported.value - recorded.value as f64 / divisor).abs() <= 1e-12 * exported.value
             && (exported.time - recorded.unix_time.as_secs_f64()).abs() < 1e-6
     });
-    assert!(found, "{exported:?} is none of {:?}", series.exemplars());
+    assert!(was_recorded, "{exported:?} is none of {:?}", series.exemplars());
 }
 
 #[cfg(test)]

@@ -94,7 +94,8 @@ fn check_name(name: &str, extra_chars: &str) -> Result<()> {
 /// Unescapes `text` up to the first unescaped `end`, or all of `text` if `end` is `None`. Returns
 /// the result and the remaining text.
 fn unescape(text: &str, end: Option<char>) -> Result<(String, &str)> {
-    let (mut out, mut chars) = (String::new(), text.chars());
+    let mut out = String::new();
+    let mut chars = text.chars();
     while let Some(c) = chars.next() {
         match c {
             c if end == Some(c) => return Ok((out, chars.as_str())),
@@ -256,17 +257,17 @@ fn check_histograms(family: &Family) -> Result<()> {
                 let le = read_number(&sample.labels["le"])?;
                 // A canonical bound is written as a float or as `+Inf`, never as a bare integer.
                 let is_canonical = sample.labels["le"].contains(['.', 'e', 'I']);
-                let from = previous_bound.unwrap_or(f64::NEG_INFINITY);
-                if !is_canonical || le < 0.0 || le <= from || sample.value < previous_count {
+                let lower_bound = previous_bound.unwrap_or(f64::NEG_INFINITY);
+                if !is_canonical || le < 0.0 || le <= lower_bound || sample.value < previous_count {
                     return Err(format!("bucket {:?} of {} values", sample.labels, sample.value));
                 }
                 // Allow a small error, because the bound and the exemplar were rounded to floats.
                 let tolerance = |bound: f64| bound.abs() * 1e-9;
                 if let Some(exemplar) = &sample.exemplar
                     && (exemplar.value > le + tolerance(le)
-                        || exemplar.value < from - tolerance(from))
+                        || exemplar.value < lower_bound - tolerance(lower_bound))
                 {
-                    return Err(format!("{exemplar:?} is not between {from} and {le}"));
+                    return Err(format!("{exemplar:?} is not between {lower_bound} and {le}"));
                 }
                 previous_bound = Some(le);
                 previous_count = sample.value;

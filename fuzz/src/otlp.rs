@@ -18,7 +18,7 @@ use test_support::otlp::oracle::{Receiver, decode};
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     /// Whether the temporality is delta instead of cumulative.
-    delta: bool,
+    is_delta: bool,
     max_buckets: u16,
     /// An additional resource attribute.
     resource: Option<(LabelName, Text)>,
@@ -42,7 +42,7 @@ struct Metric {
 #[derive(Arbitrary, Debug)]
 struct Round {
     /// How far the clock advances before the updates.
-    milliseconds: u16,
+    elapsed_ms: u16,
     /// The updates: the index of a metric, the amount, and for an exemplar the byte that fills its
     /// trace ID.
     updates: Vec<(u8, Amount, Option<u8>)>,
@@ -91,17 +91,17 @@ pub fn run(plan: &Plan) {
     let handles: Vec<Handle> =
         metrics.filter_map(|(index, metric)| metric.register(&registry, index)).collect();
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("fresh");
-    let temporality = if plan.delta { Temporality::Delta } else { Temporality::Cumulative };
+    let temporality = if plan.is_delta { Temporality::Delta } else { Temporality::Cumulative };
     let buckets = usize::from(plan.max_buckets).max(limits::MIN_OTLP_BUCKETS);
     let mut attributes = vec![("service.name", "fuzz")];
     // Add the extra attribute only if it is valid. The OTLP tests cover invalid ones.
-    attributes.extend(plan.resource.iter().map(|(key, value)| (&*key.0, &*value.0)).filter(
-        |(key, value)| {
-            (1..=limits::MAX_NAME_BYTES).contains(&key.len())
-                && value.len() <= limits::MAX_LABEL_VALUE_BYTES
-                && *key != "service.name"
-        },
-    ));
+    if let Some((key, value)) = &plan.resource
+        && (1..=limits::MAX_NAME_BYTES).contains(&key.0.len())
+        && value.0.len() <= limits::MAX_LABEL_VALUE_BYTES
+        && key.0 != "service.name"
+    {
+        attributes.push((&key.0, &value.0));
+    }
     let mut encoders_and_receivers =
         [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
             let encoder = encoder
@@ -113,8 +113,9 @@ pub fn run(plan: &Plan) {
             });
             (encoder, Receiver::new(temporality, buckets, &attributes))
         });
+
     for (index, round) in plan.rounds.iter().take(MAX_ROUNDS).enumerate() {
-        clock.advance(Duration::from_millis(round.milliseconds.into()));
+        clock.advance(Duration::from_millis(round.elapsed_ms.into()));
         for &(metric, amount, trace) in round.updates.iter().take(MAX_UPDATES) {
             if !handles.is_empty() {
                 handles[usize::from(metric) % handles.len()].record(amount, trace);
@@ -132,15 +133,15 @@ pub fn run(plan: &Plan) {
         let snapshot = filtered_snapshot.as_ref().unwrap_or(&unfiltered);
         for (encoder, receiver) in &mut encoders_and_receivers {
             let body = encoder.to_vec(snapshot);
-            let mut if_delivered = receiver.clone();
-            if_delivered.receive(&decode(encoder.content_type(), &body), snapshot);
+            let mut updated_receiver = receiver.clone();
+            updated_receiver.receive(&decode(encoder.content_type(), &body), snapshot);
             match round.outcome {
                 Outcome::Delivered => {
                     encoder.commit();
-                    *receiver = if_delivered;
+                    *receiver = updated_receiver;
                 }
                 // With delta temporality, the next request repeats whatever was not committed.
-                Outcome::Lost if plan.delta => {}
+                Outcome::Lost if plan.is_delta => {}
                 // With cumulative temporality, a rollback is needed. Without it, the encoder would
                 // not repeat the lost markers for series that ended.
                 Outcome::Lost => encoder.rollback(),

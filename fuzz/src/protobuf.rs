@@ -3,6 +3,7 @@
 //! snapshot must get exactly one stale marker.
 
 use crate::exposition::Metric;
+use crate::lines::scalar;
 use crate::openmetrics::exemplar_ids;
 use arbitrary::Arbitrary;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,15 +42,16 @@ pub fn run(plan: &Plan) {
     let metrics = || plan.metrics.iter().take(MAX_METRICS);
     let first = snapshot(metrics(), &clock);
     clock.advance(Duration::from_secs(1));
-    let if_retained = |(i, metric)| (plan.retained_mask >> i & 1 == 1).then_some(metric);
-    let second = snapshot(metrics().enumerate().filter_map(if_retained), &clock);
+    let retained = metrics().enumerate().filter(|(index, _)| plan.retained_mask >> index & 1 == 1);
+    let second = snapshot(retained.map(|(_, metric)| metric), &clock);
+
     let mut encoder = ProtobufEncoder::new();
     for snapshot in [&first, &second, &first] {
         check_scrape(&encoder.to_vec(snapshot), snapshot);
     }
     for version in [RemoteWriteVersion::V1, RemoteWriteVersion::V2] {
         for classic in [false, true] {
-            check_remote_write(plan, version, classic, [&first, &second]);
+            check_remote_write(plan, version, classic, &first, &second);
         }
     }
 }
@@ -68,17 +70,6 @@ fn snapshot<'a>(
     engine.expect("no labels").refresh()
 }
 
-/// Returns the value of a counter or gauge in its exported unit, or `None` for other types.
-fn scalar(series: &SeriesView<'_>) -> Option<f64> {
-    let divisor = series.definition.unit.divisor() as f64;
-    match series.value {
-        Value::Counter(count) => Some(count as f64 / divisor),
-        Value::UpDownCounter(count) => Some(count as f64 / divisor),
-        Value::Gauge(value) => Some(value / divisor),
-        _ => None,
-    }
-}
-
 /// Asserts that the values are equal or both NaN, and that `actual` is not a stale marker.
 fn assert_same(actual: f64, expected_value: f64) {
     assert!(
@@ -89,7 +80,7 @@ fn assert_same(actual: f64, expected_value: f64) {
 }
 
 fn check_scrape(body: &[u8], snapshot: &Snapshot) {
-    let families = protobuf::families(body).expect("a page that can be read");
+    let families = protobuf::families(body).expect("a valid scrape response");
     let mut metrics = families.iter().flat_map(|f| f.metrics.iter().map(move |m| (f, m)));
     for series in snapshot.series() {
         let (family, metric) = metrics.next().expect("as many metrics as series");
@@ -200,11 +191,11 @@ fn stored_labels(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labe
 
 /// Reformats the `le` label as [`stored_labels`] writes it, so that labels can be compared.
 fn with_normalized_le(labels: &[(String, String)]) -> Labels {
-    let plain = |(name, value): &(String, String)| {
+    let normalize = |(name, value): &(String, String)| {
         let bound = value.parse::<f64>().ok().filter(|bound| name == "le" && bound.is_finite());
         (name.clone(), bound.map_or_else(|| value.clone(), |bound| bound.to_string()))
     };
-    labels.iter().map(plain).collect()
+    labels.iter().map(normalize).collect()
 }
 
 /// The series expected for a snapshot, with their values where known. If `classic` is set, each
@@ -264,7 +255,8 @@ fn check_remote_write(
     plan: &Plan,
     version: RemoteWriteVersion,
     classic: bool,
-    [first, second]: [&Snapshot; 2],
+    first: &Snapshot,
+    second: &Snapshot,
 ) {
     let mut encoder = RemoteWriteEncoder::new(version)
         .classic_histograms(classic)
@@ -276,20 +268,22 @@ fn check_remote_write(
         encoder.encode_messages(snapshot, |message| {
             series.extend(decode_request(version, message).series);
         });
-        let mut wanted = expected_series(snapshot, classic);
-        let current_keys: BTreeSet<_> = wanted.keys().cloned().collect();
+        let mut expected = expected_series(snapshot, classic);
+        let current_keys: BTreeSet<_> = expected.keys().cloned().collect();
+
         // Encoding the same snapshot again must give the same series.
-        let mut again: Vec<Series> = Vec::new();
+        let mut reencoded: Vec<Series> = Vec::new();
         for body in encoder.encode(snapshot) {
             let message = snap::raw::Decoder::new().decompress_vec(body).expect("snappy");
-            again.extend(decode_request(version, &message).series);
+            reencoded.extend(decode_request(version, &message).series);
             if version == RemoteWriteVersion::V2 {
                 check_downgrade(&decode_request(version, &message), body);
             }
         }
-        assert_eq!(format!("{again:?}"), format!("{series:?}"));
+        assert_eq!(format!("{reencoded:?}"), format!("{series:?}"));
+
         // The series that must get a stale marker. The loop below removes each received series from
-        // `ended` or `wanted`, so both must end up empty.
+        // `ended` or `expected`, so both must end up empty.
         let mut ended: BTreeSet<_> = previous_keys.difference(&current_keys).cloned().collect();
         let mut histograms_by_labels = BTreeMap::new();
         for view in snapshot.series() {
@@ -317,12 +311,7 @@ fn check_remote_write(
                 _ => {
                     for exemplar in &item.exemplars {
                         let le = item.label("le").expect("only buckets have exemplars");
-                        let bound = if le == "+Inf" {
-                            f64::INFINITY
-                        } else {
-                            le.parse().expect("a number")
-                        };
-                        check_bound(bound, exemplar.value);
+                        check_bound(le.parse().expect("a number or +Inf"), exemplar.value);
                     }
                 }
             }
@@ -333,16 +322,15 @@ fn check_remote_write(
                     assert!(ended.remove(&key))
                 }
                 ([(value, ..)], []) => {
-                    let wanted = wanted.remove(&key).expect("a series, once");
-                    if let Some(wanted) = wanted {
-                        assert_same(*value, wanted);
+                    if let Some(expected_value) = expected.remove(&key).expect("a series, once") {
+                        assert_same(*value, expected_value);
                     }
                 }
-                ([], [_]) => assert!(wanted.remove(&key).is_some()),
+                ([], [_]) => assert!(expected.remove(&key).is_some()),
                 other => panic!("{other:?}"),
             }
         }
-        assert!(wanted.is_empty() && ended.is_empty(), "not sent: {wanted:?} {ended:?}");
+        assert!(expected.is_empty() && ended.is_empty(), "not sent: {expected:?} {ended:?}");
         previous_keys = current_keys;
     }
 }

@@ -35,8 +35,8 @@ pub fn url(plan: &UrlInput) {
     let (text, must_be_valid) = match plan {
         UrlInput::Raw(text) => (text.clone(), false),
         UrlInput::AfterScheme(text) => (format!("http://{text}"), false),
-        UrlInput::Parts(encrypted, host, port, path, query) => {
-            let scheme = if *encrypted { "https" } else { "http" };
+        UrlInput::Parts(uses_tls, host, port, path, query) => {
+            let scheme = if *uses_tls { "https" } else { "http" };
             let host = HOSTS[usize::from(*host) % HOSTS.len()];
             let query =
                 query.as_ref().map_or(String::new(), |query| format!("?{}", letters(query)));
@@ -99,6 +99,7 @@ pub fn spool(plan: &Spool) {
         .collect();
     let settled: Vec<u64> = plan.settled.iter().map(|number| u64::from(*number)).collect();
     let intact = spool::write(&payloads, &settled);
+
     let mut model: BTreeMap<u64, Payload> = BTreeMap::new();
     // The end offset of the header and of each record, with the payloads pending at that point.
     let mut states = vec![(spool::write(&[], &[]).len(), model.clone())];
@@ -110,6 +111,7 @@ pub fn spool(plan: &Spool) {
         model.remove(number);
         states.push((spool::write(&payloads, &settled[..=index]).len(), model.clone()));
     }
+
     let mut bytes = intact.clone();
     // The length of the undamaged prefix.
     let valid_len = match &plan.corruption {
@@ -124,8 +126,8 @@ pub fn spool(plan: &Spool) {
         }
         Corruption::Flip(..) => intact.len(),
         // Appended bytes may form valid records, so only check that the file still opens.
-        Corruption::Append(more) => {
-            bytes.extend_from_slice(more);
+        Corruption::Append(suffix) => {
+            bytes.extend_from_slice(suffix);
             let (_, end) = spool::read(&bytes).expect("a spool's file");
             assert!((intact.len()..=bytes.len()).contains(&end));
             return;
@@ -138,6 +140,7 @@ pub fn spool(plan: &Spool) {
             return;
         }
     };
+
     let state = states.iter().rev().find(|(end, _)| *end <= valid_len);
     let read = spool::read(&bytes);
     match (state, read) {

@@ -17,7 +17,7 @@ pub enum Plan {
     Raw(bool, Vec<u8>),
     /// A well-formed response. `partial` is the number of rejected data points and the error
     /// message, if it reports a partial success.
-    Valid { json: bool, partial: Option<(i64, String)> },
+    Valid { is_json: bool, partial: Option<(i64, String)> },
     /// Arbitrary bytes as a remote write request.
     Request(Vec<u8>),
 }
@@ -25,7 +25,7 @@ pub enum Plan {
 /// Runs one input, and panics if a valid response does not survive a round trip.
 pub fn run(plan: &Plan) {
     match plan {
-        Plan::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
+        Plan::Raw(is_json, bytes) => _ = response::otlp_answer(*is_json, bytes),
         Plan::Request(bytes) => {
             let _ = downgrade::convert_body(bytes);
             // Arbitrary bytes are rarely valid Snappy, so also compress them to reach the parser.
@@ -34,19 +34,19 @@ pub fn run(plan: &Plan) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&v1).is_ok());
             }
         }
-        Plan::Valid { json, partial } => {
+        Plan::Valid { is_json, partial } => {
             let success = partial.clone().map(|(rejected_data_points, error_message)| {
                 ExportMetricsPartialSuccess { rejected_data_points, error_message }
             });
-            let answer = ExportMetricsServiceResponse { partial_success: success };
-            let bytes = if *json {
-                serde_json::to_vec(&answer).expect("no map with odd keys")
+            let export_response = ExportMetricsServiceResponse { partial_success: success };
+            let bytes = if *is_json {
+                serde_json::to_vec(&export_response).expect("no map with odd keys")
             } else {
-                answer.encode_to_vec()
+                export_response.encode_to_vec()
             };
-            let wanted =
+            let expected =
                 partial.clone().map(|(rejected, message)| (rejected.max(0) as u64, message));
-            assert_eq!(response::otlp_answer(*json, &bytes), wanted);
+            assert_eq!(response::otlp_answer(*is_json, &bytes), expected);
         }
     }
 }

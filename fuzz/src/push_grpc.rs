@@ -42,7 +42,7 @@ pub struct Details {
     /// The `RetryInfo`, if any, and its optional delay in seconds and nanoseconds.
     retry: Option<Option<(i64, i32)>>,
     /// Whether the base64 encoding has padding.
-    padded: bool,
+    is_padded: bool,
     /// The length to which the status is truncated before base64 encoding.
     truncated_len: Option<u16>,
 }
@@ -105,8 +105,8 @@ fn check_raw(bytes: &[u8]) {
     response::grpc_retry_delay(bytes);
     let encoded = STANDARD.encode(bytes);
     if response::grpc_retry_delay(encoded.as_bytes()).is_some() {
-        let kind = b"google.rpc.RetryInfo";
-        assert!(bytes.windows(kind.len()).any(|window| window == kind));
+        let type_url = b"google.rpc.RetryInfo";
+        assert!(bytes.windows(type_url.len()).any(|window| window == type_url));
     }
 }
 
@@ -141,16 +141,20 @@ fn check_percent_decoding(text: &str, max_chars: usize) {
     };
     let encoded: String = text.bytes().map(encode_byte).collect();
     let truncated: String = text.chars().take(max_chars).collect();
-    let wanted = truncated.escape_debug().to_string();
-    assert_eq!(response::grpc_text(encoded.as_bytes(), max_chars), wanted);
+    let expected = truncated.escape_debug().to_string();
+    assert_eq!(response::grpc_text(encoded.as_bytes(), max_chars), expected);
     assert_eq!(response::grpc_text(encoded.to_lowercase().as_bytes(), 0), "");
 }
 
 fn check_retry_delay(plan: &Details) {
-    let others =
-        plan.other_details.iter().filter(|(kind, _)| !kind.ends_with(b"/google.rpc.RetryInfo"));
-    let any =
-        |(kind, value): &(Vec<u8>, Vec<u8>)| Any { type_url: kind.clone(), value: value.clone() };
+    let others = plan
+        .other_details
+        .iter()
+        .filter(|(type_url, _)| !type_url.ends_with(b"/google.rpc.RetryInfo"));
+    let any = |(type_url, value): &(Vec<u8>, Vec<u8>)| Any {
+        type_url: type_url.clone(),
+        value: value.clone(),
+    };
     let mut details: Vec<Any> = others.map(any).collect();
     if let Some(delay) = plan.retry {
         let delay = delay.map(|(seconds, nanos)| ProtoDuration { seconds, nanos });
@@ -164,15 +168,16 @@ fn check_retry_delay(plan: &Details) {
         bytes.truncate(usize::from(len));
     }
     let encoded =
-        if plan.padded { STANDARD.encode(&bytes) } else { STANDARD_NO_PAD.encode(&bytes) };
+        if plan.is_padded { STANDARD.encode(&bytes) } else { STANDARD_NO_PAD.encode(&bytes) };
     let parsed = response::grpc_retry_delay(encoded.as_bytes());
     // The delay is the last field, so a truncated status has no delay.
-    let wanted = plan.retry.filter(|_| bytes.len() == full_len).map(|delay| {
+    let retry = if bytes.len() == full_len { plan.retry } else { None };
+    let expected = retry.map(|delay| {
         let (seconds, nanos) = delay.unwrap_or_default();
         let nanos = nanos.clamp(0, 999_999_999).unsigned_abs();
         Duration::new(seconds.max(0).unsigned_abs(), nanos)
     });
-    assert_eq!(parsed, wanted);
+    assert_eq!(parsed, expected);
 }
 
 #[cfg(test)]

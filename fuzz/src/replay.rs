@@ -1,5 +1,5 @@
 //! Replays saved inputs without libFuzzer: failures in `artifacts/`, named inputs in `seeds/`, and
-//! the corpus in `kept/`, which covers every branch found so far.
+//! the corpus in `corpus/`, which covers every branch found so far.
 
 use crate::{
     alert_config, api_parameters, artifact, backend_answer, config, exposition, facade_names,
@@ -28,9 +28,9 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
         let path = file.expect("a folder that can be read").path();
         run(&path.display(), &std::fs::read(&path).expect("a file"));
     }
-    let kept = std::fs::read_to_string(package.join("kept").join(target)).expect("kept inputs");
-    assert!(!kept.is_empty());
-    for (number, line) in kept.lines().enumerate() {
+    let corpus = std::fs::read_to_string(package.join("kept").join(target)).expect("kept inputs");
+    assert!(!corpus.is_empty());
+    for (number, line) in corpus.lines().enumerate() {
         let bytes = BASE64_STANDARD.decode(line).expect("a line of base64");
         run(&format_args!("kept/{target}:{}", number + 1), &bytes);
     }

@@ -1,5 +1,5 @@
 //! Fuzzes the parsers that import metrics from other programs. They read every scrape format, and
-//! also arbitrary JSON through a *mapping*, which names the paths of the values to import.
+//! also arbitrary JSON through a [`Mapping`] with the paths of the values to import.
 //!
 //! Parsed samples must survive a round trip through a naive encoder. A mapping must find the same
 //! values as a naive walk over the JSON tree.
@@ -117,9 +117,9 @@ fn check_mapping(bytes: &[u8]) {
     };
     let present =
         elements.iter().filter(|item| item.get("b").is_some_and(|value| !value.is_null()));
-    let found = &samples.families[0].series;
-    assert_eq!(found.len(), present.clone().count());
-    for (item, element) in found.iter().zip(present) {
+    let mapped_series = &samples.families[0].series;
+    assert_eq!(mapped_series.len(), present.clone().count());
+    for (item, element) in mapped_series.iter().zip(present) {
         if let (Some(number), SampleValue::Number(value)) = (element["b"].as_f64(), &item.value) {
             assert_eq!(number, *value);
         }

@@ -39,9 +39,9 @@ pub fn read(body: &[u8]) -> Result<Vec<Family>> {
         read_line(text, &mut families).map_err(|error| format!("{error}, in {text:?}"))?;
     }
     check_unique(&families)?;
-    families.iter().filter(|f| f.kind.as_deref() == Some("histogram")).try_for_each(|family| {
-        check_histogram(family).map_err(|error| format!("{error}, in {}", family.name))
-    })?;
+    for family in families.iter().filter(|family| family.kind.as_deref() == Some("histogram")) {
+        check_histogram(family).map_err(|error| format!("{error}, in {}", family.name))?;
+    }
     Ok(families)
 }
 
@@ -116,10 +116,10 @@ fn read_sample(mut line: Line<'_>) -> Result<Sample> {
 /// Accepts the numbers of Go's `ParseFloat`, in the spellings that the format describes.
 fn check_number(text: &str) -> Result<()> {
     let digits = text.trim_start_matches(['+', '-']);
-    let plain = digits.starts_with(|c: char| c.is_ascii_digit())
+    let is_decimal = digits.starts_with(|c: char| c.is_ascii_digit())
         && digits.chars().all(|c| c.is_ascii_digit() || ".eE+-".contains(c))
         && text.parse::<f64>().is_ok();
-    if plain || ["NaN", "+Inf", "-Inf"].contains(&text) {
+    if is_decimal || ["NaN", "+Inf", "-Inf"].contains(&text) {
         return Ok(());
     }
     Err(format!("{text:?} is not a number"))
@@ -173,8 +173,8 @@ impl<'a> Line<'a> {
     fn parse_type(&mut self) -> Result<String> {
         let kind = self.consume_token();
         self.skip_blanks();
-        let known = ["counter", "gauge", "histogram", "summary", "untyped"].contains(&kind);
-        if known && self.0.is_empty() { Ok(kind.to_owned()) } else { Err("no type".to_owned()) }
+        let is_valid = ["counter", "gauge", "histogram", "summary", "untyped"].contains(&kind);
+        if is_valid && self.0.is_empty() { Ok(kind.to_owned()) } else { Err("no type".to_owned()) }
     }
 
     /// Consumes and unescapes the text up to `end`, or the rest of the line if `end` is `None`.
@@ -296,7 +296,8 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
         |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
     let mut all: Vec<Histogram> = Vec::new();
     // The indexes in `all` of the histograms whose sum or count has been read.
-    let (mut has_sum, mut has_count) = (HashSet::new(), HashSet::new());
+    let mut has_sum = HashSet::new();
+    let mut has_count = HashSet::new();
     for Sample { name, labels, value } in &family.samples {
         let (le, other_labels): (Vec<_>, Vec<_>) =
             labels.iter().cloned().partition(|label| label.0 == "le");
@@ -332,9 +333,10 @@ pub fn parse_scaled(text: &str, unit: u64) -> Option<i128> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     let places = unit.ilog10() as usize;
-    let fits = fraction.len() <= places && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
+    let is_exact =
+        fraction.len() <= places && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
     let padded = format!("{whole}{fraction:0<places$}");
-    fits.then(|| padded.parse::<i128>().ok()).flatten().map(|number| sign * number)
+    if is_exact { Some(sign * padded.parse::<i128>().ok()?) } else { None }
 }
 
 #[cfg(test)]

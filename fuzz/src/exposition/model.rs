@@ -15,8 +15,8 @@ use crate::text_parser::{self, Sample};
 /// The expected value of a series.
 #[derive(Debug)]
 enum Expected {
-    /// The total of a counter, and the unit in which it was recorded.
-    Integer(i128, Unit),
+    /// The total of a counter, in the unit in which it was recorded.
+    Integer(i128),
     Float(f64),
     Histogram(NaiveHistogram),
 }
@@ -98,8 +98,8 @@ impl Model {
         is_valid && self.is_compatible(metric, &without_empty(labels))
     }
 
-    /// Returns whether the scope has room for the two labels that a family adds, `key` and
-    /// `overflow`, and uses neither name.
+    /// Returns whether a family can add its two labels, `key` and `overflow`, to those of the scope
+    /// without repeating a name or exceeding the label limit.
     fn accepts_family(&self) -> bool {
         let mut names = self.scope.iter().map(|label| label.0.as_str());
         names.all(|name| name != KEY && name != "overflow")
@@ -166,34 +166,34 @@ impl Model {
         }
     }
 
-    /// Whether the engine's `constant` labels make two series of one metric the same.
-    pub fn collides(&self, constant: &Labels) -> bool {
+    /// Whether the engine's `constant_labels` make two series of one metric the same.
+    pub fn collides(&self, constant_labels: &Labels) -> bool {
         self.families.values().any(|family| {
             let mut all: Vec<_> =
-                family.series.keys().map(|labels| with_constant(labels, constant)).collect();
+                family.series.keys().map(|labels| with_constant(labels, constant_labels)).collect();
             all.sort();
             all.windows(2).any(|pair| pair[0] == pair[1])
         })
     }
 
-    /// Panics unless `text` shows exactly the model's series, with the `constant` labels added.
-    pub fn check(&self, text: &[u8], constant: &Labels) {
+    /// Panics unless `text` shows exactly the model's series, with the `constant_labels` added.
+    pub fn check(&self, text: &[u8], constant_labels: &Labels) {
         let families = text_parser::read(text).unwrap_or_else(|error| {
-            panic!("{error}, on the page {}", String::from_utf8_lossy(text));
+            panic!("{error}, in the output {}", String::from_utf8_lossy(text));
         });
         let expected = self.families.iter().filter(|(_, family)| !family.series.is_empty());
         let names: Vec<_> = expected.clone().map(|(name, _)| name).collect();
         assert!(names.iter().copied().eq(families.iter().map(|f| &f.name)), "{names:?}");
         for ((_, expected), actual) in expected.zip(&families) {
-            expected.check(actual, constant);
+            expected.check(actual, constant_labels);
         }
     }
 }
 
-/// Adds the engine's `constant` labels to the `labels` of a series. If both have a label of the
+/// Adds the engine's `constant_labels` to the `labels` of a series. If both have a label of the
 /// same name, the series' label wins.
-fn with_constant(labels: &Labels, constant: &Labels) -> Labels {
-    let added = constant.iter().filter(|c| labels.iter().all(|label| label.0 != c.0));
+fn with_constant(labels: &Labels, constant_labels: &Labels) -> Labels {
+    let added = constant_labels.iter().filter(|c| labels.iter().all(|label| label.0 != c.0));
     let mut all: Labels = labels.iter().chain(added).cloned().collect();
     all.sort_by(|a, b| a.0.cmp(&b.0));
     all
@@ -202,7 +202,7 @@ fn with_constant(labels: &Labels, constant: &Labels) -> Labels {
 impl Expected {
     fn zero(metric: &Metric) -> Expected {
         match metric.kind {
-            Type::Counter | Type::UpDown | Type::Family => Expected::Integer(0, metric.unit()),
+            Type::Counter | Type::UpDown | Type::Family => Expected::Integer(0),
             Type::Gauge | Type::Callback => Expected::Float(0.0),
             Type::Histogram => Expected::Histogram(NaiveHistogram::new(metric.figures())),
         }
@@ -211,10 +211,10 @@ impl Expected {
     fn record(&mut self, metric: &Metric) {
         for amount in metric.amounts() {
             match self {
-                Expected::Integer(sum, _) if metric.kind == Type::UpDown => {
+                Expected::Integer(sum) if metric.kind == Type::UpDown => {
                     *sum += i128::from(amount.signed());
                 }
-                Expected::Integer(sum, _) => *sum += i128::from(amount.count()),
+                Expected::Integer(sum) => *sum += i128::from(amount.count()),
                 Expected::Float(level) => *level = amount.gauge_value(),
                 Expected::Histogram(naive_histogram) => {
                     naive_histogram.record(amount.value, amount.times.into())
@@ -225,7 +225,7 @@ impl Expected {
 
     fn check_scalar(&self, sample: &Sample, unit: Unit) {
         match self {
-            Expected::Integer(value, unit) => {
+            Expected::Integer(value) => {
                 assert_eq!(text_parser::parse_scaled(&sample.value, unit.divisor()), Some(*value));
             }
             Expected::Float(value) => {
@@ -242,7 +242,7 @@ impl Expected {
 }
 
 impl ModelFamily {
-    fn check(&self, actual: &text_parser::Family, constant: &Labels) {
+    fn check(&self, actual: &text_parser::Family, constant_labels: &Labels) {
         let kind = match self.kind {
             Kind::Counter => "counter",
             Kind::Histogram => "histogram",
@@ -256,7 +256,7 @@ impl ModelFamily {
         let mut expected: Vec<(Labels, &Expected)> = self
             .series
             .iter()
-            .map(|(labels, (_, value))| (with_constant(labels, constant), value))
+            .map(|(labels, (_, value))| (with_constant(labels, constant_labels), value))
             .collect();
         expected.sort_by(|a, b| a.0.cmp(&b.0));
         if self.kind == Kind::Histogram {

@@ -19,8 +19,8 @@ pub struct FamilyModel {
     limit: usize,
     expire_after: Option<Duration>,
     members: BTreeMap<Labels, Member>,
-    /// Individually registered series. Their handles are kept, so they never expire.
-    singles: BTreeSet<Labels>,
+    /// These series never expire, because their handles are never dropped.
+    registered_individually: BTreeSet<Labels>,
 }
 
 #[derive(Debug, Default)]
@@ -47,7 +47,12 @@ pub enum Lookup {
 impl FamilyModel {
     pub fn new(spec: &FamilySpec) -> Self {
         let FamilySpec { limit, expire_after, .. } = *spec;
-        FamilyModel { limit, expire_after, members: BTreeMap::new(), singles: BTreeSet::new() }
+        FamilyModel {
+            limit,
+            expire_after,
+            members: BTreeMap::new(),
+            registered_individually: BTreeSet::new(),
+        }
     }
 
     /// Looks up the series for `values`, and adds it if there is capacity.
@@ -65,7 +70,7 @@ impl FamilyModel {
 
     /// Registers the series for `values` individually.
     pub fn register(&mut self, values: Labels) {
-        self.singles.insert(values);
+        self.registered_individually.insert(values);
     }
 
     /// Counts a lookup of the member, which must exist.
@@ -80,7 +85,7 @@ impl FamilyModel {
 
     /// Counts a dropped handle to the member.
     pub fn remove_handle(&mut self, values: &Labels) {
-        self.members.get_mut(values).expect("a held member exists").handles -= 1;
+        self.members.get_mut(values).expect("a member with a handle exists").handles -= 1;
     }
 
     /// Updates the members after a snapshot at `now`, and returns those that expired. `activity`
@@ -96,7 +101,7 @@ impl FamilyModel {
         let mut expired = Vec::new();
         for (values, member) in &mut self.members {
             let current_activity = activity(values).unwrap_or(member.lookups);
-            let has_handle = member.handles > 0 || self.singles.contains(values);
+            let has_handle = member.handles > 0 || self.registered_individually.contains(values);
             match member.active_at {
                 Some(active_at) if current_activity == member.last_activity && !has_handle => {
                     if member.is_expiring {

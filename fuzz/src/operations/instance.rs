@@ -54,7 +54,7 @@ impl Instance {
             elapsed: Duration::ZERO,
             generation: 0,
             series: BTreeMap::new(),
-            families: std::array::from_fn(|at| FamilyModel::new(&FAMILIES[at])),
+            families: std::array::from_fn(|family| FamilyModel::new(&FAMILIES[family])),
             recent_events: BTreeMap::new(),
             extremes_are_known: false,
         }
@@ -62,8 +62,8 @@ impl Instance {
 
     /// Returns the key of a series, with the engine's constant label and without empty labels.
     fn key(&self, name: &str, labels: &[(&str, &str)]) -> Key {
-        let constant = (self.index == 1).then_some(&NODE);
-        let all_labels = labels.iter().chain(constant).filter(|(_, value)| !value.is_empty());
+        let constant_label = (self.index == 1).then_some(&NODE);
+        let all_labels = labels.iter().chain(constant_label).filter(|(_, value)| !value.is_empty());
         let mut labels: Vec<_> = all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
         labels.sort();
         (name.to_owned(), labels)
@@ -85,25 +85,25 @@ impl Instance {
             }
             Metric::EnumCounter(..) => {
                 for (a, b) in OUTCOMES.iter().flat_map(|a| STAGES.iter().map(move |b| (a, b))) {
-                    let labels = [("outcome", value_of(*a)), ("stage", value_of(*b))];
+                    let labels = [("outcome", label_text(*a)), ("stage", label_text(*b))];
                     self.add_series("ec_total", &labels, Value::Counter(0));
                 }
             }
             Metric::EnumUpDown(_) => {
                 for stage in STAGES {
-                    self.add_series("eu", &[("stage", value_of(stage))], Value::UpDown(0));
+                    self.add_series("eu", &[("stage", label_text(stage))], Value::UpDown(0));
                 }
             }
             Metric::EnumGauge(_) => {
                 for stage in STAGES {
-                    self.add_series("eg", &[("stage", value_of(stage))], Value::Gauge(0.0));
+                    self.add_series("eg", &[("stage", label_text(stage))], Value::Gauge(0.0));
                 }
             }
             Metric::EnumHistogram(_) => {
                 for outcome in OUTCOMES {
                     self.add_series(
                         "eh",
-                        &[("outcome", value_of(outcome))],
+                        &[("outcome", label_text(outcome))],
                         Value::empty_histogram(1),
                     );
                 }
@@ -130,15 +130,15 @@ impl Instance {
             Metric::Histogram(i) => self.key(pick_name(&HISTOGRAMS, i), &[]),
             Metric::EnumCounter(a, b) => {
                 let labels = [
-                    ("outcome", value_of(*pick(&OUTCOMES, a))),
-                    ("stage", value_of(*pick(&STAGES, b))),
+                    ("outcome", label_text(*pick(&OUTCOMES, a))),
+                    ("stage", label_text(*pick(&STAGES, b))),
                 ];
                 self.key("ec_total", &labels)
             }
-            Metric::EnumUpDown(a) => self.key("eu", &[("stage", value_of(*pick(&STAGES, a)))]),
-            Metric::EnumGauge(a) => self.key("eg", &[("stage", value_of(*pick(&STAGES, a)))]),
+            Metric::EnumUpDown(a) => self.key("eu", &[("stage", label_text(*pick(&STAGES, a)))]),
+            Metric::EnumGauge(a) => self.key("eg", &[("stage", label_text(*pick(&STAGES, a)))]),
             Metric::EnumHistogram(a) => {
-                self.key("eh", &[("outcome", value_of(*pick(&OUTCOMES, a)))])
+                self.key("eh", &[("outcome", label_text(*pick(&OUTCOMES, a)))])
             }
             Metric::Family(i, a, b) => {
                 return self.resolve_member(usize::from(i) % FAMILIES.len(), a, b);
@@ -214,7 +214,7 @@ impl Instance {
 
     /// Expires idle family members, based on their values in the snapshot.
     pub fn expire(&mut self, snapshot: &Snapshot) {
-        let constant = (self.index == 1).then_some(NODE);
+        let constant_label = (self.index == 1).then_some(NODE);
         let mut removed = Vec::new();
         for (family, spec) in self.families.iter_mut().zip(&FAMILIES) {
             let expired = family.expire(self.elapsed, |values| {
@@ -223,7 +223,7 @@ impl Instance {
                 Value::activity(found.next().expect("the snapshot matches the model").value)
             });
             for values in expired {
-                let all_labels = spec.keys.iter().copied().zip(values).chain(constant);
+                let all_labels = spec.keys.iter().copied().zip(values).chain(constant_label);
                 let mut labels: Vec<_> =
                     all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
                 labels.sort();
@@ -238,6 +238,6 @@ impl Instance {
 }
 
 /// Returns the text of a label value.
-fn value_of<L: LabelEnum>(label: L) -> &'static str {
+fn label_text<L: LabelEnum>(label: L) -> &'static str {
     L::VALUES[label.index()]
 }

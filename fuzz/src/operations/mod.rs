@@ -56,6 +56,7 @@ pub fn run(plan: &Plan) {
     if inputs.is_multiple_of(INPUTS_PER_THREAD) {
         workers.end_all();
     }
+
     let world = Arc::new(Mutex::new(World::new()));
     let mut model = Model::new();
     let mut resolver = Resolver::new();
@@ -66,26 +67,16 @@ pub fn run(plan: &Plan) {
     tasks.extend(
         (0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::TakeSnapshot(instance))),
     );
+
     // Send consecutive tasks of one worker as a batch. A task that ends the thread ends the batch.
     let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
     for batch in tasks.chunk_by(is_same_batch) {
-        let tasks = batch.iter().map(|(_, task)| task.clone()).collect();
-        perform(workers, &world, &mut model, batch[0].0, tasks);
-    }
-}
-
-/// Runs `tasks` on the thread of `worker`, then applies them to the model and checks their
-/// snapshots.
-fn perform(
-    workers: &mut Workers,
-    world: &Arc<Mutex<World>>,
-    model: &mut Model,
-    worker: usize,
-    tasks: Vec<Task>,
-) {
-    let outcome = workers.perform(worker, world, tasks.clone());
-    for (task, snapshot) in tasks.iter().zip(&outcome) {
-        model.apply_task(worker, task, snapshot.as_ref());
+        let (worker, _) = batch[0];
+        let tasks: Vec<_> = batch.iter().map(|(_, task)| task.clone()).collect();
+        let snapshots = workers.perform(worker, &world, tasks.clone());
+        for (task, snapshot) in tasks.iter().zip(&snapshots) {
+            model.apply_task(worker, task, snapshot.as_ref());
+        }
     }
 }
 

@@ -70,12 +70,12 @@ impl Value {
     /// Applies `change` to this value.
     pub fn add(&mut self, change: &Value) {
         match (self, change) {
-            (Value::Counter(count), Value::Counter(more)) => *count = count.wrapping_add(*more),
-            (Value::UpDown(count), Value::UpDown(more)) => *count = count.wrapping_add(*more),
+            (Value::Counter(count), Value::Counter(delta)) => *count = count.wrapping_add(*delta),
+            (Value::UpDown(count), Value::UpDown(delta)) => *count = count.wrapping_add(*delta),
             (Value::Gauge(value), Value::Set(new)) => *value = *new,
-            (Value::Gauge(value), Value::Add(by)) => *value += by,
-            (Value::Histogram(naive_histogram), Value::Histogram(more)) => {
-                naive_histogram.add(more)
+            (Value::Gauge(value), Value::Add(delta)) => *value += delta,
+            (Value::Histogram(naive_histogram), Value::Histogram(delta)) => {
+                naive_histogram.add(delta)
             }
             (value, change) => panic!("{change:?} is not a change to {value:?}"),
         }
@@ -91,9 +91,9 @@ impl Value {
                 assert_eq!(actual, *expected, "{key:?}");
             }
             (Value::Gauge(expected), tachometer::Value::Gauge(actual)) => {
-                let same = actual.to_bits() == expected.to_bits()
+                let is_equal = actual.to_bits() == expected.to_bits()
                     || (actual.is_nan() && expected.is_nan());
-                assert!(same, "{key:?} is {actual}, not {expected}");
+                assert!(is_equal, "{key:?} is {actual}, not {expected}");
             }
             (Value::Histogram(expected), tachometer::Value::Histogram(actual)) => {
                 expected.check(actual)
@@ -112,8 +112,7 @@ impl Value {
         }
     }
 
-    /// A histogram's minimum and maximum in the current generation, that is, since the last
-    /// snapshot.
+    /// A histogram's minimum and maximum since the last snapshot.
     pub fn generation_extremes(&self) -> Option<(u64, u64)> {
         match self {
             Value::Histogram(naive_histogram) => naive_histogram.generation_extremes(),
