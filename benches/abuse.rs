@@ -28,7 +28,7 @@ fn thread_cpu_time() -> Duration {
 /// Makes `UPDATES` updates, and returns the CPU nanoseconds per update. Every fourth update records
 /// a value in the histogram.
 fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
-    let began = thread_cpu_time();
+    let start = thread_cpu_time();
     let mut value = 1_u64;
     for round in 0..UPDATES / 4 {
         let first = (round as usize * 3) % (counters.len() - 3);
@@ -39,7 +39,7 @@ fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
         value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         latency.record(1_000 + (value >> 48));
     }
-    (thread_cpu_time() - began).as_nanos() as f64 / UPDATES as f64
+    (thread_cpu_time() - start).as_nanos() as f64 / UPDATES as f64
 }
 
 /// Performs one step of the given kind of abuse. `slow_clients` holds the connections that stay

@@ -125,7 +125,8 @@ impl Node {
     }
 
     fn start_with(group_count: usize, engine: EngineBuilder) -> Result<Node> {
-        let (registry, clock) = (Registry::new(), ManualClock::at(START_UNIX_TIME));
+        let registry = Registry::new();
+        let clock = ManualClock::at(START_UNIX_TIME);
         let mut groups = Vec::new();
         for group in 0..group_count {
             let has_leader = !group.is_multiple_of(LEADERLESS_EVERY);
@@ -227,7 +228,8 @@ fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> 
     let mut node = Node::start(groups)?;
     let history = History::builder().start(&node.engine)?;
     let manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
-    let (mut times, mut history_bytes) = (Vec::new(), 0);
+    let mut times = Vec::new();
+    let mut history_bytes = 0;
     for second in 1..=seconds {
         prepare(&mut node, second)?;
         times.push(node.run_one_second(second));
@@ -289,12 +291,13 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
         .stderr(Stdio::null())
         .spawn()
         .map_err(|error| format!("cannot run chromium: {error}"))?;
-    let (mut total_snapshot_time, mut serving_time) = (Duration::ZERO, Duration::ZERO);
+    let mut total_snapshot_time = Duration::ZERO;
+    let mut serving_time = Duration::ZERO;
     for second in 1..=LOADING_SECONDS + MEASURED_SECONDS {
-        let began = Instant::now();
+        let start = Instant::now();
         let snapshot_time = node.run_one_second(seconds + second);
         let before = cpu_time();
-        std::thread::sleep(Duration::from_secs(1).saturating_sub(began.elapsed()));
+        std::thread::sleep(Duration::from_secs(1).saturating_sub(start.elapsed()));
         if second > LOADING_SECONDS {
             total_snapshot_time += snapshot_time;
             serving_time += cpu_time() - before;
@@ -332,7 +335,8 @@ fn scrape(groups: usize) -> Result {
     let summed = Listener::builder().sum_over("group", ["raft_*"]);
     for (name, builder) in [("all series", Listener::builder()), ("with sum_over", summed)] {
         let response = builder.responder(&node.engine)?.respond("GET", "/metrics", []);
-        let (status, megabytes) = (response.status(), response.body().len() as f64 / 1e6);
+        let status = response.status();
+        let megabytes = response.body().len() as f64 / 1e6;
         println!("/metrics for {groups} groups, {name}: status {status}, {megabytes:.1} MB");
     }
     Ok(())
@@ -394,7 +398,7 @@ fn write_history(groups: usize, seconds: u64, directory: &Path) -> Result {
 
 /// Prints the CPU time to open the history in `directory`, read its alerts and replay the rules.
 fn open(groups: usize, directory: &Path) -> Result {
-    let began = cpu_time();
+    let start = cpu_time();
     let history = History::builder().directory(directory).max_bytes(1 << 30).open()?;
     let opened = cpu_time();
     let (from, to) = history.kept().ok_or("the history is empty")?;
@@ -408,7 +412,7 @@ fn open(groups: usize, directory: &Path) -> Result {
     let alerts_read = cpu_time();
     println!(
         "  CPU time: {:.2} s to open {} series, {:.3} s to read the stored alerts",
-        (opened - began).as_secs_f64(),
+        (opened - start).as_secs_f64(),
         history.series(),
         (alerts_read - opened).as_secs_f64()
     );

@@ -58,11 +58,11 @@ fn main() -> BenchResult<()> {
 }
 
 /// Returns the median and maximum time of `runs` calls.
-fn timed(runs: usize, mut run: impl FnMut()) -> (Duration, Duration) {
+fn time_calls(runs: usize, mut run: impl FnMut()) -> (Duration, Duration) {
     median_and_max((0..runs).map(|_| {
-        let began = Instant::now();
+        let start = Instant::now();
         run();
-        began.elapsed()
+        start.elapsed()
     }))
 }
 
@@ -83,9 +83,9 @@ fn manual_engine(registry: &Registry) -> BenchResult<(Engine, ManualClock)> {
 fn snapshot_million_series() -> BenchResult<()> {
     const SERIES: usize = 1_000_000;
     let registry = Registry::new();
-    let counter = |at: usize| {
-        let metric = registry.metric(format!("sent_{}_total", at / 1_000), "To a peer.");
-        metric.label("peer", (at % 1_000).to_string()).counter()
+    let counter = |index: usize| {
+        let metric = registry.metric(format!("sent_{}_total", index / 1_000), "To a peer.");
+        metric.label("peer", (index % 1_000).to_string()).counter()
     };
     let counters = (0..SERIES).map(counter).collect::<Result<Vec<_>, _>>()?;
     let (engine, _clock) = manual_engine(&registry)?;
@@ -93,7 +93,7 @@ fn snapshot_million_series() -> BenchResult<()> {
         let mut times: Vec<Duration> = (0..41)
             .map(|_| {
                 record();
-                timed(1, || drop(engine.refresh())).0
+                time_calls(1, || drop(engine.refresh())).0
             })
             .collect();
         times.sort();
@@ -125,16 +125,17 @@ fn scrape_100_000_series() -> BenchResult<()> {
     const SERIES: usize = 100_000;
     let registry = Registry::new();
     let mut series = Series::default();
-    for at in 0..SERIES / 2 {
+    for index in 0..SERIES / 2 {
         let metric_for = |name: &str| {
             let metric = registry.metric(name, "Of a node's peer.");
-            let metric = metric.label("group", (at / 500).to_string());
-            metric.label("peer", format!("n{}", at % 500)).label("zone", ["a", "b"][at % 2])
+            let metric = metric.label("group", (index / 500).to_string());
+            metric.label("peer", format!("n{}", index % 500)).label("zone", ["a", "b"][index % 2])
         };
         series.counters.push(metric_for("messages_total").counter()?);
         series.gauges.push(metric_for("lag_seconds").gauge()?);
     }
-    let (mut scrapes, mut body) = (Scrapes::new(&registry, series), Vec::new());
+    let mut scrapes = Scrapes::new(&registry, series);
+    let mut body = Vec::new();
     let mut measure = |name: &str, encoder: &mut dyn Encoder| {
         let mut scrape = |change| {
             scrapes.time(1, change, |snapshot| {
@@ -159,15 +160,19 @@ fn scrape_100_000_series() -> BenchResult<()> {
 /// series are histograms, and the rest counters and gauges.
 fn aggregated(series: usize) -> BenchResult<()> {
     let registry = Registry::new();
-    let metric =
-        |name: &str, at: usize| registry.metric(name, "Of a node.").label("at", at.to_string());
-    let (mut counters, mut gauges, mut waits): (Vec<Counter>, Vec<Gauge>, Vec<Histogram>) =
-        Default::default();
-    for at in 0..series {
-        match at % 5 {
-            0 | 1 => counters.push(metric("work_total", at).counter()?),
-            2 | 3 => gauges.push(metric("level", at).gauge()?),
-            _ => waits.push(metric("wait_seconds", at).unit(Unit::Nanoseconds).histogram()?),
+    let metric = |name: &str, index: usize| {
+        registry.metric(name, "Of a node.").label("at", index.to_string())
+    };
+    let mut counters: Vec<Counter> = Vec::new();
+    let mut gauges: Vec<Gauge> = Vec::new();
+    let mut histograms: Vec<Histogram> = Vec::new();
+    for index in 0..series {
+        match index % 5 {
+            0 | 1 => counters.push(metric("work_total", index).counter()?),
+            2 | 3 => gauges.push(metric("level", index).gauge()?),
+            _ => {
+                histograms.push(metric("wait_seconds", index).unit(Unit::Nanoseconds).histogram()?)
+            }
         }
     }
     let (engine, clock) = manual_engine(&registry)?;
@@ -182,7 +187,7 @@ fn aggregated(series: usize) -> BenchResult<()> {
         for (series, factor) in gauges.iter().zip(1..) {
             series.set((step * factor % 101) as f64);
         }
-        for (series, factor) in waits.iter().zip(1..) {
+        for (series, factor) in histograms.iter().zip(1..) {
             for observation in 0..10 {
                 series.record((step * 7_919 + observation * factor * 104_729) % 900_000);
             }
@@ -192,10 +197,11 @@ fn aggregated(series: usize) -> BenchResult<()> {
     }
     let mut response_bytes = 0;
     let mut last_error = None;
-    let (median, max) = timed(100, || match get(listener.local_addr(), "/metrics/aggregated") {
-        Ok(response) => response_bytes = response.len(),
-        Err(error) => last_error = Some(error),
-    });
+    let (median, max) =
+        time_calls(100, || match get(listener.local_addr(), "/metrics/aggregated") {
+            Ok(response) => response_bytes = response.len(),
+            Err(error) => last_error = Some(error),
+        });
     if let Some(error) = last_error {
         return Err(error);
     }
@@ -291,7 +297,8 @@ fn with_threads<T>(
     mut snapshot: impl FnMut(),
     finish: impl FnOnce() -> T,
 ) -> T {
-    let (barrier, record) = (&Barrier::new(threads + 1), &record);
+    let barrier = &Barrier::new(threads + 1);
+    let record = &record;
     std::thread::scope(|scope| {
         for thread in 1..=threads as u64 {
             scope.spawn(move || {
@@ -324,9 +331,9 @@ fn threads(threads: usize) -> BenchResult<()> {
     let registry = Registry::new();
     let (engine, _clock) = manual_engine(&registry)?;
     let initial_bytes = resident_bytes();
-    let histogram = |at: usize| {
+    let histogram = |index: usize| {
         let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
-        metric.label("at", at.to_string()).histogram()
+        metric.label("at", index.to_string()).histogram()
     };
     let histograms = (0..1_000).map(histogram).collect::<Result<Vec<_>, _>>()?;
     let record = |random: &mut XorShift| {
@@ -335,7 +342,7 @@ fn threads(threads: usize) -> BenchResult<()> {
         }
     };
     let mut times = Vec::new();
-    let snapshot = || times.push(timed(1, || drop(engine.refresh())).0);
+    let snapshot = || times.push(time_calls(1, || drop(engine.refresh())).0);
     let bytes_with_threads = with_threads(threads, INTERVALS, record, snapshot, resident_bytes);
     for _ in 0..4 {
         drop(engine.refresh());
@@ -384,22 +391,25 @@ fn events() -> BenchResult<()> {
 /// with 10,000 other series in the registry.
 fn alerts() -> BenchResult<()> {
     let registry = Registry::new();
-    let counters = (0..10_000).map(|at| {
-        registry.metric("work_total", "Of a node.").label("at", at.to_string()).counter()
+    let counters = (0..10_000).map(|index| {
+        registry.metric("work_total", "Of a node.").label("at", index.to_string()).counter()
     });
     let counters = counters.collect::<Result<Vec<Counter>, _>>()?;
     let broken: Gauge = registry.gauge("broken", "Whether it is.")?;
     let (engine, clock) = manual_engine(&registry)?;
     let history = History::builder().start(&engine)?;
+
     let receiver = TcpListener::bind("127.0.0.1:0")?;
     let url = format!("http://{}/", receiver.local_addr()?);
     let (sender, arrivals) = mpsc::channel();
     std::thread::spawn(move || -> std::io::Result<()> {
         for stream in receiver.incoming() {
-            let (mut stream, sender) = (stream?, sender.clone());
+            let mut stream = stream?;
+            let sender = sender.clone();
             // Use a thread per connection, because the notifier may keep connections open.
             std::thread::spawn(move || -> std::io::Result<()> {
-                let (mut bytes, mut buffer) = (Vec::new(), [0; 4096]);
+                let mut bytes = Vec::new();
+                let mut buffer = [0; 4096];
                 loop {
                     let read = stream.read(&mut buffer)?;
                     if read == 0 {
@@ -416,6 +426,7 @@ fn alerts() -> BenchResult<()> {
         }
         Ok(())
     });
+
     let notifier = Arc::new(Notifier::builder(&engine).handler("hook", Webhook::new(url)).start()?);
     let file = "groups: [{name: g, rules: [{alert: Broken, expr: broken > 0}]}]";
     let file = RuleFile::parse("rules.yml", file)?;
@@ -428,15 +439,13 @@ fn alerts() -> BenchResult<()> {
         // The alert alternately fires and resolves, and both changes are sent to the webhook.
         broken.set(f64::from((round + 1) % 2));
         clock.advance(Duration::from_secs(1));
-        let began = Instant::now();
+        let start = Instant::now();
         engine.refresh();
-        times.push(arrivals.recv_timeout(Duration::from_secs(60))?.duration_since(began));
+        times.push(arrivals.recv_timeout(Duration::from_secs(60))?.duration_since(start));
     }
-    times.sort();
+    let (median, max) = median_and_max(times.into_iter());
     println!(
-        "a generation of 10,001 series that meets a rule, to the webhook that has it: median {:?}, max {:?}",
-        times[times.len() / 2],
-        times[times.len() - 1]
+        "a generation of 10,001 series that meets a rule, to the webhook that has it: median {median:?}, max {max:?}"
     );
     Ok(())
 }

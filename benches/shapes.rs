@@ -1,5 +1,5 @@
 //! The cost of one step (six metric updates) in several kinds of application, called shapes: a
-//! thread that records without a pause, a steady load, a skewed load, and call sites that look up
+//! thread that records continuously, a steady load, a skewed load, and call sites that look up
 //! their labels for each update.
 //!
 //! `cargo bench --bench shapes` prints a table with quantiles, the CPU time of all threads, page

@@ -13,11 +13,11 @@ const THREADS: usize = 32;
 
 /// Times `run`, without the time to drop its result.
 fn time<T>(run: impl FnOnce() -> T) -> Duration {
-    let began = Instant::now();
+    let start = Instant::now();
     let result = black_box(run());
-    let took = began.elapsed();
+    let elapsed = start.elapsed();
     drop(result);
-    took
+    elapsed
 }
 
 fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
@@ -33,7 +33,8 @@ fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
 /// Runs `measure` on several new threads, one at a time. They all stay alive, so that none reuses
 /// the shard (per-thread storage) of another.
 fn on_new_threads(measure: impl Fn() -> Duration + Sync) -> Vec<Duration> {
-    let (all_measured, (sender, results)) = (Barrier::new(THREADS + 1), std::sync::mpsc::channel());
+    let all_measured = Barrier::new(THREADS + 1);
+    let (sender, results) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
         let measure_on_thread = |_| {
             scope.spawn(|| {

@@ -66,9 +66,9 @@ fn report(case: &str, mut poll: impl FnMut()) {
     poll();
     let mut times: Vec<Duration> = (0..POLLS)
         .map(|_| {
-            let began = Instant::now();
+            let start = Instant::now();
             poll();
-            began.elapsed()
+            start.elapsed()
         })
         .collect();
     times.sort();

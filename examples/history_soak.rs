@@ -20,8 +20,10 @@ use tachometer::{
 };
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// The number of live counters, gauges and histograms. A tenth of each is continually replaced.
-const SERIES: [usize; 3] = [4_500, 4_500, 1_000];
+// The number of live series of each kind. A tenth of them is continually replaced.
+const COUNTERS: usize = 4_500;
+const GAUGES: usize = 4_500;
+const HISTOGRAMS: usize = 1_000;
 /// The idle time after which a series expires.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_HISTORY_BYTES: usize = 256 << 20;
@@ -63,27 +65,26 @@ impl Random {
 
 /// A metric family in which nine tenths of the series are permanent and the rest are gradually
 /// replaced.
-struct Churning<M: Metric> {
+struct ChurningFamily<M: Metric> {
     family: Family<M, 1>,
     /// The label values of the permanent series.
     permanent: Vec<String>,
     temporary_count: usize,
 }
 
-impl<M: Metric> Churning<M> {
+impl<M: Metric> ChurningFamily<M> {
     fn new(
         registry: &Registry,
         name: &str,
         count: usize,
-        unit: Option<Unit>,
+        unit: Unit,
     ) -> Result<Self, tachometer::Error> {
         let metric = registry.metric(name, "Of the soak.").expire_after(IDLE_TIMEOUT);
         // Leave capacity for series that are no longer used but have not expired yet.
-        let metric =
-            unit.into_iter().fold(metric.limit(2 * count), |metric, unit| metric.unit(unit));
+        let metric = metric.limit(2 * count).unit(unit);
         let temporary_count = count / 10;
-        let permanent = (0..count - temporary_count).map(|at| format!("stays-{at}")).collect();
-        Ok(Churning { family: metric.family(["key"])?, permanent, temporary_count })
+        let permanent = (0..count - temporary_count).map(|id| format!("stays-{id}")).collect();
+        Ok(ChurningFamily { family: metric.family(["key"])?, permanent, temporary_count })
     }
 
     /// Calls `record` for each series that is live at `second`. A twentieth of the temporary series
@@ -93,8 +94,8 @@ impl<M: Metric> Churning<M> {
             record(&self.family, key);
         }
         let first = second * (self.temporary_count / 20).max(1);
-        for at in first..first + self.temporary_count {
-            record(&self.family, &format!("comes-{at}"));
+        for id in first..first + self.temporary_count {
+            record(&self.family, &format!("comes-{id}"));
         }
     }
 }
@@ -112,22 +113,22 @@ fn now_ms() -> i64 {
 }
 
 /// The state that the rule and query threads share.
-struct Running<'a> {
+struct SharedState<'a> {
     stop: &'a AtomicBool,
     history: &'a History,
     failures: &'a AtomicU64,
 }
 
 /// Stops the other threads when dropped, even after an error or a panic.
-struct StopAll<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for StopAll<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
-impl Running<'_> {
+impl SharedState<'_> {
     fn is_running(&self) -> bool {
         !self.stop.load(Ordering::Relaxed)
     }
@@ -149,9 +150,9 @@ impl Running<'_> {
             if !self.is_running() {
                 return;
             }
-            let answer = Query::parse(text)
+            let result = Query::parse(text)
                 .and_then(|query| query.instant(self.history, now_ms(), &settings));
-            if let Err(error) = answer {
+            if let Err(error) = result {
                 eprintln!("{text}: {error}");
                 self.failures.fetch_add(1, Ordering::Relaxed);
             }
@@ -165,13 +166,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     let seconds: u64 = std::env::args().nth(1).map_or(Ok(20), |text| text.parse())?;
     let report_interval = Duration::from_millis((seconds * 250).clamp(250, 10_000));
     let registry = Registry::new();
-    let requests = Churning::<Counter>::new(&registry, "soak_requests_total", SERIES[0], None)?;
-    let levels = Churning::<Gauge>::new(&registry, "soak_level", SERIES[1], None)?;
-    let waits = Churning::<Histogram>::new(
+    let requests =
+        ChurningFamily::<Counter>::new(&registry, "soak_requests_total", COUNTERS, Unit::None)?;
+    let levels = ChurningFamily::<Gauge>::new(&registry, "soak_level", GAUGES, Unit::None)?;
+    let waits = ChurningFamily::<Histogram>::new(
         &registry,
         "soak_wait_seconds",
-        SERIES[2],
-        Some(Unit::Nanoseconds),
+        HISTOGRAMS,
+        Unit::Nanoseconds,
     )?;
     let engine =
         Engine::builder().registry(&registry).interval(INTERVAL).own_metrics(true).start()?;
@@ -183,16 +185,20 @@ fn main() -> Result<(), Box<dyn Error>> {
         .max_bytes(MAX_HISTORY_BYTES)
         .start(&engine)?;
     let file = RuleFile::parse("soak.yml", RULES)?;
-    let (stop, failures, queries) = (AtomicBool::new(false), AtomicU64::new(0), AtomicU64::new(0));
-    let running = Running { stop: &stop, history: &history, failures: &failures };
+
+    let stop = AtomicBool::new(false);
+    let failures = AtomicU64::new(0);
+    let queries = AtomicU64::new(0);
+    let shared = SharedState { stop: &stop, history: &history, failures: &failures };
     let result = std::thread::scope(|scope| {
-        let _stop = StopAll(&stop);
-        scope.spawn(|| running.run_rules(file));
-        scope.spawn(|| running.run_queries(&queries));
+        let _stop = StopOnDrop(&stop);
+        scope.spawn(|| shared.run_rules(file));
+        scope.spawn(|| shared.run_queries(&queries));
         scope.spawn(|| {
-            let (began, mut random) = (Instant::now(), Random(88_172_645_463_325_252));
-            while running.is_running() {
-                let second = began.elapsed().as_secs() as usize;
+            let start = Instant::now();
+            let mut random = Random(88_172_645_463_325_252);
+            while shared.is_running() {
+                let second = start.elapsed().as_secs() as usize;
                 requests.for_each_series(second, |family, key| {
                     family.at([key]).add(1 + random.below(9))
                 });
@@ -224,16 +230,16 @@ fn watch(
     total: Duration,
     report_interval: Duration,
 ) -> Result<(), Box<dyn Error>> {
-    let began = Instant::now();
+    let start = Instant::now();
     let mut earlier = engine.refresh();
     // The resident memory and the history's size at the end of the warm-up.
     let mut after_warm_up: Option<(usize, usize)> = None;
-    while began.elapsed() < total {
-        std::thread::sleep(report_interval.min(total.saturating_sub(began.elapsed())));
+    while start.elapsed() < total {
+        std::thread::sleep(report_interval.min(total.saturating_sub(start.elapsed())));
         let now = engine.refresh();
         let memory = resident_bytes()?;
         let history_bytes = history.bytes();
-        println!("{}", status_line(began.elapsed(), &now, &earlier, history, memory, queries)?);
+        println!("{}", status_line(start.elapsed(), &now, &earlier, history, memory, queries)?);
         if history_bytes > MAX_HISTORY_BYTES {
             return Err(
                 format!("the history takes {history_bytes} bytes of {MAX_HISTORY_BYTES}").into()
@@ -244,7 +250,7 @@ fn watch(
         if now.generation() == earlier.generation() + 1 {
             return Err("no generation was made but the one that was asked for".into());
         }
-        if began.elapsed() >= total / 3 {
+        if start.elapsed() >= total / 3 {
             let (before, history_before) = *after_warm_up.get_or_insert((memory, history_bytes));
             // Allow for the history's remaining capacity, plus a quarter for allocator overhead.
             let remaining_capacity = MAX_HISTORY_BYTES.saturating_sub(history_before);

@@ -33,8 +33,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(snapshot.histogram("sync_seconds")?.sum_exported(), 0.25);
     assert_eq!(snapshot.counter("votes_total")?, 1);
     assert_eq!(snapshot.gauge_with("step_duration", &[("quantile", "0.99")])?, 40e-6);
-    let mut page = Vec::new();
-    TextEncoder::new().encode(&snapshot, &mut page);
-    print!("{}", String::from_utf8(page)?);
+    let mut output = Vec::new();
+    TextEncoder::new().encode(&snapshot, &mut output);
+    print!("{}", String::from_utf8(output)?);
     Ok(())
 }

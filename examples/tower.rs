@@ -21,12 +21,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let response = runtime.block_on(app.clone().oneshot(request))?;
         println!("{path}: {}", response.status());
     }
-    // With a manual clock, the output omits the engine's own metrics. A service would use the
+    // With a manual clock, the output omits self-monitoring metrics. A service would use the
     // default clock.
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    let mut page = Vec::new();
-    OpenMetricsEncoder::new().encode(&engine.refresh(), &mut page);
-    print!("{}", String::from_utf8_lossy(&page));
+    let mut output = Vec::new();
+    OpenMetricsEncoder::new().encode(&engine.refresh(), &mut output);
+    print!("{}", String::from_utf8_lossy(&output));
     Ok(())
 }

@@ -43,8 +43,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         Ok::<(), Box<dyn Error>>(())
     })?;
     let engine = Engine::builder().start()?;
-    let mut page = Vec::new();
-    TextEncoder::new().encode(&engine.refresh(), &mut page);
-    print!("{}", String::from_utf8_lossy(&page));
+    let mut output = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut output);
+    print!("{}", String::from_utf8_lossy(&output));
     Ok(())
 }

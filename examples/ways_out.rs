@@ -44,8 +44,8 @@ fn formats(engine: &Engine) -> Result<(), Box<dyn Error>> {
         ("JSON", Box::new(JsonEncoder::new())),
     ];
     for (name, mut encoder) in encoders {
-        let page = encoder.to_vec(&snapshot);
-        println!("{name}: {} bytes of {}", page.len(), encoder.content_type());
+        let output = encoder.to_vec(&snapshot);
+        println!("{name}: {} bytes of {}", output.len(), encoder.content_type());
     }
     let mut remote = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
     let bodies = remote.encode(&snapshot).map(<[u8]>::len).collect::<Vec<_>>();
@@ -127,12 +127,12 @@ fn thresholds(path: &str) -> Result<(), Box<dyn Error>> {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
-    let way = arguments.next();
+    let command = arguments.next();
     let mut next_argument = || arguments.next().ok_or("one more argument, please");
-    if way.as_deref() == Some("configured") {
+    if command.as_deref() == Some("configured") {
         return configured(&next_argument()?);
     }
-    if way.as_deref() == Some("thresholds") {
+    if command.as_deref() == Some("thresholds") {
         return thresholds(&next_argument()?);
     }
     let registry = Registry::new();
@@ -143,15 +143,15 @@ fn main() -> Result<(), Box<dyn Error>> {
         latency.record(value * 1_000);
     }
     let engine = Engine::builder().registry(&registry).start()?;
-    match way.as_deref() {
+    match command.as_deref() {
         None => formats(&engine),
         Some("pull") => pull(&engine),
         Some("pull-guarded") => pull_guarded(&engine, &next_argument()?),
         Some("push") => push(&engine, &next_argument()?),
         Some("notify") => notify(&engine, &next_argument()?),
         Some(other) => {
-            let known = "pull, pull-guarded, push, notify, configured or thresholds";
-            Err(format!("{other}: {known}").into())
+            let commands = "pull, pull-guarded, push, notify, configured or thresholds";
+            Err(format!("{other}: {commands}").into())
         }
     }
 }

@@ -9,12 +9,12 @@
 //! need many more dependencies.
 
 mod client;
-mod page;
 mod routes;
+mod scrape;
 mod store;
 
 use client::{Client, Error, RequestLabels};
-use page::Scrape;
+use scrape::Scrape;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -38,19 +38,19 @@ fn main() -> Result<(), Error> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     // The metrics routes are merged outside the layer, so scrapes do not count as requests to the
     // store.
-    let core_address = serve_on(&runtime, routes::store(&store).merge(serve::router(&engine)?))?;
+    let store_address = serve_on(&runtime, routes::store(&store).merge(serve::router(&engine)?))?;
     let control_address = serve_on(&runtime, routes::control_plane(&control))?;
-    println!("http://{core_address}/metrics");
+    println!("http://{store_address}/metrics");
 
-    let began = Instant::now();
-    let mut counts = run_clients(core_address, began + run_time)?;
+    let start = Instant::now();
+    let mut counts = run_clients(store_address, start + run_time)?;
     let requests: u64 = counts.values().sum();
-    let seconds = began.elapsed().as_secs_f64();
+    let seconds = start.elapsed().as_secs_f64();
     println!("{requests} requests in {seconds:.1} s: {:.0} a second", requests as f64 / seconds);
 
     // Act as the control plane: poll the store, its only "core node", and record the result.
     let node = control.core_node("core-1");
-    let mut client = Client::new(format!("http://{core_address}"));
+    let mut client = Client::new(format!("http://{store_address}"));
     let (status, count) = client.request("GET", "/api/v1/events", "/api/v1/events", "")?;
     node.health_status.set(f64::from(u8::from(status == 200)));
     node.events.set(count.parse()?);
@@ -59,8 +59,8 @@ fn main() -> Result<(), Error> {
     client.request("GET", OVERVIEW, OVERVIEW, "")?;
 
     engine.refresh();
-    let (_, text) =
-        Client::new(format!("http://{core_address}")).request("GET", "/metrics", "/metrics", "")?;
+    let (_, text) = Client::new(format!("http://{store_address}"))
+        .request("GET", "/metrics", "/metrics", "")?;
     let scrape = Scrape::parse(&text);
     check_http(&scrape, &counts)?;
     scrape.check_value("allsource_control_plane_http_requests_total", &[OVERVIEW, "200"], 1)?;
@@ -132,17 +132,14 @@ fn check_http(scrape: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<
 
 /// Checks that the store's metrics match the responses that the clients received.
 fn check_store(scrape: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
-    let count_of = |method: &str, route: &str, status: u16| -> u64 {
-        let matching =
-            counts.iter().filter(|((m, r, s), _)| (*m, *r, *s) == (method, route, status));
-        matching.map(|(_, count)| *count).sum()
-    };
+    let count_of =
+        |method, route, status| counts.get(&(method, route, status)).copied().unwrap_or(0);
     let events = count_of("POST", "/api/v1/events", 201);
     let invalid = count_of("POST", "/api/v1/events", 422);
     let malformed = count_of("POST", "/api/v1/events", 400);
     let replays = count_of("POST", "/api/v1/replays/{projection}", 200);
     let failed_replays = count_of("POST", "/api/v1/replays/{projection}", 404);
-    let answered_listens = count_of("GET", "/api/v1/listen/{from}", 200);
+    let successful_listens = count_of("GET", "/api/v1/listen/{from}", 200);
     let conflicts = count_of("GET", "/api/v1/listen/{from}", 409);
     let timed_out_listens = count_of("GET", "/api/v1/listen/{from}", 204);
     let replayed_events = scrape.sum("allsource_replay_events_processed");
@@ -165,9 +162,9 @@ fn check_store(scrape: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result
         ("snapshots_created_total", count_of("POST", "/api/v1/entities/{entity}/snapshots", 200)),
         ("snapshots_total", CLIENTS),
         ("compactions_total", count_of("POST", "/api/v1/compactions", 200)),
-        ("websocket_connections_total", answered_listens + conflicts + timed_out_listens),
+        ("websocket_connections_total", successful_listens + conflicts + timed_out_listens),
         ("websocket_connections_active", 0),
-        ("websocket_messages_sent", answered_listens),
+        ("websocket_messages_sent", successful_listens),
         ("websocket_errors_total", conflicts),
         ("control_plane_core_events_total", events),
         ("control_plane_core_health_status", 1),

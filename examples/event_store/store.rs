@@ -174,7 +174,7 @@ impl Store {
             "entity" | "type" => field,
             _ => "all",
         };
-        let began = Instant::now();
+        let start = Instant::now();
         let inner = self.inner();
         let is_wanted = |event: &&Event| match query_type {
             "entity" => event.entity == value,
@@ -182,7 +182,7 @@ impl Store {
             _ => true,
         };
         let found = inner.events.iter().filter(is_wanted).count();
-        self.metrics.query_duration.at([query_type]).record_duration(began.elapsed());
+        self.metrics.query_duration.at([query_type]).record_duration(start.elapsed());
         self.metrics.queries.at([query_type]).inc();
         self.metrics.query_results.at([query_type]).add(found as u64);
         found

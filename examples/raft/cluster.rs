@@ -91,7 +91,11 @@ impl Cluster {
                 handle_ready(node, queue)?;
                 status = SnapshotStatus::Finish;
             }
-            None => self.nodes.get_mut(&from).into_iter().for_each(|it| it.report_unreachable(to)),
+            None => {
+                if let Some(sender) = self.nodes.get_mut(&from) {
+                    sender.report_unreachable(to);
+                }
+            }
         }
         if let Some(sender) = self.nodes.get_mut(&from).filter(|_| kind == MessageType::MsgSnapshot)
         {

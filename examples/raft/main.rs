@@ -20,9 +20,9 @@ fn main() -> Result {
     let snapshot = engine.refresh();
     assert_eq!(snapshot.counter_with("raft_proposals_total", &[("result", "ok")])?, 200);
     assert_eq!(snapshot.counter_with("raft_elections_total", &[("result", "won")])?, 2);
-    let mut page = Vec::new();
-    TextEncoder::new().encode(&snapshot, &mut page);
-    print!("{}", String::from_utf8(page)?);
+    let mut output = Vec::new();
+    TextEncoder::new().encode(&snapshot, &mut output);
+    print!("{}", String::from_utf8(output)?);
     Ok(())
 }
 

@@ -95,13 +95,13 @@ fn main() -> Result<(), Box<dyn Error>> {
         [flag, seconds] if flag == "--for" => seconds.parse()?,
         _ => u64::MAX,
     };
-    let began = Instant::now();
+    let start = Instant::now();
     std::thread::scope(|scope| {
         for shop in ["north", "south", "west"] {
             let orders = &orders;
             scope.spawn(move || {
                 for number in 0.. {
-                    if began.elapsed().as_secs() >= seconds {
+                    if start.elapsed().as_secs() >= seconds {
                         break;
                     }
                     // Every 50th order has zero pieces, and is refused.

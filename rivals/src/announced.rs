@@ -1,8 +1,8 @@
-//! Benchmark rows that give lower bounds on the cost of an update. Both record in *cells*, which
-//! are counters and buckets that belong to one thread:
+//! Benchmark rows that give lower bounds on the cost of an update. Both record in per-thread
+//! counter and bucket cells:
 //!
 //! - a [hand-written](tacho_bench::lower_bound) update that supports consistent snapshots, by
-//!   announcing to the reader that it is in a critical section;
+//!   setting a flag for the reader while the thread is in a critical section;
 //! - the same cells behind `metrics` handles, without a critical section, to show the cost of
 //!   the `metrics` calls alone.
 

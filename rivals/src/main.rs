@@ -1,5 +1,5 @@
 //! Benchmarks tachometer against other metrics crates, and prints the results as tables. Each row
-//! is a *rival*, which is a measured crate or a lower bound, and each column is a workload.
+//! is a measured crate or a lower bound, and each column is a workload.
 //!
 //! `cargo run --release` runs the tight loops and scrapes, and `-- --help` lists the other options.
 //! The README explains how each row uses its crate.

@@ -1,6 +1,6 @@
 //! A lap: one thread's timed loop.
 //!
-//! The measured crate, called a *rival*, provides a closure that makes one update. The closure is
+//! The benchmark of each crate provides a closure that makes one update. The closure is
 //! called `calls` times between two readings of the clock. All threads of a workload warm up first
 //! and start at a barrier. A thread that finishes keeps calling, untimed, until all have finished,
 //! so that contention lasts for every thread's whole lap.

@@ -1,5 +1,5 @@
-//! The harness, which is independent of any measured crate: the trait that rivals implement, the
-//! timed loop, the workloads and the report. A *rival* is one measured crate, or a lower bound.
+//! The harness, which is independent of any measured crate: the `Rival` trait, the timed loop, the
+//! workloads and the report.
 
 pub mod exposition;
 pub mod lap;

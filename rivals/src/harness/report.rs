@@ -1,7 +1,7 @@
 //! Formats the results of a run: as Markdown tables, and as raw samples in JSON.
 //!
-//! A table has a row for each *rival* (a measured crate) and a column for each workload. A run has
-//! several *rounds*, each of which measures every cell with one *lap* (a timed loop).
+//! A table has a row for each measured crate and a column for each workload. A run has several
+//! rounds, each of which measures every cell of the table once.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! The trait that is implemented for each measured crate, called a *rival*.
+//! The trait that is implemented for each measured crate.
 //!
 //! A rival builds new state for every measurement. No measurement therefore inherits the state of
 //! an earlier one, and no result depends on one lucky memory layout.

@@ -73,10 +73,11 @@ pub fn register<L: Library>(shape: Shape) -> Option<Box<dyn Metrics>> {
     let regions = Vec::from_iter((0..shape.groups).map(|group| &*format!("region-{group}").leak()));
     let groups = regions.iter().map(|&name| library.handles([name, KIND])).collect();
     library.prepare();
-    Some(match shape.looks_up {
-        true => Box::new(Registered::<L, true> { library, regions, groups }),
-        false => Box::new(Registered::<L, false> { library, regions, groups }),
-    })
+    if shape.looks_up {
+        Some(Box::new(Registered::<L, true> { library, regions, groups }))
+    } else {
+        Some(Box::new(Registered::<L, false> { library, regions, groups }))
+    }
 }
 
 /// The value of the label `kind` in every series.

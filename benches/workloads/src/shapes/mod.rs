@@ -77,7 +77,7 @@ const CACHE_LINE_BYTES: usize = 64;
 const VALUES: usize = 65_536;
 /// The number of group choices that are generated in advance.
 const GROUP_CHOICES: usize = 1 << 20;
-/// A thread that records without a pause is timed in batches of this many steps, so that reading
+/// A thread that records continuously is timed in batches of this many steps, so that reading
 /// the clock does not limit the rate of steps.
 const STEPS_PER_BATCH: usize = 1_000;
 /// The time between registration and the first step, in which the first snapshot is taken.
@@ -102,9 +102,12 @@ impl Application {
         let mut random = XorShift(0x2545_F491_4F6C_DD1D);
         let mut uniform = || random.next() as f64 / u64::MAX as f64;
         // A bimodal distribution (cache hits and disk writes) that spans five orders of magnitude.
-        let value = |_| match uniform() < 0.8 {
-            true => (2e3 * 30f64.powf(uniform())) as u64,
-            false => (1e6 * 100f64.powf(uniform())) as u64,
+        let value = |_| {
+            if uniform() < 0.8 {
+                (2e3 * 30f64.powf(uniform())) as u64
+            } else {
+                (1e6 * 100f64.powf(uniform())) as u64
+            }
         };
         let values_ns = (0..VALUES).map(value).collect();
         let count = shape.groups as u32;

@@ -39,44 +39,50 @@ impl<'a> Scrape<'a> {
         self.comparison_count.get()
     }
 
-    /// Fails unless `name` has exactly one series with the label values `values`, and its value is
+    /// Fails unless `name` has exactly one series with all of `label_values`, and its value is
     /// `expected`.
-    pub fn check_value(&self, name: &str, values: &[&str], expected: u64) -> Result<(), Error> {
-        let has_values =
-            |labels: &str| values.iter().all(|value| labels.contains(&format!("=\"{value}\"")));
+    pub fn check_value(
+        &self,
+        name: &str,
+        label_values: &[&str],
+        expected: u64,
+    ) -> Result<(), Error> {
+        let has_values = |labels: &str| {
+            label_values.iter().all(|value| labels.contains(&format!("=\"{value}\"")))
+        };
         let matching = self.series(name).filter(|(labels, _)| has_values(labels));
-        let found: Vec<f64> = matching.map(|(_, value)| value).collect();
-        self.compare(name, values, &found, expected)
+        let actual: Vec<f64> = matching.map(|(_, value)| value).collect();
+        self.compare(name, label_values, &actual, expected)
     }
 
     /// Fails unless `name` has series, and their sum is `expected`.
     pub fn check_sum(&self, name: &str, expected: u64) -> Result<(), Error> {
-        let found =
+        let actual =
             if self.series(name).next().is_none() { vec![] } else { vec![self.sum(name) as f64] };
-        self.compare(name, &[], &found, expected)
+        self.compare(name, &[], &actual, expected)
     }
 
     fn compare(
         &self,
         name: &str,
         labels: &[&str],
-        found: &[f64],
+        actual: &[f64],
         expected: u64,
     ) -> Result<(), Error> {
         self.comparison_count.set(self.comparison_count.get() + 1);
-        if found == [expected as f64] {
+        if actual == [expected as f64] {
             return Ok(());
         }
-        Err(format!("{name} {labels:?}: {found:?} on the page, {expected} were done").into())
+        Err(format!("{name} {labels:?}: {actual:?} on the page, {expected} were done").into())
     }
 
     /// Fails unless `name` has `expected` series.
     pub fn check_series_count(&self, name: &str, expected: usize) -> Result<(), Error> {
-        let found = self.series(name).count();
-        if found == expected {
+        let actual = self.series(name).count();
+        if actual == expected {
             return Ok(());
         }
-        Err(format!("{name}: {found} series, {expected} were expected").into())
+        Err(format!("{name}: {actual} series, {expected} were expected").into())
     }
 
     /// Returns `true` if any series of `name`, or of `{name}_count` for a histogram, is not zero.
