@@ -31,6 +31,7 @@ mod many;
 mod membership;
 mod operations;
 mod peaks;
+mod readers;
 mod refused;
 mod registry_settings;
 mod removal;
