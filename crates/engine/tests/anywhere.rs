@@ -140,8 +140,9 @@ static CURRENT_POOL: AtomicU64 = AtomicU64::new(0);
 /// Records one allocation through every kind of handle, in series that are created and expire.
 fn record_in_every_kind(size: u64) {
     const POOLS: [&str; 4] = ["a", "b", "c", "d"];
-    const IDLE: Duration = Duration::from_secs(1);
-    static SIZES: Family<Histogram, 1> = Family::new("sizes", "H.", ["pool"]).expire_after(IDLE);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
+    static SIZES: Family<Histogram, 1> =
+        Family::new("sizes", "H.", ["pool"]).expire_after(IDLE_TIMEOUT);
     static TRACED: Family<Histogram, 1> = Family::new("traced", "H.", ["pool"]);
     static TIMES: Family<Histogram, 1> = Family::new("times_seconds", "H.", ["pool"]);
     static KEPT: Family<Histogram, 1> = Family::new("kept", "H.", ["pool"]);

@@ -291,10 +291,10 @@ static IS_SUSPENDED: AtomicBool = AtomicBool::new(false);
 extern "C" fn suspend(_: libc::c_int) {
     IS_SUSPENDED.store(true, Ordering::SeqCst);
     while STAY_SUSPENDED.load(Ordering::SeqCst) {
-        let pause = libc::timespec { tv_sec: 0, tv_nsec: 100_000 };
-        // SAFETY: `nanosleep` is async-signal-safe, `pause` is valid, and the output pointer may be
-        // null.
-        unsafe { libc::nanosleep(&pause, std::ptr::null_mut()) };
+        let poll_interval = libc::timespec { tv_sec: 0, tv_nsec: 100_000 };
+        // SAFETY: `nanosleep` is async-signal-safe, `poll_interval` is valid, and the output
+        // pointer may be null.
+        unsafe { libc::nanosleep(&poll_interval, std::ptr::null_mut()) };
     }
     IS_SUSPENDED.store(false, Ordering::SeqCst);
 }

@@ -97,17 +97,17 @@ fn snapshots_with_a_stuck_thread_are_incomplete_but_have_all_finished_updates() 
 #[test]
 fn series_expire_while_a_thread_is_stuck() {
     own_process(|| {
-        const IDLE: Duration = Duration::from_secs(60);
-        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
+        const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-        let metric = registry.metric("requests_total", "Requests.").expire_after(IDLE);
+        let metric = registry.metric("requests_total", "Requests.").expire_after(IDLE_TIMEOUT);
         let family: Family<Counter, 1> = metric.family(["client"]).unwrap();
         family.at(["before"]).inc();
         let stuck = OpenGroup::empty();
         family.at(["during"]).inc();
         for _ in 0..6 {
             family.at(["busy"]).inc();
-            clock.advance(2 * IDLE);
+            clock.advance(2 * IDLE_TIMEOUT);
             assert!(!engine.refresh().is_complete());
         }
         let now = engine.refresh();

@@ -106,11 +106,11 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
 #[cfg_attr(tachometer_portable, ignore = "storage is never freed")]
 fn expiry_lowers_memory() {
     own_process(|| {
-        const IDLE: Duration = Duration::from_secs(60);
+        const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
         const SERIES: usize = 2_000;
-        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
+        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let metric = registry.metric("sizes", "Sizes.").limit(SERIES).expire_after(IDLE);
+        let metric = registry.metric("sizes", "Sizes.").limit(SERIES).expire_after(IDLE_TIMEOUT);
         let sizes: Family<Histogram, 1> = metric.family(["client"]).unwrap();
         refresh_until_idle(&engine);
         let usage = || [heap_bytes() as u64, resident()];
@@ -123,7 +123,7 @@ fn expiry_lowers_memory() {
             }
             assert_eq!(engine.refresh().len(), SERIES);
             let full = usage();
-            clock.advance(2 * IDLE);
+            clock.advance(2 * IDLE_TIMEOUT);
             refresh_until_idle(&engine);
             assert_eq!(engine.refresh().len(), 0);
             let after = usage();

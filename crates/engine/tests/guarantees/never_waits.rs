@@ -19,7 +19,7 @@ use tachometer::{
 use test_support::loopback::NEVER;
 use test_support::{counting, manual_engine, manual_engine_with_clock, own_process};
 
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const WITH_ENGINE: bool = true;
 const WITHOUT_ENGINE: bool = false;
 
@@ -27,7 +27,7 @@ tachometer::labels! { enum Role("role") { Follower = "follower", Leader = "leade
 
 /// Returns a family that already has the series `known`, so that the recorder need not create it.
 fn family<M: Metric>(registry: &Registry, name: &str, limit: usize) -> Family<M, 1> {
-    let metric = registry.metric(name, "By client.").limit(limit).expire_after(IDLE);
+    let metric = registry.metric(name, "By client.").limit(limit).expire_after(IDLE_TIMEOUT);
     let family: Family<M, 1> = metric.family(["client"]).unwrap();
     family.handle(["known"]);
     family
@@ -126,9 +126,9 @@ fn no_kind_of_update_waits_without_an_engine() {
 fn check_every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
     let registry = Registry::new();
     let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());
-    let all: Vec<_> = (0..histograms).map(|id| metric(id).histogram().unwrap()).collect();
+    let handles: Vec<_> = (0..histograms).map(|id| metric(id).histogram().unwrap()).collect();
     let (rounds, last) = record(&registry, with_engine, rounds, move |number| {
-        for histogram_handle in all.iter() {
+        for histogram_handle in handles.iter() {
             histogram_handle.record(1 << (number % 64));
         }
     });
@@ -203,7 +203,7 @@ fn unknown_labels_of_a_full_family_never_wait() {
 #[test]
 fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
     own_process(|| {
-        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
+        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 1_000);
         let recorder_requests = requests.clone();
@@ -211,7 +211,7 @@ fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
         let update_client = |number: usize| requests.at([&number.to_string()]).inc();
         let snapshot = || {
             recorder.wait_for_rounds(1);
-            clock.advance(2 * IDLE);
+            clock.advance(2 * IDLE_TIMEOUT);
             engine.refresh()
         };
         // Add enough series to make the family's table grow and shrink.
@@ -240,7 +240,7 @@ fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
 fn a_known_label_that_is_about_to_expire_never_waits() {
     own_process(|| {
         static SHOULD_UPDATE: AtomicBool = AtomicBool::new(false);
-        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
+        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 10);
         let recorder = Recorder::start(move |_| {
@@ -253,7 +253,7 @@ fn a_known_label_that_is_about_to_expire_never_waits() {
             recorder.wait_for_rounds(1);
             assert_eq!(engine.refresh().counter("requests_total").unwrap(), count);
             // This snapshot finds the series idle. Without an update, the next one would remove it.
-            clock.advance(2 * IDLE);
+            clock.advance(2 * IDLE_TIMEOUT);
             engine.refresh();
         }
         recorder.finish();

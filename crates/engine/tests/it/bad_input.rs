@@ -1,6 +1,6 @@
 //! Tests bad input: invalid names, conflicting definitions, invalid bounds, panicking callbacks and
 //! unusual text. Each error must state the problem, its location and the remedy, and the scrape
-//! response (the *page*) must always stay valid.
+//! response must always stay valid.
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
@@ -165,7 +165,7 @@ fn a_histogram_reserves_its_sample_names() {
         let error =
             registry.histogram("size", "Sizes.").expect_err("one of its sample names is taken");
         assert!(matches!(&error, Error::Conflict { existing, .. } if existing.contains(&name)));
-        // `parse` panics if the page is invalid.
+        // `parse` panics if the response is invalid.
         page::parse(&render_page(&manual_engine(&registry)));
     }
 }

@@ -81,8 +81,8 @@ fn the_mode_is_chosen_once() {
         let error = ProcessSettings::new().barrier(Mode::Fence).apply().unwrap_err();
         assert!(error.to_string().contains("another mode is already in use"), "{error}");
         let registry = Registry::new();
-        let page = render_page(&fast_engine(&registry));
-        let samples = page::parse(&page);
+        let text = render_page(&fast_engine(&registry));
+        let samples = page::parse(&text);
         let info = page::value(&samples, "tachometer_info", &[("barrier", "membarrier")]);
         assert_eq!(info, Some("1"));
     });
@@ -95,7 +95,7 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
         // A manual engine takes snapshots on this thread, so the first call to `refresh` after
-        // `forbid_membarrier` is the one that finds the system call gone.
+        // `forbid_membarrier` is the one that finds the system call unavailable.
         let engine = test_support::manual_engine_with_own_metrics(&registry);
         let mut random = Random::new(1);
         let mut expected_totals = conservation::record(&metrics, &mut random, 1_000);

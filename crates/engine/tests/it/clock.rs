@@ -97,9 +97,9 @@ fn a_large_step_back_is_followed_in_one_step() {
     let app = start_app(START);
     app.clock.set_wall(START - HOUR);
     assert_eq!(app.snapshot_time_after(SECOND), START + SECOND);
-    let followed = app.snapshot_time_after(CLOCK_PATIENCE);
-    assert_eq!(followed, START - HOUR + SECOND + CLOCK_PATIENCE);
-    assert_eq!(app.snapshot_time_after(SECOND), followed + SECOND);
+    let time_after_jump = app.snapshot_time_after(CLOCK_PATIENCE);
+    assert_eq!(time_after_jump, START - HOUR + SECOND + CLOCK_PATIENCE);
+    assert_eq!(app.snapshot_time_after(SECOND), time_after_jump + SECOND);
 }
 
 #[test]

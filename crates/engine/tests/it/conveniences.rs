@@ -25,7 +25,7 @@ fn handles_return_their_totals_before_and_after_a_snapshot() {
     assert_eq!(engine.refresh().counter("sent").unwrap(), 3);
     std::thread::scope(|scope| drop(scope.spawn(record)));
     assert_eq!(read(), (6, -2, 4, 4.5));
-    // Reading takes nothing away from the next snapshot.
+    // The next snapshot still includes the updates that were read.
     let snapshot = engine.refresh();
     assert_eq!(snapshot.counter("sent").unwrap(), 6);
     assert_eq!(snapshot.histogram("wait_seconds").unwrap().sum_exported(), 4.5);

@@ -105,9 +105,9 @@ proptest! {
             let live = series_of(&columns.layout);
 
             let ended = diff.ended().iter().map(|ended| {
-                let Position { family, at } = ended.position;
+                let Position { family, at: index } = ended.position;
                 let family = &diff.earlier_layout().families[family];
-                let key = (family.definition.name.clone(), family.series[at].labels.clone());
+                let key = (family.definition.name.clone(), family.series[index].labels.clone());
                 (key, ended.is_replaced, ended.is_renamed)
             });
             let expected =
@@ -120,8 +120,8 @@ proptest! {
                 let (added, total) = if is_histogram(definition.kind) {
                     let change = diff.histogram(series.value_index, &mut increase);
                     prop_assert_ne!(change, Change::Reset);
-                    let in_cells: u64 = increase.octaves().flat_map(|range| range.1).sum();
-                    prop_assert_eq!(in_cells, increase.count());
+                    let bucket_total: u64 = increase.octaves().flat_map(|range| range.1).sum();
+                    prop_assert_eq!(bucket_total, increase.count());
                     (increase.sum() as u64, columns.histograms[series.value_index].sum() as u64)
                 } else {
                     (diff.counter(series.value_index).amount(), columns.scalars[series.value_index])
@@ -135,8 +135,8 @@ proptest! {
             }
             cursor.stage(&snapshot);
             if lost.is_some() {
-                for (kind, at) in rolled_back {
-                    cursor.rollback_series(kind, at);
+                for (kind, value_index) in rolled_back {
+                    cursor.rollback_series(kind, value_index);
                 }
                 last_received = live;
             } else {
@@ -182,11 +182,11 @@ fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
             table.update(|update| update.set(key, kind, ExternalValue::Number(value), describe));
         assert!(refused.is_empty());
         let snapshot = engine.refresh();
-        let at = snapshot.columns().layout.families[0].series[0].value_index;
-        let increase = deltas.diff(&snapshot).float_counter(at);
+        let value_index = snapshot.columns().layout.families[0].series[0].value_index;
+        let increase = deltas.diff(&snapshot).float_counter(value_index);
         // A cursor that retains no values always reports the whole value.
         assert_eq!(
-            series_only.diff(&snapshot).float_counter(at).amount().to_bits(),
+            series_only.diff(&snapshot).float_counter(value_index).amount().to_bits(),
             value.to_bits()
         );
         deltas.advance(&snapshot);

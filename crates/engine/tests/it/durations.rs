@@ -73,8 +73,8 @@ fn a_quantile_is_read_back_as_the_same_duration() {
             let before = engine.refresh();
             wait.record_duration(QUARTER_SECOND);
             let now = engine.refresh();
-            let (all, added) = (now.histogram(name), now.since(&before).histogram(name));
-            assert_eq!(all.unwrap().quantile_duration(0.5), Some(QUARTER_SECOND), "{name}");
+            let (cumulative, added) = (now.histogram(name), now.since(&before).histogram(name));
+            assert_eq!(cumulative.unwrap().quantile_duration(0.5), Some(QUARTER_SECOND), "{name}");
             assert_eq!(added.unwrap().quantile_duration(0.5), Some(QUARTER_SECOND), "{name}");
         }
     }
@@ -86,7 +86,7 @@ fn statics_and_bundles_convert_to_the_unit_of_the_name() {
     static BY_ENUM: EnumFamily<Histogram, Side> = EnumFamily::new("b_seconds", "B.");
     static BY_TEXT: Family<Histogram, 1> = Family::new("c_seconds", "C.", ["side"]);
     tachometer::bundle! {
-        struct Bundled("d_") {
+        struct DurationBundle("d_") {
             /// D.
             wait: Histogram = "seconds", unit(Unit::Seconds);
         }
@@ -95,7 +95,7 @@ fn statics_and_bundles_convert_to_the_unit_of_the_name() {
         SINGLE.record_duration(QUARTER_SECOND);
         BY_ENUM.at(Side::Right).record_duration(QUARTER_SECOND);
         BY_TEXT.at(["left"]).record_duration(QUARTER_SECOND);
-        Bundled::register(Registry::global()).unwrap().wait.record_duration(QUARTER_SECOND);
+        DurationBundle::register(Registry::global()).unwrap().wait.record_duration(QUARTER_SECOND);
         let now = manual_engine(Registry::global()).refresh();
         for name in ["a_seconds", "b_seconds", "c_seconds", "d_seconds"] {
             assert_eq!(totals(&now, name, &[]), (1, 0.25), "{name}");
@@ -111,10 +111,10 @@ fn buckets_and_sums_have_fractional_seconds() {
     registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER_SECOND);
     let samples = page::parse(&render_page(&manual_engine(&registry)));
     for name in ["fixed_seconds", "auto_seconds"] {
-        let at = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
-        assert_eq!(at("sum", &[]), Some("0.25"));
-        assert_eq!(at("bucket", &[("le", "0.1")]), Some("0"));
-        assert_eq!(at("bucket", &[("le", "0.5")]), Some("1"));
+        let sample_value = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
+        assert_eq!(sample_value("sum", &[]), Some("0.25"));
+        assert_eq!(sample_value("bucket", &[("le", "0.1")]), Some("0"));
+        assert_eq!(sample_value("bucket", &[("le", "0.5")]), Some("1"));
     }
 }
 
@@ -193,9 +193,12 @@ fn integers_and_durations_add_up_in_either_order() {
             for _ in 0..4 {
                 before = engine.refresh();
             }
-            let all = before.histogram("wait_seconds").unwrap();
-            assert_eq!((all.unit(), all.count()), (Unit::Nanoseconds, 4));
-            assert_eq!((all.min(), all.max()), (Some(250_000_000), Some(3_000_000_000)));
+            let cumulative = before.histogram("wait_seconds").unwrap();
+            assert_eq!((cumulative.unit(), cumulative.count()), (Unit::Nanoseconds, 4));
+            assert_eq!(
+                (cumulative.min(), cumulative.max()),
+                (Some(250_000_000), Some(3_000_000_000))
+            );
             let series = before.select("wait_seconds", &[]).next().unwrap();
             assert_eq!(series.exemplars()[0].value, 3_000_000_000);
         }
@@ -209,9 +212,12 @@ fn large_integers_keep_their_exact_sum_beside_durations() {
     let integers: Vec<u64> = (0..2_000).map(|at| at * at + 1).collect();
     wait.record_all(&integers);
     wait.record_duration(QUARTER_SECOND);
-    let all = manual_engine(&registry).refresh().histogram("wait_seconds").unwrap();
-    assert_eq!(all.sum(), u128::from(integers.iter().sum::<u64>()) * 1_000_000_000 + 250_000_000);
-    let median = all.quantile_duration(0.5).unwrap().as_secs_f64();
+    let cumulative = manual_engine(&registry).refresh().histogram("wait_seconds").unwrap();
+    assert_eq!(
+        cumulative.sum(),
+        u128::from(integers.iter().sum::<u64>()) * 1_000_000_000 + 250_000_000
+    );
+    let median = cumulative.quantile_duration(0.5).unwrap().as_secs_f64();
     // The median is 999² + 1. It is rounded to a bucket twice: when it is recorded, and when the
     // unit changes.
     assert!((median / 998_002.0 - 1.0).abs() < 0.012, "{median}");
@@ -245,21 +251,21 @@ fn durations_keep_a_series_from_expiring() {
     let engine = manual_engine_with_clock(&registry, &clock);
     let wait = registry.metric("wait_seconds", "Wait.").expire_after(Duration::from_secs(2));
     let wait = wait.family::<Histogram, 1>(["side"]).unwrap();
-    let tick = || {
+    let next_snapshot = || {
         clock.advance(Duration::from_secs(1));
         engine.refresh()
     };
     for count in 1..=10 {
         wait.at(["left"]).record_duration(QUARTER_SECOND);
-        assert_eq!(totals(&tick(), "wait_seconds", &[]), (count, count as f64 / 4.0));
+        assert_eq!(totals(&next_snapshot(), "wait_seconds", &[]), (count, count as f64 / 4.0));
     }
     for _ in 0..10 {
-        drop(tick());
+        drop(next_snapshot());
     }
-    assert!(tick().is_empty());
+    assert!(next_snapshot().is_empty());
     // A later series starts from zero, and in the same unit.
     wait.at(["right"]).record(3);
-    let recorded = tick().histogram("wait_seconds").unwrap();
+    let recorded = next_snapshot().histogram("wait_seconds").unwrap();
     assert_eq!(
         (recorded.unit(), recorded.count(), recorded.sum_exported()),
         (Unit::Nanoseconds, 1, 3.0)

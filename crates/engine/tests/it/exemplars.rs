@@ -209,9 +209,9 @@ fn concurrent_exemplars_are_never_torn() {
                     }
                 });
             }
-            let began = Instant::now();
+            let start = Instant::now();
             let mut latest_by_range = BTreeMap::new();
-            while began.elapsed() < stress_time() {
+            while start.elapsed() < stress_time() {
                 let now = engine.refresh();
                 let values = now.histogram("values").unwrap();
                 let exemplars = exemplars_of(&now, "values");
@@ -271,12 +271,12 @@ fn an_incomplete_cut_defers_new_exemplars() {
 
 #[test]
 fn a_series_that_reuses_expired_storage_has_no_old_exemplars() {
-    const IDLE: Duration = Duration::from_secs(60);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
     let registry = Registry::new();
     let clock = ManualClock::at(START);
     let engine = manual_engine_with_clock(&registry, &clock);
     let family: Family<Histogram, 1> =
-        registry.metric("values", "By key.").expire_after(IDLE).family(["key"]).unwrap();
+        registry.metric("values", "By key.").expire_after(IDLE_TIMEOUT).family(["key"]).unwrap();
     for round in 0..20u64 {
         let key = format!("key-{round}");
         let record_value = |value| {
@@ -294,7 +294,7 @@ fn a_series_that_reuses_expired_storage_has_no_old_exemplars() {
         assert_eq!(values, [100 + round, 10_000 + round], "only the exemplars of {key}");
         series.exemplars().iter().for_each(assert_intact);
         for _ in 0..3 {
-            clock.advance(IDLE);
+            clock.advance(IDLE_TIMEOUT);
             engine.refresh();
         }
         // Take two more snapshots, because each clears the expired series from only one buffer.

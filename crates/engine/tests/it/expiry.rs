@@ -18,7 +18,7 @@ use test_support::random::Random;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 /// How long a series of [`Fixture::family`] must go without updates before it expires.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns the values of the family `name`, by the label `key`. The value of a histogram is its
@@ -54,7 +54,7 @@ impl Fixture {
     }
 
     fn family<M: tachometer::Metric>(&self, name: &str, limit: usize) -> Family<M, 1> {
-        let family = self.registry.metric(name, "By key.").limit(limit).expire_after(IDLE);
+        let family = self.registry.metric(name, "By key.").limit(limit).expire_after(IDLE_TIMEOUT);
         family.family(["key"]).unwrap()
     }
 
@@ -64,11 +64,11 @@ impl Fixture {
         self.engine.refresh()
     }
 
-    /// Advances the clock and takes snapshots until idle series are gone. Returns the last
+    /// Advances the clock and takes snapshots until idle series have expired. Returns the last
     /// snapshot.
     fn expire_idle(&self) -> std::sync::Arc<Snapshot> {
         self.snapshot_after(SECOND);
-        self.snapshot_after(IDLE);
+        self.snapshot_after(IDLE_TIMEOUT);
         self.snapshot_after(SECOND);
         self.snapshot_after(SECOND)
     }
@@ -81,7 +81,7 @@ fn an_idle_series_expires_and_restarts_from_zero() {
     family.at(["idle"]).add(5);
     family.at(["busy"]).add(5);
     fixture.snapshot_after(SECOND);
-    let now = fixture.snapshot_after(IDLE - 2 * SECOND);
+    let now = fixture.snapshot_after(IDLE_TIMEOUT - 2 * SECOND);
     assert_eq!(values_of(&now, "count_total").len(), 2, "not idle for long enough");
     family.at(["busy"]).inc();
     fixture.snapshot_after(SECOND * 2);
@@ -108,7 +108,7 @@ fn an_update_during_expiry_keeps_the_series() {
     for expected in 2..12 {
         // This snapshot finds the series idle. The series is then updated, before the next snapshot
         // can remove it.
-        fixture.snapshot_after(IDLE);
+        fixture.snapshot_after(IDLE_TIMEOUT);
         family.at(["a"]).inc();
         let now = fixture.snapshot_after(SECOND);
         assert_eq!(values_of(&now, "count_total"), [("a".to_owned(), expected)].into());
@@ -119,9 +119,9 @@ fn an_update_during_expiry_keeps_the_series() {
 fn a_series_with_a_handle_does_not_expire() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 10);
-    let kept = family.handle(["kept"]);
-    let copy = kept.clone();
-    drop(kept);
+    let handle = family.handle(["kept"]);
+    let copy = handle.clone();
+    drop(handle);
     family.at(["other"]).inc();
     copy.add(3);
     fixture.expire_idle();
@@ -178,7 +178,7 @@ fn a_gauge_expires_only_after_it_had_a_handle() {
     drop((kept, steady));
     for _ in 0..6 {
         gauges.at(["steady"]).set(5.0);
-        fixture.snapshot_after(IDLE / 2);
+        fixture.snapshot_after(IDLE_TIMEOUT / 2);
     }
     let now = fixture.snapshot_after(SECOND);
     let expected = [("open", 2), ("set once", 16), ("steady", 5)];
@@ -243,7 +243,7 @@ fn a_series_recreated_between_two_snapshots_is_new() {
     };
     record_both(200, 10);
     fixture.snapshot_after(SECOND);
-    fixture.snapshot_after(IDLE);
+    fixture.snapshot_after(IDLE_TIMEOUT);
     // This is the last snapshot that has the series.
     let before = fixture.snapshot_after(SECOND);
     assert_eq!(before.histogram("values").unwrap().count(), 10);
@@ -350,8 +350,8 @@ struct Churn {
 impl Churn {
     fn record(&self, random: &mut Random) {
         // Usually a current key, and occasionally an old one.
-        let keys_back = if random.below(8) == 0 { random.below(200) } else { 0 };
-        let first = self.first_key.load(Ordering::Relaxed).saturating_sub(keys_back);
+        let key_age = if random.below(8) == 0 { random.below(200) } else { 0 };
+        let first = self.first_key.load(Ordering::Relaxed).saturating_sub(key_age);
         let key = format!("{}", first + random.below(12));
         let value = random.magnitude(30);
         // Occasionally record through a handle.

@@ -60,8 +60,8 @@ fn summary(sum: f64, count: u64) -> [CollectedFamily; 1] {
 
 /// Returns the kind of the metric `name`, and the description of its first series.
 fn layout_of(snapshot: &Snapshot, name: &str) -> (Kind, SeriesLayout) {
-    let mut all = snapshot.columns().layout.series();
-    let (definition, series) = all.find(|(definition, _)| definition.name == name).unwrap();
+    let mut all_series = snapshot.columns().layout.series();
+    let (definition, series) = all_series.find(|(definition, _)| definition.name == name).unwrap();
     (definition.kind, series.clone())
 }
 
@@ -176,9 +176,12 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
         for rounds in 2..5 {
             assert!(external.update(&collected(rounds)).is_empty());
             let now = engine.refresh();
-            let all = now.histogram_with("wait_seconds", &[("peer", "a")]).unwrap();
-            assert_eq!((all.count(), all.sum_exported()), (3 * rounds, 4.0 * rounds as f64));
-            let counts = all.explicit().map(|explicit| explicit.cumulative().to_vec());
+            let cumulative = now.histogram_with("wait_seconds", &[("peer", "a")]).unwrap();
+            assert_eq!(
+                (cumulative.count(), cumulative.sum_exported()),
+                (3 * rounds, 4.0 * rounds as f64)
+            );
+            let counts = cumulative.explicit().map(|explicit| explicit.cumulative().to_vec());
             assert_eq!(counts, is_float.then(|| vec![0, rounds, 2 * rounds]));
             let added = now.since(&previous).histogram("wait_seconds").unwrap();
             let new_rounds = if is_first && rounds == 2 { 2 } else { 1 };
@@ -213,15 +216,15 @@ fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
         ("d", &[1.0, 10.0, 100.0], &[0, 2, 4], 5, 5_035.0),
     ] {
         for [left, right] in [["a", other], [other, "a"]] {
-            let mut all = (*now.histogram(left).unwrap()).clone();
-            all.merge(&now.histogram(right).unwrap()).unwrap();
-            let explicit = all.explicit().unwrap();
+            let mut merged = (*now.histogram(left).unwrap()).clone();
+            merged.merge(&now.histogram(right).unwrap()).unwrap();
+            let explicit = merged.explicit().unwrap();
             assert_eq!((explicit.bounds(), explicit.cumulative()), (bounds, cumulative));
             assert_eq!(
-                (all.count(), all.sum_exported(), all.min(), all.max()),
+                (merged.count(), merged.sum_exported(), merged.min(), merged.max()),
                 (count, sum, None, None)
             );
-            assert_eq!(all.quantile(0.5).is_none(), bounds.is_empty());
+            assert_eq!(merged.quantile(0.5).is_none(), bounds.is_empty());
         }
     }
 }
@@ -289,10 +292,10 @@ fn a_histogram_keeps_its_buckets_and_has_no_maximum() {
     let identities = [(-0.5, 2), (-0.5, 3), (-0.5, 1), (0.5, 1)].map(|(bound, count)| {
         assert!(collected.update(&[family("score", [("a", histogram(bound, count))])]).is_empty());
         let now = engine.refresh();
-        let found = now.histogram("score").unwrap();
-        let explicit = found.explicit().unwrap();
+        let scores = now.histogram("score").unwrap();
+        let explicit = scores.explicit().unwrap();
         assert_eq!((explicit.bounds(), explicit.cumulative()), (&[bound][..], &[count][..]));
-        assert_eq!((explicit.sum(), found.max()), (-(count as f64), None));
+        assert_eq!((explicit.sum(), scores.max()), (-(count as f64), None));
         layout_of(&now, "score").1.identity()
     });
     // A lower count and a changed bound each reset the series, which gives it a new identity.

@@ -304,10 +304,10 @@ fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
     assert!(added.quantile(0.5).unwrap().abs_diff(260_000_000) <= 2_600_000);
 
     // The total includes the negative value, so only the declared bounds are available.
-    let all = now.histogram("wait").unwrap();
-    assert_eq!((all.count(), all.min(), all.max()), (101, None, None));
-    assert_eq!(all.quantile(0.5), Some(500_000_000));
-    assert!(all.buckets().eq([(0, 250_000_000, 1), (250_000_001, 500_000_000, 100)]));
+    let cumulative = now.histogram("wait").unwrap();
+    assert_eq!((cumulative.count(), cumulative.min(), cumulative.max()), (101, None, None));
+    assert_eq!(cumulative.quantile(0.5), Some(500_000_000));
+    assert!(cumulative.buckets().eq([(0, 250_000_000, 1), (250_000_001, 500_000_000, 100)]));
 }
 
 #[test]
@@ -326,8 +326,8 @@ fn a_float_series_expires_only_without_handles_and_restarts_from_zero() {
         engine.refresh();
     }
     let count = |route| {
-        let found = engine.refresh().histogram_with("wait", &[("route", route)]);
-        found.ok().map(|histogram| histogram.count())
+        let lookup = engine.refresh().histogram_with("wait", &[("route", route)]);
+        lookup.ok().map(|histogram| histogram.count())
     };
     assert_eq!(["held", "idle", "busy"].map(count), [Some(1), None, Some(10)]);
     waits.at(&["idle"]).record(0.5);

@@ -132,15 +132,15 @@ fn histograms_are_exact_when_the_arena_fills_up() {
         let values = registry.metric("values", "Values.").precision(Precision::Three);
         let values = values.histogram().unwrap();
         // The values first fill the thread's arena, and then go to the shared storage.
-        let all = (0..200_000).map(|index: u64| (1 << (index % 44)) + index);
-        for value in all.clone() {
+        let inputs = (0..200_000).map(|index: u64| (1 << (index % 44)) + index);
+        for value in inputs.clone() {
             values.record(value);
         }
         let now = engine.refresh();
         let overflow = now.counter("tachometer_overflow_records_total").unwrap();
         assert!((1..150_000).contains(&overflow), "only some values must overflow: {overflow}");
         let values = now.histogram("values").unwrap();
-        assert_eq!((values.count(), values.sum()), (200_000, all.map(u128::from).sum()));
+        assert_eq!((values.count(), values.sum()), (200_000, inputs.map(u128::from).sum()));
         causality::check_histogram(&values);
     });
 }
@@ -158,9 +158,13 @@ fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
             family.at([&id.to_string()]).record_with_exemplar(id, [1; 16], [1; 8]);
         }
         let now = engine.refresh();
-        let kept: usize = now.select("values", &[]).map(|series| series.exemplars().len()).sum();
-        assert!((1..50).contains(&kept), "{kept}");
-        assert_eq!(now.counter("tachometer_dropped_exemplars_total"), Ok(50 - kept as u64));
+        let exemplar_count: usize =
+            now.select("values", &[]).map(|series| series.exemplars().len()).sum();
+        assert!((1..50).contains(&exemplar_count), "{exemplar_count}");
+        assert_eq!(
+            now.counter("tachometer_dropped_exemplars_total"),
+            Ok(50 - exemplar_count as u64)
+        );
         assert_eq!(now.histogram("values").unwrap().count(), 50);
     });
 }

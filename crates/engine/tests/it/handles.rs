@@ -165,12 +165,12 @@ fn concurrent_first_uses_of_a_static_lose_nothing() {
         // Each round has one rejected handle. Stay below `MAX_REJECTED`, so that all are listed.
         const ROUNDS: usize = 40;
         let start = Barrier::new(THREADS);
-        let all: Vec<_> = (0..ROUNDS).map(UnusedHandles::new).collect();
+        let handles_by_round: Vec<_> = (0..ROUNDS).map(UnusedHandles::new).collect();
         std::thread::scope(|scope| {
             for thread in 0..THREADS {
-                let (start, all) = (&start, &all);
+                let (start, handles_by_round) = (&start, &handles_by_round);
                 scope.spawn(move || {
-                    for fresh in all {
+                    for fresh in handles_by_round {
                         start.wait();
                         fresh.count.inc();
                         fresh.values.record(thread as u64);
@@ -231,9 +231,9 @@ fn timers_record_the_duration_that_they_return() {
     let (mut sum, mut longest) = (Duration::ZERO, Duration::ZERO);
     for _ in 0..50 {
         let timer = waits.start();
-        let so_far = timer.elapsed();
+        let elapsed = timer.elapsed();
         let duration = timer.stop();
-        assert!(duration >= so_far);
+        assert!(duration >= elapsed);
         sum += duration;
         longest = longest.max(duration);
     }

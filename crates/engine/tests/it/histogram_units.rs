@@ -30,13 +30,17 @@ fn fractions_with_a_whole_sum_keep_their_unit_and_extremes() {
         assert_eq!((added.unit(), added.sum()), (Unit::Billionths, value.into()));
         snapshots.push(now);
     }
-    let all: Vec<_> = snapshots.iter().map(|item| item.histogram("prices").unwrap()).collect();
-    assert!(all.iter().all(|item| item.unit() == Unit::Billionths));
-    assert_eq!((all[2].min(), all[2].max()), (Some(200_500_000_000), Some(300_500_000_000)));
-    let mut merged = HistogramSnapshot::clone(&all[2]);
-    merged.merge(&all[1]).unwrap();
+    let histograms: Vec<_> =
+        snapshots.iter().map(|item| item.histogram("prices").unwrap()).collect();
+    assert!(histograms.iter().all(|item| item.unit() == Unit::Billionths));
+    assert_eq!(
+        (histograms[2].min(), histograms[2].max()),
+        (Some(200_500_000_000), Some(300_500_000_000))
+    );
+    let mut merged = HistogramSnapshot::clone(&histograms[2]);
+    merged.merge(&histograms[1]).unwrap();
     assert_eq!(merged.sum_exported(), 701.5);
-    let since = all[2].since(&all[1]).unwrap();
+    let since = histograms[2].since(&histograms[1]).unwrap();
     assert_eq!((since.count(), since.sum_exported()), (1, 300.5));
 }
 

@@ -99,13 +99,13 @@ fn a_lap_ends_one_span_and_begins_the_next() {
     let span =
         |name: &str| registry.metric(name, "A span.").unit(Unit::Nanoseconds).histogram().unwrap();
     let (first, second) = (span("first_seconds"), span("second_seconds"));
-    let began = Stamp::now();
+    let start = Stamp::now();
     let timer = first.start();
     std::thread::sleep(Duration::from_millis(3));
     let timer = timer.lap(&second);
     std::thread::sleep(Duration::from_millis(5));
     timer.stop();
-    let total_ns = u128::from(began.elapsed_ns());
+    let total_ns = u128::from(start.elapsed_ns());
     let now = engine.refresh();
     let read_span = |name| now.histogram(name).unwrap();
     let (first, second) = (read_span("first_seconds"), read_span("second_seconds"));
@@ -156,13 +156,13 @@ fn retained_snapshots_never_change() {
     let histograms_in = |now: &Snapshot| -> Vec<Arc<HistogramSnapshot>> {
         let series = now.select("values", &[]);
         let histogram = |view: SeriesView<'_>| match view.value {
-            Value::Histogram(all) => all.clone(),
+            Value::Histogram(histogram) => histogram.clone(),
             other => panic!("{other:?}"),
         };
         series.map(histogram).collect()
     };
-    let deep_copies = |all: &[Arc<HistogramSnapshot>]| -> Vec<HistogramSnapshot> {
-        all.iter().map(|shared| HistogramSnapshot::clone(shared)).collect()
+    let deep_copies = |histograms: &[Arc<HistogramSnapshot>]| -> Vec<HistogramSnapshot> {
+        histograms.iter().map(|shared| HistogramSnapshot::clone(shared)).collect()
     };
     // `snapshots` retains whole snapshots, and `partial` retains only two histograms of a snapshot.
     // Each entry also has deep copies to compare with at the end.
@@ -201,8 +201,8 @@ fn record_in_both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, H
         histogram.record(*value);
         hdr.record(*value).unwrap();
     }
-    let ours = manual_engine(&registry).refresh().histogram("values").unwrap();
-    (HistogramSnapshot::clone(&ours), hdr)
+    let snapshot = manual_engine(&registry).refresh().histogram("values").unwrap();
+    (HistogramSnapshot::clone(&snapshot), hdr)
 }
 
 /// Returns the lowest value and the count of each non-empty bucket of `hdr`.
@@ -235,29 +235,29 @@ proptest! {
         extra_quantiles in prop::collection::vec(0.0..=1.0f64, 8),
         precision_index in 0..3usize,
     ) {
-        let (ours, hdr) = record_in_both(PRECISIONS[precision_index], &values);
-        let buckets: Vec<_> = ours.buckets().map(|(low, _, count)| (low, count)).collect();
+        let (snapshot, hdr) = record_in_both(PRECISIONS[precision_index], &values);
+        let buckets: Vec<_> = snapshot.buckets().map(|(low, _, count)| (low, count)).collect();
         prop_assert_eq!(buckets, counts(&hdr));
-        for (low, high, _) in ours.buckets() {
+        for (low, high, _) in snapshot.buckets() {
             prop_assert_eq!(high, bucket_upper_bound(&hdr, low));
         }
         let (min, max) = (*values.iter().min().unwrap(), *values.iter().max().unwrap());
-        prop_assert_eq!((ours.min(), ours.max()), (Some(min), Some(max)));
-        prop_assert_eq!(ours.count(), values.len() as u64);
+        prop_assert_eq!((snapshot.min(), snapshot.max()), (Some(min), Some(max)));
+        prop_assert_eq!(snapshot.count(), values.len() as u64);
         let (count, sum) = (values.len() as f64, values.iter().map(|v| u128::from(*v)).sum::<u128>());
         // With at most 300 values, the sum can be inexact only if the precision is one figure and
         // many of the values are huge.
         if precision_index > 0 || values.iter().filter(|value| **value >= 1 << 60).count() < 16 {
-            prop_assert_eq!(ours.sum(), sum);
-            prop_assert_eq!(ours.mean(), Some(sum as f64 / count));
+            prop_assert_eq!(snapshot.sum(), sum);
+            prop_assert_eq!(snapshot.mean(), Some(sum as f64 / count));
         }
         let fixed_quantiles = [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0];
         for q in fixed_quantiles.into_iter().chain(extra_quantiles) {
             // tachometer clamps quantiles to the exact extremes. At quantile zero, which is not
             // tested, `hdrhistogram` returns the first bucket's lower bound and tachometer its
             // upper bound.
-            let theirs = bucket_upper_bound(&hdr, hdr.value_at_quantile(q)).clamp(min, max);
-            prop_assert_eq!(ours.quantile(q), Some(theirs), "quantile {}", q);
+            let expected = bucket_upper_bound(&hdr, hdr.value_at_quantile(q)).clamp(min, max);
+            prop_assert_eq!(snapshot.quantile(q), Some(expected), "quantile {}", q);
         }
     }
 
@@ -266,16 +266,25 @@ proptest! {
         values in prop::collection::vec(value(), 0..200),
         precision_index in 0..3usize,
     ) {
-        let (ours, hdr) = record_in_both(PRECISIONS[precision_index], &values);
-        prop_assert_eq!(counts(&ours.to_hdr()), counts(&hdr));
+        let (snapshot, hdr) = record_in_both(PRECISIONS[precision_index], &values);
+        prop_assert_eq!(counts(&snapshot.to_hdr()), counts(&hdr));
         let round_tripped = HistogramSnapshot::from_hdr(&hdr, Unit::Bytes).unwrap();
-        prop_assert_eq!(Vec::from_iter(round_tripped.buckets()), Vec::from_iter(ours.buckets()));
-        prop_assert_eq!((round_tripped.count(), round_tripped.unit()), (ours.count(), Unit::Bytes));
-        prop_assert_eq!(round_tripped.precision(), ours.precision());
+        prop_assert_eq!(
+            Vec::from_iter(round_tripped.buckets()),
+            Vec::from_iter(snapshot.buckets())
+        );
+        prop_assert_eq!(
+            (round_tripped.count(), round_tripped.unit()),
+            (snapshot.count(), Unit::Bytes)
+        );
+        prop_assert_eq!(round_tripped.precision(), snapshot.precision());
         // Without an exact sum, each bucket contributes its midpoint.
-        let middles = ours.buckets().map(|(low, _, n)| u128::from(hdr.median_equivalent(low)) * u128::from(n));
+        let middles = snapshot
+            .buckets()
+            .map(|(low, _, n)| u128::from(hdr.median_equivalent(low)) * u128::from(n));
         prop_assert_eq!(round_tripped.sum(), middles.sum::<u128>());
-        let bounds = ours.buckets().map(|b| b.0).min().zip(ours.buckets().map(|b| b.1).max());
+        let bounds =
+            snapshot.buckets().map(|b| b.0).min().zip(snapshot.buckets().map(|b| b.1).max());
         prop_assert_eq!(round_tripped.min().zip(round_tripped.max()), bounds);
     }
 
@@ -326,20 +335,21 @@ proptest! {
         let histogram = metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap();
         let engine = manual_engine(&registry);
         let hdr = Hdr::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
-        let mut all = Vec::new();
+        let mut all_values = Vec::new();
         for values in rounds {
             for value in values.iter() { histogram.record(*value); }
-            all.extend(values);
+            all_values.extend(values);
             let samples = page::parse(&render_page(&engine));
             for bound in bounds {
                 // The bucket that contains the bound is counted in full.
                 let highest = bucket_upper_bound(&hdr, *bound as u64);
-                let below = all.iter().filter(|value| **value <= highest).count().to_string();
+                let below =
+                    all_values.iter().filter(|value| **value <= highest).count().to_string();
                 let le = bound.to_string();
                 let exported = page::value(&samples, "values_bucket", &[("le", &le)]);
                 prop_assert_eq!(exported, Some(&*below), "le {}", le);
             }
-            let count = all.len().to_string();
+            let count = all_values.len().to_string();
             prop_assert_eq!(page::value(&samples, "values_count", &[]), Some(&*count));
         }
     }
@@ -355,8 +365,8 @@ fn histograms_of_different_precision_do_not_mix() {
     assert!(error.to_string().contains("2 and 3 significant figures"), "{error}");
     assert_eq!(two, before);
     assert!(two.since(&three).is_err());
-    let odd = Hdr::<u64>::new_with_bounds(1, u64::MAX, 4).unwrap();
-    let error = HistogramSnapshot::from_hdr(&odd, Unit::None).unwrap_err();
+    let four_figures = Hdr::<u64>::new_with_bounds(1, u64::MAX, 4).unwrap();
+    let error = HistogramSnapshot::from_hdr(&four_figures, Unit::None).unwrap_err();
     assert!(error.to_string().contains("4 significant figures"), "{error}");
 }
 
@@ -425,14 +435,14 @@ fn sampler(n: u32) -> Sampler {
 #[test]
 fn a_sampler_selects_one_in_n_events_with_weight_n() {
     const EVENTS: usize = 1 << 20;
-    let mut eighth = sampler(8);
-    let drawn = (0..EVENTS).filter_map(|_| eighth.draw()).inspect(|w| assert_eq!(w.get(), 8));
+    let mut one_in_eight = sampler(8);
+    let draws = (0..EVENTS).filter_map(|_| one_in_eight.draw()).inspect(|w| assert_eq!(w.get(), 8));
     // The gaps between samples have a mean of 8 and a standard deviation of 4.3, so the count is
     // 131,072 with a standard deviation of 200.
-    let drawn = drawn.count();
-    assert!(drawn.abs_diff(EVENTS / 8) < 2_000, "{drawn}");
-    let mut every = sampler(1);
-    assert!((0..100).all(|_| every.draw().is_some()));
+    let draws = draws.count();
+    assert!(draws.abs_diff(EVENTS / 8) < 2_000, "{draws}");
+    let mut every_event = sampler(1);
+    assert!((0..100).all(|_| every_event.draw().is_some()));
     let mut rarest = sampler(u32::MAX);
     let weight = (0..).find_map(|_| rarest.draw()).unwrap();
     assert_eq!(weight.get(), tachometer::limits::MAX_SAMPLE_EVERY);
@@ -442,11 +452,11 @@ fn a_sampler_selects_one_in_n_events_with_weight_n() {
 fn a_short_lived_sampler_is_unbiased() {
     // 60,000 samplers see three events each. They should select an eighth of the events, which is
     // 22,500 with a standard deviation of about 150.
-    let drawn: usize = (0..60_000)
+    let draws: usize = (0..60_000)
         .map(|_| {
             let mut sampler = sampler(8);
             (0..3).filter(|_| sampler.draw().is_some()).count()
         })
         .sum();
-    assert!(drawn.abs_diff(22_500) < 1_500, "{drawn}");
+    assert!(draws.abs_diff(22_500) < 1_500, "{draws}");
 }

@@ -12,16 +12,16 @@ labels! {
 
 labels! {
     /// Some of the same states, in another order.
-    enum Other("role") { Leader = "leader", Follower = "follower" }
+    enum ReorderedRole("role") { Leader = "leader", Follower = "follower" }
 }
 
 /// Returns the active states of `name`, over all of its series.
 fn active_states(now: &Snapshot, name: &str) -> Vec<String> {
-    let all = now.select(name, &[]).filter(|series| match series.value {
+    let active_series = now.select(name, &[]).filter(|series| match series.value {
         tachometer::Value::Gauge(value) => value == 1.0,
         _ => panic!("{series:?}"),
     });
-    all.map(|series| series.label(name).unwrap().to_owned()).collect()
+    active_series.map(|series| series.label(name).unwrap().to_owned()).collect()
 }
 
 #[test]
@@ -163,9 +163,9 @@ fn an_info_metric_has_one_series_per_label_set() {
     assert_eq!(now.select("build_info", &[]).count(), 2);
     assert_eq!(now.gauge_with("build_info", &labels).unwrap(), 1.0);
     assert_eq!(now.select("build_info", &[]).next().unwrap().definition.kind, Kind::Info);
-    let page = render_page(&engine);
+    let text = render_page(&engine);
     assert!(
-        page.contains("# TYPE build_info gauge\nbuild_info{commit=\"0a1b\",version=\"1.2\"} 1\n")
+        text.contains("# TYPE build_info gauge\nbuild_info{commit=\"0a1b\",version=\"1.2\"} 1\n")
     );
 }
 
@@ -189,7 +189,7 @@ fn invalid_info_metrics_and_state_sets_are_rejected() {
     }
     let _role: StateSet<Role> = registry.state_set("role", "Help.").unwrap();
     for error in [
-        registry.state_set::<Other>("role", "Help.").err(),
+        registry.state_set::<ReorderedRole>("role", "Help.").err(),
         registry.gauge("role", "Help.").err(),
         registry.metric("role", "Help.").label("role", "leader").gauge().err(),
     ] {

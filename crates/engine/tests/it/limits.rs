@@ -109,9 +109,9 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     assert_eq!(now.counter_with("count_total", &[("overflow", "true")]).unwrap(), 7);
     assert_eq!(now.counter("count_total").unwrap(), 8);
     assert!(now.counter("tachometer_overflow_series_records_total").unwrap() >= 6);
-    let page = render_page(&engine);
-    assert!(!page.contains("zzz"), "the long value must not be exported");
-    page::parse(&page);
+    let body = render_page(&engine);
+    assert!(!body.contains("zzz"), "the long value must not be exported");
+    page::parse(&body);
 }
 
 /// Uses more series than a small arena holds (2¹⁷ counters and 2¹³ histograms). One thread gets its
@@ -153,7 +153,7 @@ fn running_out_of_slots_loses_no_updates() {
         let registry = Registry::new();
         let engine = manual_engine_with_own_metrics(&registry);
         let global_engine = manual_engine(Registry::global());
-        let kept = registry.counter("kept_total", "From before.").unwrap();
+        let existing_counter = registry.counter("kept_total", "From before.").unwrap();
         let family: Family<Counter, 1> =
             registry.metric("by_peer_total", "By peer.").family(["peer"]).unwrap();
         family.at(["early"]).inc();
@@ -175,10 +175,10 @@ fn running_out_of_slots_loses_no_updates() {
         let Some(Error::TooMany { limit, .. }) = &error else { panic!("{error:?}") };
         assert!((1..=MAX_HISTOGRAMS).contains(limit), "{limit}");
         // Recording cannot fail, so updates go to existing series.
-        kept.add(5);
+        existing_counter.add(5);
         family.at(["late"]).add(7);
         check_static_handles_without_slots(&global_engine);
-        kept.add(64);
+        existing_counter.add(64);
         let now = engine.refresh();
         assert!(now.is_complete(), "the shard header must not be overwritten");
         assert_eq!(now.counter("kept_total").unwrap(), 5 + 64);

@@ -21,7 +21,7 @@ labels! {
     enum Node("node") { Only = "only" }
 }
 
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A thread that has looked up series in many dropped families must retain no memory for them.
 #[test]
@@ -118,8 +118,9 @@ fn a_static_keeps_the_series_that_it_shares() {
     own_process(|| {
         BY_NODE.at(Node::Only).inc();
         ALONE.inc();
-        let metric =
-            |name: &str, help: &str| Registry::global().metric(name, help).expire_after(IDLE);
+        let metric = |name: &str, help: &str| {
+            Registry::global().metric(name, help).expire_after(IDLE_TIMEOUT)
+        };
         let by_name: Family<Counter, 1> =
             metric("shared_total", "Shared.").family(["node"]).unwrap();
         by_name.at(["only"]).inc();
@@ -128,7 +129,7 @@ fn a_static_keeps_the_series_that_it_shares() {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = manual_engine_with_clock(Registry::global(), &clock);
         for _ in 0..8 {
-            clock.advance(IDLE);
+            clock.advance(IDLE_TIMEOUT);
             engine.refresh();
         }
         // If the shared series had expired, these counters would reuse their slots and receive the
@@ -151,7 +152,7 @@ fn a_static_keeps_the_series_that_it_shares() {
 #[test]
 fn series_expire_on_time_under_a_new_engine() {
     let registry = Registry::new();
-    let metric = registry.metric("count_total", "By key.").expire_after(IDLE);
+    let metric = registry.metric("count_total", "By key.").expire_after(IDLE_TIMEOUT);
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = manual_engine_with_clock(&registry, &clock);
@@ -162,10 +163,10 @@ fn series_expire_on_time_under_a_new_engine() {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = manual_engine_with_clock(&registry, &clock);
     assert_eq!(engine.refresh().counter("count_total").unwrap(), 1);
-    clock.advance(IDLE / 2);
+    clock.advance(IDLE_TIMEOUT / 2);
     assert_eq!(engine.refresh().len(), 1, "idle under this engine for half a minute");
     for _ in 0..3 {
-        clock.advance(IDLE);
+        clock.advance(IDLE_TIMEOUT);
         engine.refresh();
     }
     assert!(engine.refresh().is_empty());
@@ -174,13 +175,13 @@ fn series_expire_on_time_under_a_new_engine() {
 #[test]
 fn a_non_zero_up_down_counter_does_not_expire() {
     let registry = Registry::new();
-    let metric = registry.metric("connections_open", "By peer.").expire_after(IDLE);
+    let metric = registry.metric("connections_open", "By peer.").expire_after(IDLE_TIMEOUT);
     let open: Family<UpDownCounter, 1> = metric.family(["peer"]).unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = manual_engine_with_clock(&registry, &clock);
     let expire_idle = || {
         for _ in 0..4 {
-            clock.advance(IDLE);
+            clock.advance(IDLE_TIMEOUT);
             engine.refresh();
         }
         engine.refresh()

@@ -10,7 +10,7 @@ use test_support::random::Random;
 use test_support::{manual_engine, manual_engine_with_clock, page, render_page};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Makes a fixed sequence of pseudorandom updates in a new registry, and returns the scrape
 /// response after each of 20 steps.
@@ -22,7 +22,8 @@ fn scrape_responses() -> Vec<Vec<u8>> {
     let gauge = registry.gauge("level", "Set.").unwrap();
     let waits = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let waits = waits.label("queue", "in").histogram().unwrap();
-    let sizes = registry.metric("size_bytes", "By peer.").unit(Unit::Bytes).expire_after(IDLE);
+    let sizes =
+        registry.metric("size_bytes", "By peer.").unit(Unit::Bytes).expire_after(IDLE_TIMEOUT);
     let sizes: Family<Histogram, 1> = sizes.family(["peer"]).unwrap();
     let builder = Engine::builder().registry(&registry).label("node", "n-1").manual(&clock);
     let engine = builder.start().unwrap();
@@ -39,10 +40,10 @@ fn scrape_responses() -> Vec<Vec<u8>> {
                     .at([&format!("peer-{}", step + random.below(4))])
                     .record(random.magnitude(30));
             }
-            clock.advance(IDLE / 3);
-            let mut page = Vec::new();
-            encoder.encode(&engine.refresh(), &mut page);
-            page
+            clock.advance(IDLE_TIMEOUT / 3);
+            let mut body = Vec::new();
+            encoder.encode(&engine.refresh(), &mut body);
+            body
         })
         .collect()
 }
@@ -53,8 +54,8 @@ fn the_same_updates_give_the_same_scrape_responses() {
     assert_eq!(first, second);
     let samples = page::parse(std::str::from_utf8(first.last().unwrap()).unwrap());
     assert!(samples.keys().all(|(_, labels)| labels.contains(&("node".into(), "n-1".into()))));
-    let peers = |page: &[u8]| {
-        let samples = page::parse(std::str::from_utf8(page).unwrap());
+    let peers = |body: &[u8]| {
+        let samples = page::parse(std::str::from_utf8(body).unwrap());
         samples.keys().filter(|(name, _)| name == "size_bytes_count").count()
     };
     assert!(peers(&first[19]) < 20, "idle peers have expired");
@@ -136,10 +137,14 @@ fn delta_contains_the_updates_between_two_snapshots() {
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let histogram = registry.histogram("values", "Values.").unwrap();
     counter.add(10);
-    (1..=100).for_each(|value| histogram.record(value));
+    for value in 1..=100 {
+        histogram.record(value);
+    }
     let first = engine.refresh();
     counter.add(30);
-    (1_000..=1_099).for_each(|value| histogram.record(value));
+    for value in 1_000..=1_099 {
+        histogram.record(value);
+    }
     let late = registry.counter("late_total", "Registered in between.").unwrap();
     late.add(8);
     clock.advance(Duration::from_secs(15));
@@ -181,8 +186,11 @@ fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
         assert_eq!(extremes(&now), expected, "round {round}");
         lowest = lowest.min(expected.map_or(u64::MAX, |(min, _)| min));
         highest = highest.max(expected.map_or(0, |(_, max)| max));
-        let all = now.histogram("values").unwrap();
-        assert!(all.is_empty() || (all.min(), all.max()) == (Some(lowest), Some(highest)));
+        let cumulative = now.histogram("values").unwrap();
+        assert!(
+            cumulative.is_empty()
+                || (cumulative.min(), cumulative.max()) == (Some(lowest), Some(highest))
+        );
     }
     for value in [0, u64::MAX] {
         histogram.record(value);
@@ -191,7 +199,7 @@ fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
 }
 
 #[test]
-fn numbers_are_shown_in_their_exported_unit() {
+fn numbers_are_written_in_their_exported_unit() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let seconds = |name: &str| registry.metric(name, "In nanoseconds.").unit(Unit::Nanoseconds);
@@ -308,7 +316,9 @@ fn reusing_old_rows_does_not_change_retained_histograms() {
     let sizes = sizes.histogram().unwrap();
     let (mut histograms, mut cumulative) = (Vec::new(), Vec::new());
     for n in 1..=30_u64 {
-        [1, 10].into_iter().for_each(|value| sizes.record(value));
+        for value in [1, 10] {
+            sizes.record(value);
+        }
         let snapshot = engine.refresh();
         let columns = snapshot.columns();
         assert_eq!((columns.histograms[0].sum(), columns.cumulative(0)[0]), ((11 * n).into(), n));

@@ -26,11 +26,12 @@ impl Random {
 
 /// Returns the raw bits of each series of `name`, ordered by the index in its label `at`.
 fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
-    let all = snapshot.columns();
-    let family = all.layout.families.iter().find(|family| family.definition.name == name).unwrap();
+    let columns = snapshot.columns();
+    let family =
+        columns.layout.families.iter().find(|family| family.definition.name == name).unwrap();
     let series = family.series.iter().map(|series| {
-        let at: usize = series.labels[0].1.parse().unwrap();
-        (at, all.scalars[series.value_index])
+        let index: usize = series.labels[0].1.parse().unwrap();
+        (index, columns.scalars[series.value_index])
     });
     let mut series: Vec<_> = series.collect();
     series.sort_unstable();
@@ -41,8 +42,10 @@ fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
 fn many_series_are_exact_in_every_snapshot() {
     own_process(|| {
         let (registry, other_registry) = (Registry::new(), Registry::new());
-        let metric = |at: usize| registry.metric("many_total", "Many.").label("at", at.to_string());
-        let counters: Vec<Counter> = (0..SERIES).map(|at| metric(at).counter().unwrap()).collect();
+        let metric =
+            |index: usize| registry.metric("many_total", "Many.").label("at", index.to_string());
+        let counters: Vec<Counter> =
+            (0..SERIES).map(|index| metric(index).counter().unwrap()).collect();
         let (engine, other_engine) = (manual_engine(&registry), manual_engine(&other_registry));
         let mut expected = vec![0; SERIES];
         let (mut random, mut retained) = (Random(7), Vec::new());
@@ -53,10 +56,10 @@ fn many_series_are_exact_in_every_snapshot() {
             for half in 0..2 {
                 let changed: Vec<usize> =
                     (0..changes.div_ceil(2)).map(|_| random.below(SERIES)).collect();
-                for at in changed.iter() {
-                    expected[*at] += half + 1;
+                for index in changed.iter() {
+                    expected[*index] += half + 1;
                 }
-                let record = || changed.iter().for_each(|at| counters[*at].add(half + 1));
+                let record = || changed.iter().for_each(|index| counters[*index].add(half + 1));
                 match round % 5 {
                     0 => record(),
                     _ => std::thread::scope(|scope| drop(scope.spawn(record).join())),
@@ -87,9 +90,10 @@ fn many_series_are_exact_in_every_snapshot() {
 fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
     own_process(|| {
         let registry = Registry::new();
-        let metric = |at: usize| registry.metric("level", "Many.").label("at", at.to_string());
+        let metric =
+            |index: usize| registry.metric("level", "Many.").label("at", index.to_string());
         let levels: Vec<UpDownCounter> =
-            (0..SERIES).map(|at| metric(at).up_down_counter().unwrap()).collect();
+            (0..SERIES).map(|index| metric(index).up_down_counter().unwrap()).collect();
         let limit = Duration::from_millis(1);
         let engine = Engine::builder().registry(&registry).own_metrics(false).cut_timeout(limit);
         let engine = engine.interval(Duration::from_secs(3_600)).start().unwrap();
@@ -98,12 +102,12 @@ fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
         std::thread::scope(|scope| {
             let levels = &levels;
             scope.spawn(move || {
-                for at in start_receiver {
+                for index in start_receiver {
                     let open = group();
-                    open.add_signed(&levels[at], 5);
+                    open.add_signed(&levels[index], 5);
                     done_sender.send(()).unwrap();
                     std::thread::sleep(Duration::from_millis(5));
-                    open.add_signed(&levels[SERIES - 1 - at], -5);
+                    open.add_signed(&levels[SERIES - 1 - index], -5);
                     drop(open);
                     done_sender.send(()).unwrap();
                 }
@@ -111,15 +115,15 @@ fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
             let mut expected = vec![0; SERIES];
             for round in 0..20 {
                 // Spread the rounds over the lower half of the series.
-                let at = round * 590;
-                start_sender.send(at).unwrap();
+                let index = round * 590;
+                start_sender.send(index).unwrap();
                 done.recv().unwrap();
                 // The thread keeps its group open for 5 ms, so these cuts may time out.
                 for _ in 0..round % 4 {
                     drop(engine.refresh());
                 }
                 done.recv().unwrap();
-                (expected[at], expected[SERIES - 1 - at]) = (5, 5_u64.wrapping_neg());
+                (expected[index], expected[SERIES - 1 - index]) = (5, 5_u64.wrapping_neg());
                 let now = engine.refresh();
                 assert!(now.is_complete());
                 assert!(values(&now, "level") == expected, "round {round}");
@@ -135,8 +139,8 @@ fn series_in_high_slots_expire_and_restart_from_zero() {
         let registry = Registry::new();
         // These gauges take the low slots, so that the series of `late` get high ones.
         let first: Vec<Gauge> = (0..SERIES)
-            .map(|at| {
-                registry.metric("first", "Early.").label("at", at.to_string()).gauge().unwrap()
+            .map(|index| {
+                registry.metric("first", "Early.").label("at", index.to_string()).gauge().unwrap()
             })
             .collect();
         let late: Family<Counter, 1> =

@@ -6,7 +6,7 @@ use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc, RpcError};
 use tachometer::{Counter, Engine, Family, Registry};
 use test_support::{manual_engine, render_page};
 
-/// The number of snapshots after which an unused series is gone.
+/// The number of snapshots after which an unused series has been removed.
 const SNAPSHOTS_TO_REMOVE: usize = 4;
 
 fn finish_removals(engine: &Engine) {
@@ -89,15 +89,15 @@ fn series_recorded_by_label_are_removed_by_label() {
         raft.node_state.at([node]).set(NodeState::Follower.value());
         raft.rpc_requests.at(["vote", node, "ok"]).inc();
     }
-    let kept = raft.follower_matched_index.handle(["n2"]);
-    kept.set(40.0);
+    let retained_handle = raft.follower_matched_index.handle(["n2"]);
+    retained_handle.set(40.0);
     finish_removals(&engine);
     assert_eq!((lines(&engine, "n1").len(), lines(&engine, "n2").len()), (2, 3));
     raft.forget_peer("n2");
     finish_removals(&engine);
     assert_eq!(lines(&engine, "n1").len(), 2);
     assert_eq!(lines(&engine, "n2"), ["raft_follower_matched_index{follower=\"n2\"} 40"], "held");
-    drop(kept);
+    drop(retained_handle);
     finish_removals(&engine);
     assert_eq!(lines(&engine, "n2"), [""; 0]);
     // A late update recreates the series, which then stays.
@@ -163,11 +163,11 @@ fn remote_write_marks_a_removed_peer_as_stale_once() {
     let engine = manual_engine(&registry);
     let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
     let mut count_markers = |engine: &Engine| -> usize {
-        let mut found = 0;
+        let mut match_count = 0;
         encoder.encode_messages(&engine.refresh(), |message| {
-            found += message.windows(8).filter(|bytes| *bytes == STALE).count();
+            match_count += message.windows(8).filter(|bytes| *bytes == STALE).count();
         });
-        found
+        match_count
     };
     let peer = raft.peer("n2");
     peer.lag_entries.set(3.0);

@@ -94,7 +94,7 @@ fn an_operation_does_not_allocate() {
     assert_eq!(allocations(|| drop([(); 3].map(|()| writes.start().into_owned()))), 0);
 }
 
-/// One operation hangs, while three threads start more operations than the capacity has room for.
+/// One operation hangs, while three threads start more operations than can be tracked.
 #[test]
 fn a_hung_operation_is_in_every_reading_under_contention() {
     let (writes, is_done, begin) =

@@ -74,12 +74,14 @@ fn a_peak_gauge_has_labels_a_unit_and_the_lifetime_of_its_scope() {
     let metric = || scope.metric("age_seconds", "Age.").unit(Unit::Nanoseconds).label("of", "log");
     let age = metric().peak_gauge().unwrap();
     assert!(metric().peak_gauge().is_err());
-    [2.5e9, f64::NAN, f64::NEG_INFINITY, 1e9].into_iter().for_each(|value| age.set(value));
+    for value in [2.5e9, f64::NAN, f64::NEG_INFINITY, 1e9] {
+        age.set(value);
+    }
     drop(age);
-    let page = test_support::render_page(&engine);
+    let text = test_support::render_page(&engine);
     for (suffix, value) in [("", "1"), ("_min", "-Inf"), ("_max", "2.5")] {
         let line = format!("age_seconds{suffix}{{group=\"a\",node=\"1\",of=\"log\"}} {value}\n");
-        assert!(page.contains(&line), "{page}");
+        assert!(text.contains(&line), "{text}");
     }
     scope.unregister();
     engine.refresh();

@@ -57,8 +57,8 @@ fn a_static_handle_that_is_refused_still_counts() {
         }
         let rejected = registry.rejected();
         let reason = |name: &str| {
-            let found = rejected.iter().find(|r| r.name == name);
-            found.unwrap_or_else(|| panic!("{name} is not in {rejected:?}")).error.to_string()
+            let rejection = rejected.iter().find(|r| r.name == name);
+            rejection.unwrap_or_else(|| panic!("{name} is not in {rejected:?}")).error.to_string()
         };
         assert!(reason("good_total").contains("Another definition."));
         assert!(reason("9-bad").contains("'9' at byte 0"));

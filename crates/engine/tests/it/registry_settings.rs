@@ -68,15 +68,16 @@ fn statics_use_the_settings_of_the_global_registry() {
         ];
         let sum: u64 = (0..8).flat_map(|thread| (1..2_000).map(move |at| at * 37 + thread)).sum();
         for (name, precision, times) in precisions {
-            let found = snapshot.histogram(name).unwrap();
-            assert_eq!(found.precision(), precision, "{name}");
+            let histogram = snapshot.histogram(name).unwrap();
+            assert_eq!(histogram.precision(), precision, "{name}");
             assert_eq!(
-                (found.count(), found.sum()),
+                (histogram.count(), histogram.sum()),
                 (8 * 1_999 * times, u128::from(sum * times)),
                 "{name}"
             );
             let exact_median = f64::from(1_000_u32 * 37);
-            let error = (found.quantile(0.5).unwrap() as f64 - exact_median).abs() / exact_median;
+            let error =
+                (histogram.quantile(0.5).unwrap() as f64 - exact_median).abs() / exact_median;
             // The relative width of a bucket at one, two and three significant figures.
             let width = [0.0625, 0.008, 0.001][usize::from(precision.figures()) - 1];
             assert!(error <= width + 0.002, "{name}: {error}");

@@ -42,7 +42,9 @@ fn a_removed_series_shows_its_final_value_and_frees_capacity_at_once() {
 fn gauges_that_are_set_after_clear_have_no_gap() {
     let registry = Registry::new();
     let (engine, up) = (manual_engine(&registry), family::<Gauge>(&registry, 9));
-    ["a", "b"].into_iter().for_each(|peer| up.at([peer]).set(1.0));
+    for peer in ["a", "b"] {
+        up.at([peer]).set(1.0);
+    }
     engine.refresh();
     up.clear();
     up.at(["b"]).set(2.0);
@@ -55,12 +57,16 @@ fn a_family_series_that_is_unregistered_through_a_handle_can_be_recreated() {
     let registry = Registry::new();
     let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 9));
     let single = registry.metric("m", "Help.").label("k", "a").counter().unwrap();
-    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).add(5));
+    for peer in ["a", "b"] {
+        sent.at([peer]).add(5);
+    }
     single.unregister();
     sent.handle(["b"]).unregister();
     engine.refresh();
     assert_eq!(lines(&engine), [""; 0]);
-    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
+    for peer in ["a", "b"] {
+        sent.at([peer]).inc();
+    }
     assert_eq!(lines(&engine), [r#"m{k="a"} 1"#, r#"m{k="b"} 1"#]);
 }
 
@@ -68,9 +74,13 @@ fn a_family_series_that_is_unregistered_through_a_handle_can_be_recreated() {
 fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
     let registry = Registry::new();
     let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 1));
-    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
+    for peer in ["a", "b"] {
+        sent.at([peer]).inc();
+    }
     sent.unregister();
-    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
+    for peer in ["a", "b"] {
+        sent.at([peer]).inc();
+    }
     sent.handle(["c"]).inc();
     assert_eq!(lines(&engine), [r#"m{k="a"} 1"#, r#"m{overflow="true"} 1"#]);
     assert_eq!((lines(&engine).len(), registered_names(&registry).len()), (0, 0));
@@ -82,11 +92,17 @@ fn a_gauge_that_is_set_after_forget_stays() {
     for (same_thread, snapshots) in [(true, 0), (false, 0), (true, 1), (false, 1), (true, 3)] {
         let registry = Registry::new();
         let (engine, up) = (manual_engine(&registry), family::<Gauge>(&registry, 9));
-        ["stays", "goes"].into_iter().for_each(|peer| up.at([peer]).set(0.0));
+        for peer in ["stays", "goes"] {
+            up.at([peer]).set(0.0);
+        }
         engine.refresh();
         up.at(["goes"]).set(5.0);
-        ["stays", "goes"].into_iter().for_each(|peer| up.forget("k", peer));
-        (0..snapshots).for_each(|_| drop(engine.refresh()));
+        for peer in ["stays", "goes"] {
+            up.forget("k", peer);
+        }
+        for _ in 0..snapshots {
+            drop(engine.refresh());
+        }
         let set = || up.at(["stays"]).set(0.0);
         if same_thread {
             set()
@@ -113,7 +129,9 @@ fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
             }
         };
         // `a` fills the family, so `b` and `c` overflow. `a` then returns to zero and expires.
-        [("a", 1), ("b", 2), ("c", 1), ("a", -1)].into_iter().for_each(|(k, n)| add(&open, k, n));
+        for (k, n) in [("a", 1), ("b", 2), ("c", 1), ("a", -1)] {
+            add(&open, k, n);
+        }
         expire();
         // `b` now gets its own series, but its increments are in the overflow series. Whenever `b`
         // would be negative, the difference is taken from the overflow series instead.

@@ -14,8 +14,8 @@ const GIB: u64 = 1 << 30;
 
 /// Returns the exact resident size in bytes. `/proc/self/statm` can lag by hundreds of pages.
 fn resident_bytes() -> u64 {
-    let pages = std::fs::read_to_string("/proc/self/smaps_rollup").unwrap();
-    let line = pages.lines().find_map(|line| line.strip_prefix("Rss:")).unwrap();
+    let smaps = std::fs::read_to_string("/proc/self/smaps_rollup").unwrap();
+    let line = smaps.lines().find_map(|line| line.strip_prefix("Rss:")).unwrap();
     KIB * line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
 }
 

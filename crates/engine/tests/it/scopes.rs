@@ -77,8 +77,8 @@ proptest! {
 fn unregistering_a_family_series_keeps_the_series_of_other_scopes_and_metrics() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let all = [("1", "a_total"), ("1", "b_total"), ("2", "a_total")];
-    let families = all.map(|(group, name)| -> Family<Counter, 1> {
+    let groups_and_names = [("1", "a_total"), ("1", "b_total"), ("2", "a_total")];
+    let families = groups_and_names.map(|(group, name)| -> Family<Counter, 1> {
         let scope = registry.scope([("group", group)]).unwrap();
         scope.metric(name, "Sent.").family(["peer"]).unwrap()
     });

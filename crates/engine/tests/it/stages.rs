@@ -13,8 +13,10 @@ use test_support::{manual_engine, own_process};
 
 labels! {
     enum Stage("stage") { Queue = "queue", Disk = "disk", Reply = "reply" }
-    enum Other("stage") { Only = "only" }
-    enum Nine("stage") { A = "a", B = "b", C = "c", D = "d", E = "e", F = "f", G = "g", H = "h", I = "i" }
+    enum SingleStage("stage") { Only = "only" }
+    enum NineStages("stage") {
+        A = "a", B = "b", C = "c", D = "d", E = "e", F = "f", G = "g", H = "h", I = "i"
+    }
 }
 
 const MS: Duration = Duration::from_millis(1);
@@ -114,7 +116,7 @@ fn the_last_operations_of_a_removed_scope_are_kept() {
     assert_eq!(ids(&engine.refresh()), [1]);
     // The metric's list of slowest operations is gone, so it can be registered with other stages.
     let scope = registry.scope([("group", "2")]).unwrap();
-    register::<Histogram, Other>(&scope, "other_seconds").unwrap();
+    register::<Histogram, SingleStage>(&scope, "other_seconds").unwrap();
 }
 
 #[test]
@@ -124,7 +126,9 @@ fn an_unregistered_series_displaces_no_operations() {
     let (engine, [removed, live]) =
         (manual_engine(&registry), scopes.each_ref().map(register_histograms));
     scopes[0].unregister();
-    (0..SLOWEST_OPERATIONS).for_each(|_| _ = finish(&removed, 1, 9_000));
+    for _ in 0..SLOWEST_OPERATIONS {
+        _ = finish(&removed, 1, 9_000);
+    }
     finish(&live, 2, 1_000);
     assert_eq!(ids(&engine.refresh()), [2]);
 }
@@ -148,8 +152,8 @@ fn unsuitable_metrics_are_rejected() {
     let stages = registry.metric("stage_seconds", "Writes.").unit(Unit::Nanoseconds);
     let stages: EnumFamily<Histogram, Stage> = stages.enum_family().unwrap();
     for (error, expected) in [
-        (register::<Histogram, Other>(&registry, "a_seconds").unwrap_err(), "already has"),
-        (register::<Histogram, Nine>(&registry, "b_seconds").unwrap_err(), "the limit is 8"),
+        (register::<Histogram, SingleStage>(&registry, "a_seconds").unwrap_err(), "already has"),
+        (register::<Histogram, NineStages>(&registry, "b_seconds").unwrap_err(), "the limit is 8"),
         (register::<Gauge, Stage>(&registry, "c_seconds").unwrap_err(), "histograms or counters"),
         (Stages::new(&untimed, &stages).unwrap_err().to_string(), "Unit::Nanoseconds"),
     ] {

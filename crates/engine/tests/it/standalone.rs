@@ -20,9 +20,9 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
         let _filler = Metric::new_series(Type::Histogram(bounds), (), NO_LABELS);
         // The first counters may still get dense slots that were free below the histogram's, so
         // create many and use the last.
-        let all: Vec<_> =
+        let counters: Vec<_> =
             (0..1_000).map(|_| Metric::new_series(Type::Counter, (), NO_LABELS)).collect();
-        let series = all.last().unwrap();
+        let series = counters.last().unwrap();
         let [early, shared] = [(); 2].map(|()| Handle::from(series.clone()));
         std::thread::scope(|scope| {
             for _ in 0..3 {

@@ -80,8 +80,8 @@ fn a_straggler_is_named_until_it_resumes() {
         let now = engine.refresh();
         assert!((1.0..1.5).contains(&delay(&now, "applier")), "{}", delay(&now, "applier"));
         assert!(delay(&now, "a \"b\"\n\\") < 0.5);
-        let page = test_support::render_page(&engine);
-        assert!(page.contains(r#"tachometer_straggler_seconds{thread="a \"b\"\n\\"} "#), "{page}");
+        let text = test_support::render_page(&engine);
+        assert!(text.contains(r#"tachometer_straggler_seconds{thread="a \"b\"\n\\"} "#), "{text}");
         applier.end();
         other.end();
         assert_eq!(engine.refresh().stragglers(), []);

@@ -12,11 +12,11 @@ labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
 
 /// An enum that is declared outside `labels!`, and whose discriminants are not its label indices.
 #[derive(Clone, Copy)]
-enum Existing {
+enum ExternalEnum {
     Low = 7,
     High = 3,
 }
-labels! { impl Existing("level") { High = "high", Low = "low" } }
+labels! { impl ExternalEnum("level") { High = "high", Low = "low" } }
 
 fn counters<L: TypedLabels>(registry: &Registry, keys: L::Names<'_>) -> TypedFamily<Counter, L> {
     registry.metric("sent_total", "Messages.").typed_family(keys).unwrap()
@@ -31,12 +31,12 @@ fn lines(engine: &Engine) -> Vec<String> {
 fn each_type_is_exported_as_its_text() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    type All = (u64, i8, bool, Kind, Existing, &'static str);
-    let sent = counters::<All>(&registry, ["a", "b", "c", "d", "e", "f"]);
+    type AllLabelTypes = (u64, i8, bool, Kind, ExternalEnum, &'static str);
+    let sent = counters::<AllLabelTypes>(&registry, ["a", "b", "c", "d", "e", "f"]);
     let long = String::from("a value of more than 15 bytes");
     for _ in 0..2 {
-        sent.at((u64::MAX, i8::MIN, true, Kind::Append, Existing::Low, &long)).inc();
-        sent.at((0, 5, false, Kind::Vote, Existing::High, "")).add(10);
+        sent.at((u64::MAX, i8::MIN, true, Kind::Append, ExternalEnum::Low, &long)).inc();
+        sent.at((0, 5, false, Kind::Vote, ExternalEnum::High, "")).add(10);
     }
     assert_eq!(
         lines(&engine),
@@ -78,7 +78,9 @@ fn series_are_removed_by_value_by_text_and_by_expiry() {
     let metric = registry.metric("sent_total", "Messages.").expire_after(Duration::from_secs(60));
     let sent: TypedFamily<Counter, (i32, Kind)> = metric.typed_family(["peer", "kind"]).unwrap();
     let lines_after_removals = || {
-        (0..5).for_each(|_| drop(engine.refresh()));
+        for _ in 0..5 {
+            drop(engine.refresh());
+        }
         lines(&engine)
     };
     for values in [(-1, Kind::Vote), (1, Kind::Vote), (2, Kind::Append), (3, Kind::Vote)] {
@@ -130,7 +132,9 @@ fn excess_or_invalid_values_go_to_the_overflow_series() {
     let metric = registry.metric("sent_total", "Messages.").limit(1);
     let sent: TypedFamily<Counter, Index<true>> = metric.typed_family(["index"]).unwrap();
     // Index 2 is out of range, index 1 takes the only series, and index 0 exceeds the limit.
-    [(2, 1), (1, 2), (0, 4)].into_iter().for_each(|(index, n)| sent.at(Index(index)).add(n));
+    for (index, n) in [(2, 1), (1, 2), (0, 4)] {
+        sent.at(Index(index)).add(n);
+    }
     assert_eq!(lines(&engine), [r#"sent_total{index="b"} 2"#, r#"sent_total{overflow="true"} 5"#]);
 }
 
@@ -162,7 +166,9 @@ fn a_bundle_can_have_a_typed_family() {
     peers.lag.at((1, true)).set(3.0);
     peers.lag.at((2, false)).set(4.0);
     peers.forget("voter", "false");
-    (0..5).for_each(|_| drop(engine.refresh()));
+    for _ in 0..5 {
+        drop(engine.refresh());
+    }
     assert_eq!(lines(&engine), [r#"peer_lag{peer="1",voter="true"} 3"#]);
 }
 

@@ -24,7 +24,7 @@ fn series_of(snapshot: &Snapshot, group: &str) -> usize {
 }
 
 #[test]
-fn a_group_shows_its_final_values_once_and_is_then_gone() {
+fn a_group_publishes_its_final_values_once_and_is_then_removed() {
     let by_scope = |scope: &Registry, _: &RaftMetrics| scope.unregister();
     let by_bundle = |_: &Registry, raft: &RaftMetrics| raft.unregister();
     for unregister in [by_scope, by_bundle] {
@@ -143,7 +143,7 @@ fn registering_again_before_the_next_snapshot_loses_nothing() {
 }
 
 #[test]
-fn a_name_is_free_once_its_last_series_is_gone() {
+fn a_name_is_free_once_its_last_series_is_removed() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     registry.counter("jobs", "Jobs.").unwrap().unregister();

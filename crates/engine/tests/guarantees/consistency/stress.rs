@@ -26,7 +26,7 @@ const MIN_EXPIRED: usize = 10;
 const CLIENTS: u64 = 64;
 
 /// A set of series that a sequence of short-lived threads updates, one thread at a time.
-struct Lane {
+struct Workload {
     started: Counter,
     finished: Counter,
     bytes: Counter,
@@ -38,7 +38,7 @@ struct Lane {
     period: u64,
 }
 
-/// The totals that a lane has recorded.
+/// The totals that a workload has recorded.
 #[derive(Default)]
 struct Totals {
     steps: u64,
@@ -46,23 +46,23 @@ struct Totals {
     requests: u64,
 }
 
-impl Lane {
+impl Workload {
     fn new(registry: &Registry, number: usize) -> Self {
-        let lane_scope = registry.scope([("lane", number.to_string())]).unwrap();
-        Lane {
-            started: lane_scope.counter("started_total", "Started.").unwrap(),
-            finished: lane_scope.counter("finished_total", "Finished.").unwrap(),
-            bytes: lane_scope.counter("bytes_total", "The sum of the sizes.").unwrap(),
-            sizes: lane_scope.histogram("sizes", "Sizes.").unwrap(),
-            batches: lane_scope.gauge("batches", "Groups.").unwrap(),
-            committed: lane_scope.gauge("committed", "Committed.").unwrap(),
-            applied: lane_scope.gauge("applied", "Applied.").unwrap(),
+        let scope = registry.scope([("lane", number.to_string())]).unwrap();
+        Workload {
+            started: scope.counter("started_total", "Started.").unwrap(),
+            finished: scope.counter("finished_total", "Finished.").unwrap(),
+            bytes: scope.counter("bytes_total", "The sum of the sizes.").unwrap(),
+            sizes: scope.histogram("sizes", "Sizes.").unwrap(),
+            batches: scope.gauge("batches", "Groups.").unwrap(),
+            committed: scope.gauge("committed", "Committed.").unwrap(),
+            applied: scope.gauge("applied", "Applied.").unwrap(),
             period: histogram_period(),
         }
     }
 
-    /// Updates the lane's series in a fixed order, which `check_lane` relies on. Each update inside
-    /// the group is made in one of several equivalent ways, chosen at random.
+    /// Updates the workload's series in a fixed order, which `check_workload` relies on. Each
+    /// update inside the group is made in one of several equivalent ways, chosen at random.
     fn step(&self, random: &mut Random, totals: &mut Totals) {
         totals.steps += 1;
         let has_size = totals.steps.is_multiple_of(self.period);
@@ -89,27 +89,27 @@ impl Lane {
     }
 }
 
-/// Checks a lane's series, and returns its finished steps and its bytes.
-fn check_lane(now: &Snapshot, number: usize, period: u64) -> (u64, u64) {
-    let lane = [("lane", &*number.to_string())];
-    let counter = |name| now.counter_with(name, &lane).unwrap();
-    let gauge = |name| now.gauge_with(name, &lane).unwrap() as u64;
-    let sizes = now.histogram_with("sizes", &lane).unwrap();
-    assert_eq!(sizes.sum(), u128::from(counter("bytes_total")), "{lane:?}");
-    assert_eq!(sizes.count(), gauge("batches") / period, "{lane:?}");
-    assert_eq!(sizes.count(), sizes.buckets().map(|bucket| bucket.2).sum::<u64>(), "{lane:?}");
+/// Checks a workload's series, and returns its finished steps and its bytes.
+fn check_workload(now: &Snapshot, number: usize, period: u64) -> (u64, u64) {
+    let labels = [("lane", &*number.to_string())];
+    let counter = |name| now.counter_with(name, &labels).unwrap();
+    let gauge = |name| now.gauge_with(name, &labels).unwrap() as u64;
+    let sizes = now.histogram_with("sizes", &labels).unwrap();
+    assert_eq!(sizes.sum(), u128::from(counter("bytes_total")), "{labels:?}");
+    assert_eq!(sizes.count(), gauge("batches") / period, "{labels:?}");
+    assert_eq!(sizes.count(), sizes.buckets().map(|bucket| bucket.2).sum::<u64>(), "{labels:?}");
     let (started, finished) = (counter("started_total"), counter("finished_total"));
     // The reverse of the order in which a step updates them.
     let order = [finished, gauge("applied"), gauge("batches"), gauge("committed"), started];
-    assert!(order.is_sorted() && started <= finished + 1, "{lane:?}: {order:?}");
+    assert!(order.is_sorted() && started <= finished + 1, "{labels:?}: {order:?}");
     (finished, counter("bytes_total"))
 }
 
 #[derive(Default)]
 struct CheckerState {
     generation: u64,
-    /// The finished steps and the bytes of each lane.
-    lanes: Vec<(u64, u64)>,
+    /// The finished steps and the bytes of each workload.
+    workloads: Vec<(u64, u64)>,
     /// The last count of each client's series, by client and creation time.
     requests: HashMap<(String, Duration), u64>,
     /// The number of series in `requests` that the latest snapshot no longer has.
@@ -130,8 +130,8 @@ impl Subscriber for Checker {
         state.generation += 1;
         assert!(now.is_complete(), "snapshot {}: {:?}", now.generation(), now.stragglers());
         let period = histogram_period();
-        for (number, (last_steps, last_bytes)) in state.lanes.iter_mut().enumerate() {
-            let (steps, bytes) = check_lane(now, number, period);
+        for (number, (last_steps, last_bytes)) in state.workloads.iter_mut().enumerate() {
+            let (steps, bytes) = check_workload(now, number, period);
             assert!(steps >= *last_steps && bytes >= *last_bytes, "lane {number} went backwards");
             (*last_steps, *last_bytes) = (steps, bytes);
         }
@@ -153,22 +153,23 @@ fn every_snapshot_is_consistent_under_churn() {
         let seed = std::env::var("STRESS_SEED").map_or(1, |seed| seed.parse::<u64>().unwrap());
         eprintln!("STRESS_SEED={seed}");
         let registry = Registry::new();
-        let lanes: Vec<_> =
-            (0..many_threads()).map(|number| Lane::new(&registry, number)).collect();
-        let tick = Duration::from_millis(1);
-        let metric = registry.metric("requests_total", "Requests.").expire_after(tick);
+        let workloads: Vec<_> =
+            (0..many_threads()).map(|number| Workload::new(&registry, number)).collect();
+        let interval = Duration::from_millis(1);
+        let metric = registry.metric("requests_total", "Requests.").expire_after(interval);
         let requests: Family<Counter, 1> = metric.family(["client"]).unwrap();
-        let engine = Engine::builder().registry(&registry).interval(tick).start().unwrap();
-        let state = CheckerState { lanes: vec![(0, 0); lanes.len()], ..CheckerState::default() };
+        let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
+        let state =
+            CheckerState { workloads: vec![(0, 0); workloads.len()], ..CheckerState::default() };
         let checker = Arc::new(Checker { state: Mutex::new(state), generation: AtomicU64::new(0) });
         engine.handle().subscribe(Arc::<Checker>::downgrade(&checker), |latest, _| {
             checker.state.lock().unwrap().generation = latest.map_or(0, Snapshot::generation);
         });
 
         let stop = AtomicBool::new(false);
-        let run_thread = |lane: &Lane, random: &mut Random, totals: &mut Totals| {
+        let run_thread = |workload: &Workload, random: &mut Random, totals: &mut Totals| {
             for _ in 0..=random.below(4_000) {
-                lane.step(random, totals);
+                workload.step(random, totals);
                 if random.below(64) == 0 {
                     // Each snapshot brings four new clients. Usually pick one of those, and
                     // occasionally an older client whose series may be about to expire.
@@ -180,12 +181,12 @@ fn every_snapshot_is_consistent_under_churn() {
                 }
             }
         };
-        let run_lane = |number: usize| {
+        let run_workload = |number: usize| {
             let mut random = Random::new(seed.rotate_left(32) ^ number as u64);
             let mut totals = Totals::default();
             while !stop.load(Ordering::Relaxed) {
                 thread::scope(|scope| {
-                    let run = || run_thread(&lanes[number], &mut random, &mut totals);
+                    let run = || run_thread(&workloads[number], &mut random, &mut totals);
                     scope.spawn(run).join().unwrap();
                 });
             }
@@ -193,14 +194,14 @@ fn every_snapshot_is_consistent_under_churn() {
         };
         let totals: Vec<_> = thread::scope(|scope| {
             let stopper = SetOnDrop(&stop);
-            let spawn = |number| scope.spawn(move || run_lane(number));
-            let threads: Vec<_> = (0..lanes.len()).map(spawn).collect();
-            let began = Instant::now();
+            let spawn = |number| scope.spawn(move || run_workload(number));
+            let threads: Vec<_> = (0..workloads.len()).map(spawn).collect();
+            let start = Instant::now();
             let has_run_long_enough = |_: &Snapshot| {
                 checker.state.lock().map_or(true, |state| {
                     state.generation >= MIN_SNAPSHOTS
                         && state.expired >= MIN_EXPIRED
-                        && began.elapsed() >= stress_time()
+                        && start.elapsed() >= stress_time()
                 })
             };
             engine.wait_for(NEVER, has_run_long_enough).unwrap();
@@ -211,9 +212,10 @@ fn every_snapshot_is_consistent_under_churn() {
         let last = engine.stop();
         let state = checker.state.lock().expect("a snapshot failed a check");
         assert_eq!(state.generation, last.generation());
-        let expected: Vec<_> = totals.iter().map(|lane| (lane.steps, lane.bytes)).collect();
-        assert_eq!(state.lanes, expected);
-        let requests: u64 = totals.iter().map(|lane| lane.requests).sum();
+        let expected: Vec<_> =
+            totals.iter().map(|workload| (workload.steps, workload.bytes)).collect();
+        assert_eq!(state.workloads, expected);
+        let requests: u64 = totals.iter().map(|workload| workload.requests).sum();
         assert_eq!(state.requests.values().sum::<u64>(), requests);
     });
 }

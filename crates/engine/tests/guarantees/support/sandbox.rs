@@ -54,8 +54,8 @@ impl Recorder {
 
     /// Waits for `rounds` whole rounds that begin after this call.
     pub fn wait_for_rounds(&self, rounds: u64) {
-        let begun = self.0.rounds.load(Ordering::SeqCst) + 1;
-        wait(|| self.0.rounds.load(Ordering::SeqCst) >= begun + rounds);
+        let started_rounds = self.0.rounds.load(Ordering::SeqCst) + 1;
+        wait(|| self.0.rounds.load(Ordering::SeqCst) >= started_rounds + rounds);
     }
 
     /// Stops the thread, checks that it has not allocated, and returns the number of its rounds.
