@@ -9,8 +9,8 @@ use test_support::servers::odd_registry;
 type Labels = Vec<(String, String)>;
 
 /// Parses CSV into values keyed by name, labels and statistic.
-fn parse_rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
-    let mut reader = csv::ReaderBuilder::new().flexible(false).from_reader(page);
+fn parse_rows(body: &[u8]) -> BTreeMap<(String, Labels, String), String> {
+    let mut reader = csv::ReaderBuilder::new().flexible(false).from_reader(body);
     let columns = ["unix_time_ns", "name", "type", "unit", "labels", "statistic", "value"];
     assert!(reader.headers().unwrap().iter().eq(columns));
     let mut rows = BTreeMap::new();
@@ -48,15 +48,15 @@ fn parse_labels(text: &str) -> Labels {
 
 fn refresh_and_encode(encoder: &mut CsvEncoder, engine: &Engine) -> (Arc<Snapshot>, Vec<u8>) {
     let snapshot = engine.refresh();
-    let page = encoder.to_vec(&snapshot);
-    (snapshot, page)
+    let body = encoder.to_vec(&snapshot);
+    (snapshot, body)
 }
 
 #[test]
 fn a_csv_reader_finds_every_recorded_value() {
     let engine = manual_engine(&odd_registry());
-    let (snapshot, page) = refresh_and_encode(&mut CsvEncoder::new(), &engine);
-    let rows = parse_rows(&page);
+    let (snapshot, body) = refresh_and_encode(&mut CsvEncoder::new(), &engine);
+    let rows = parse_rows(&body);
     let mut checked_keys = BTreeSet::new();
     for series in snapshot.series() {
         let name = series.definition.name.clone();
@@ -99,7 +99,7 @@ fn a_csv_reader_finds_every_recorded_value() {
 #[test]
 fn rows_match_the_documented_format() {
     let engine = manual_engine(&odd_registry());
-    let page = String::from_utf8(refresh_and_encode(&mut CsvEncoder::new(), &engine).1).unwrap();
+    let body = String::from_utf8(refresh_and_encode(&mut CsvEncoder::new(), &engine).1).unwrap();
     // The values are those that `odd_registry` records.
     for row in [
         "huge_total,counter,,,value,18446744073709551615",
@@ -113,9 +113,9 @@ fn rows_match_the_documented_format() {
         "reserved_total,counter,,\"name=\"\"n\"\",time=\"\"t\"\",value=\"\"v\"\"\",value,7",
         "empty,histogram,,,count,0",
     ] {
-        assert!(page.contains(&format!("\r\n1700000000000000000,{row}\r\n")), "{row}\n{page}");
+        assert!(body.contains(&format!("\r\n1700000000000000000,{row}\r\n")), "{row}\n{body}");
     }
-    assert!(!page.contains("empty,histogram,,,p50"));
+    assert!(!body.contains("empty,histogram,,,p50"));
 }
 
 #[test]
@@ -133,8 +133,8 @@ fn quantiles_are_configurable() {
 fn the_hdr_row_decodes_with_hdrhistogram() {
     use hdrhistogram::serialization::Deserializer;
     let engine = manual_engine(&odd_registry());
-    let (snapshot, page) = refresh_and_encode(&mut CsvEncoder::new().with_hdr(true), &engine);
-    let rows = parse_rows(&page);
+    let (snapshot, body) = refresh_and_encode(&mut CsvEncoder::new().with_hdr(true), &engine);
+    let rows = parse_rows(&body);
     for (name, labels) in [
         ("size", vec![]),
         ("wait_seconds", vec![("peer".to_owned(), "n 1".to_owned())]),

@@ -77,22 +77,22 @@ fn assert_no_allocations<E: Encoder>(
     mut acknowledge_sent: impl FnMut(&mut E, &Arc<Snapshot>),
 ) {
     let workload = Workload::new();
-    let mut page = Vec::with_capacity(1 << 20);
+    let mut buffer = Vec::with_capacity(1 << 20);
     for round in 1..=3 {
         let now = workload.snapshot_after_round(round);
-        encoder.encode(&now, &mut page);
+        encoder.encode(&now, &mut buffer);
         acknowledge_sent(&mut encoder, &now);
     }
     for round in 4..8 {
         let now = workload.snapshot_after_round(round);
-        page.clear();
+        buffer.clear();
         let count = allocations(|| {
-            encoder.encode(&now, &mut page);
+            encoder.encode(&now, &mut buffer);
             acknowledge_sent(&mut encoder, &now);
         });
         assert_eq!(count, 0, "round {round}, {}", std::any::type_name::<E>());
     }
-    assert!(page.len() > 3_000, "too little output: {} bytes", page.len());
+    assert!(buffer.len() > 3_000, "too little output: {} bytes", buffer.len());
 }
 
 #[test]

@@ -66,7 +66,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     let plain = registry.histogram("plain", "Without.").unwrap();
     plain.record(7);
     let mut encoder = ProtobufEncoder::new();
-    let mut page = |snapshot: &Snapshot| {
+    let mut scrape = |snapshot: &Snapshot| {
         let families = protobuf::families(&encoder.to_vec(snapshot)).unwrap();
         let histogram_at = |family: usize| families[family].metrics[0].histogram.clone().unwrap();
         (histogram_at(0), histogram_at(1))
@@ -81,7 +81,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     let now = engine.refresh();
     // Encode the snapshot repeatedly, so that the later outputs come from the cache.
     for _ in 0..4 {
-        let (plain, wait) = page(&now);
+        let (plain, wait) = scrape(&now);
         assert!(plain.exemplars.is_empty() && plain.classic_exemplars.is_empty());
         let describe = |(bound, exemplar): &(f64, protobuf::Exemplar)| {
             (*bound, checked_value(exemplar, 1e9), exemplar.time)
@@ -107,7 +107,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     // A new exemplar invalidates the cached encoding.
     record(&wait, 4_500_000);
     clock.advance(SECOND);
-    let (_, wait) = page(&engine.refresh());
+    let (_, wait) = scrape(&engine.refresh());
     assert_eq!(wait.classic_exemplars[1].1.time, 1_700_000_002_250_000_001);
 }
 
@@ -318,8 +318,8 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
         record(&wait.handle([&value.to_string()]), value);
     }
     let now = engine.refresh();
-    let all = now.select("wait_seconds", &[]).flat_map(|series| series.exemplars());
-    let expected: Vec<_> = all.map(|&exemplar| (exemplar, 0)).collect();
+    let exemplars = now.select("wait_seconds", &[]).flat_map(|series| series.exemplars());
+    let expected: Vec<_> = exemplars.map(|&exemplar| (exemplar, 0)).collect();
     assert_eq!(expected.len(), 4);
     let scrape_target = ScrapeTarget::start(ProtobufEncoder::new(), move || engine.snapshot());
     let prometheus = Prometheus::with(Some(scrape_target.address), &[FEATURE_FLAG]);

@@ -174,8 +174,8 @@ fn a_summary_without_a_count_is_exported_as_gauges() {
     let families = protobuf::families(&ProtobufEncoder::new().to_vec(&subset)).unwrap();
     let gauges = families.iter().map(|family| (family.name.as_str(), family.metrics[0].gauge));
     assert_eq!(Vec::from_iter(gauges), [("wait", Some(2.0)), ("wait_sum", Some(2.0))]);
-    for page in [text(OtlpEncoder::json(), &subset), text(OpenMetricsEncoder::new(), &subset)] {
-        assert!(!page.contains("summary") && page.matches("gauge").count() == 2, "{page}");
+    for body in [text(OtlpEncoder::json(), &subset), text(OpenMetricsEncoder::new(), &subset)] {
+        assert!(!body.contains("summary") && body.matches("gauge").count() == 2, "{body}");
     }
 }
 
@@ -212,8 +212,8 @@ fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
         assert_eq!(version(&snapshot.filtered(|other, _| other == name)), expected, "{name}");
     }
 
-    let page = text(JsonEncoder::new(), &snapshot);
-    let parsed = JsonSnapshot::parse(page.as_bytes()).unwrap().families;
+    let body = text(JsonEncoder::new(), &snapshot);
+    let parsed = JsonSnapshot::parse(body.as_bytes()).unwrap().families;
     let kinds = Vec::from_iter(parsed.iter().map(|family| family.kind));
     assert_eq!(kinds[1..4], [Kind::FloatCounter, Kind::FloatHistogram, Kind::Summary]);
     assert_eq!(parsed[1].series[0].value, JsonValue::FloatCounter(0.1));
@@ -229,7 +229,7 @@ fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
         ("[1,3]", "[1,4]", "exceed the total count of 3"),
         ("\"count\":3", "\"count\":\"18446744073709551615\"", "count: the value exceeds"),
     ] {
-        let found = JsonSnapshot::parse(page.replace(valid, invalid).as_bytes()).unwrap_err();
-        assert!(found.to_string().contains(error), "{found}");
+        let parse_error = JsonSnapshot::parse(body.replace(valid, invalid).as_bytes()).unwrap_err();
+        assert!(parse_error.to_string().contains(error), "{parse_error}");
     }
 }

@@ -11,13 +11,13 @@ use test_support::servers;
 use test_support::servers::{Server, odd_registry, wait_for};
 use test_support::{manual_engine, manual_engine_with_clock};
 
-fn page(engine: &Engine) -> String {
+fn encode_lines(engine: &Engine) -> String {
     String::from_utf8(GraphiteEncoder::new().to_vec(&engine.refresh())).unwrap()
 }
 
 #[test]
 fn lines_are_ascii_with_percent_encoded_labels() {
-    let page = page(&manual_engine(&odd_registry()));
+    let body = encode_lines(&manual_engine(&odd_registry()));
     // The values are those that `odd_registry` records.
     for line in [
         "odd_total;odd=plain 1",
@@ -42,15 +42,15 @@ fn lines_are_ascii_with_percent_encoded_labels() {
         "size.p50 10",
         "wait_seconds.max;peer=n%201 3.7",
     ] {
-        assert!(page.contains(&format!("{line} 1700000000\n")), "{line}\n{page}");
+        assert!(body.contains(&format!("{line} 1700000000\n")), "{line}\n{body}");
     }
     for missing in ["nan", "infinite", "empty.p50", "empty.min"] {
-        assert!(!page.contains(missing), "{missing}\n{page}");
+        assert!(!body.contains(missing), "{missing}\n{body}");
     }
-    assert!(page.is_ascii());
-    let paths: Vec<_> = page.lines().map(|line| line.split(' ').next().unwrap()).collect();
+    assert!(body.is_ascii());
+    let paths: Vec<_> = body.lines().map(|line| line.split(' ').next().unwrap()).collect();
     assert_eq!(paths.iter().collect::<BTreeSet<_>>().len(), paths.len(), "duplicate paths");
-    assert!(page.lines().all(|line| line.split(' ').count() == 3));
+    assert!(body.lines().all(|line| line.split(' ').count() == 3));
 }
 
 #[test]
@@ -61,11 +61,11 @@ fn an_overlong_path_uses_a_hash_instead_of_labels() {
         metric = metric.label(format!("l{index}"), "ü".repeat(limits::MAX_LABEL_VALUE_BYTES / 2));
     }
     metric.histogram().unwrap().record(3);
-    let page = page(&manual_engine(&registry));
-    let hash = page.strip_prefix("long.count;collision=").unwrap();
+    let body = encode_lines(&manual_engine(&registry));
+    let hash = body.strip_prefix("long.count;collision=").unwrap();
     // The hash has 16 digits. The count and the start of the timestamp follow.
     assert_eq!(&hash[16..28], " 1 170000000");
-    assert!(page.lines().all(|line| line.len() < 60), "{page}");
+    assert!(body.lines().all(|line| line.len() < 60), "{body}");
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn quantiles_are_configurable() {
     registry.histogram("size", "Sizes.").unwrap().record(3);
     let snapshot = manual_engine(&registry).refresh();
     let mut encoder = GraphiteEncoder::new().quantiles(&[0.75]).unwrap();
-    let page = String::from_utf8(encoder.to_vec(&snapshot)).unwrap();
-    let names: Vec<_> = page.lines().map(|line| line.split(' ').next().unwrap()).collect();
+    let body = String::from_utf8(encoder.to_vec(&snapshot)).unwrap();
+    let names: Vec<_> = body.lines().map(|line| line.split(' ').next().unwrap()).collect();
     assert_eq!(names, ["size.count", "size.sum", "size.min", "size.max", "size.p75"]);
     assert!(GraphiteEncoder::new().quantiles(&[0.5, 0.5]).is_err());
 }
@@ -99,9 +99,9 @@ for line in sys.stdin:
     print(path, repr(found[0]) if len(found) == 1 else 'none')
 "#;
 
-/// Returns the value that carbon has stored for each line of `page`, by path. Lines that have not
+/// Returns the value that carbon has stored for each line of `body`, by path. Lines that have not
 /// been stored yet are left out.
-fn read_stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
+fn read_stored(folder: &std::path::Path, body: &str) -> BTreeMap<String, f64> {
     let mut reader = Command::new("/usr/bin/python3")
         .args(["-c", READER, &folder.join("whisper").display().to_string()])
         .stdin(Stdio::piped())
@@ -110,7 +110,7 @@ fn read_stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
         .spawn()
         .unwrap();
     let mut input = reader.stdin.take().unwrap();
-    for line in page.lines() {
+    for line in body.lines() {
         let mut parts = line.split(' ');
         writeln!(input, "{} {}", parts.next().unwrap(), parts.nth(1).unwrap()).unwrap();
     }
@@ -209,21 +209,25 @@ fn parse_path(path: &str) -> (String, Vec<String>) {
 fn carbon_stores_what_was_recorded() {
     let engine = manual_engine_with_clock(&odd_registry(), &ManualClock::at(servers::now()));
     let snapshot = engine.refresh();
-    let page = String::from_utf8(GraphiteEncoder::new().to_vec(&snapshot)).unwrap();
+    let body = String::from_utf8(GraphiteEncoder::new().to_vec(&snapshot)).unwrap();
     let carbon = Server::start("carbon", 3, carbon_command);
     let mut stream = TcpStream::connect(carbon.address).unwrap();
-    stream.write_all(page.as_bytes()).unwrap();
+    stream.write_all(body.as_bytes()).unwrap();
     drop(stream);
-    let lines = page.lines().count();
+    let lines = body.lines().count();
     let stored = wait_for("all values", || {
-        let stored = read_stored(&carbon.folder, &page);
+        let stored = read_stored(&carbon.folder, &body);
         (stored.len() == lines).then_some(stored)
     });
     let mut expected = expected_values(&snapshot);
     assert_eq!(expected.len(), lines);
     for (path, value) in stored {
-        let wanted = expected.remove(&parse_path(&path)).unwrap_or_else(|| panic!("{path}"));
-        assert!((value - wanted).abs() <= wanted.abs() * 1e-15, "{path}: {value}, not {wanted}");
+        let expected_value =
+            expected.remove(&parse_path(&path)).unwrap_or_else(|| panic!("{path}"));
+        assert!(
+            (value - expected_value).abs() <= expected_value.abs() * 1e-15,
+            "{path}: {value}, not {expected_value}"
+        );
     }
     assert!(expected.is_empty(), "{expected:?}");
 }

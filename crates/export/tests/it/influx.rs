@@ -19,7 +19,7 @@ fn text(encoder: &mut InfluxEncoder, snapshot: &Snapshot) -> String {
 #[test]
 fn lines_are_typed_and_escaped() {
     let engine = manual_engine(&odd_registry());
-    let page = text(&mut InfluxEncoder::new().with_buckets(true), &engine.refresh());
+    let body = text(&mut InfluxEncoder::new().with_buckets(true), &engine.refresh());
     let time = " 1700000000000000000";
     // The values are those that `odd_registry` records.
     for line in [
@@ -43,10 +43,10 @@ fn lines_are_typed_and_escaped() {
          p90=18446744073709551615,p99=18446744073709551615,p999=18446744073709551615,\
          le_1=2i,le_10=4i,le_1000000=5i",
     ] {
-        assert!(page.contains(&format!("{line}{time}\n")), "{line}\n{page}");
+        assert!(body.contains(&format!("{line}{time}\n")), "{line}\n{body}");
     }
-    assert!(!page.contains("nan") && !page.contains("infinite"), "{page}");
-    let keys: Vec<_> = page.lines().map(|line| line.split(" value=").next().unwrap()).collect();
+    assert!(!body.contains("nan") && !body.contains("infinite"), "{body}");
+    let keys: Vec<_> = body.lines().map(|line| line.split(" value=").next().unwrap()).collect();
     assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), keys.len(), "duplicate keys");
 }
 
@@ -59,8 +59,8 @@ fn quantiles_are_configurable() {
     }
     let engine = manual_engine(&registry);
     let mut encoder = InfluxEncoder::new().quantiles(&[0.05, 1.0]).unwrap();
-    let page = text(&mut encoder, &engine.refresh());
-    assert_eq!(page, "size count=100i,sum=5050,min=1,max=100,p05=5,p100=100 1700000000000000000\n");
+    let body = text(&mut encoder, &engine.refresh());
+    assert_eq!(body, "size count=100i,sum=5050,min=1,max=100,p05=5,p100=100 1700000000000000000\n");
     let error = InfluxEncoder::new().quantiles(&[99.0]).unwrap_err().to_string();
     assert_eq!(error, "setting quantiles: 99 is outside the range 0 to 1; the median is 0.5");
     assert!(InfluxEncoder::new().quantiles(&[f64::NAN]).is_err());
@@ -78,8 +78,8 @@ fn an_overlong_key_uses_a_hash_instead_of_labels() {
         metric = metric.label(format!("l{index}"), "x,".repeat(limits::MAX_LABEL_VALUE_BYTES / 2));
     }
     metric.counter().unwrap().add(3);
-    let page = text(&mut InfluxEncoder::new(), &manual_engine(&registry).refresh());
-    let hash = page.strip_prefix("long_total,collision=").unwrap();
+    let body = text(&mut InfluxEncoder::new(), &manual_engine(&registry).refresh());
+    let hash = body.strip_prefix("long_total,collision=").unwrap();
     // The hash has 16 digits.
     assert_eq!(&hash[16..], " value=3i 1700000000000000000\n");
 }
@@ -92,12 +92,12 @@ fn a_series_added_after_the_first_encoding_is_written() {
     let mut encoder = InfluxEncoder::new();
     assert_eq!(text(&mut encoder, &engine.refresh()).lines().count(), 1);
     registry.counter("b_total", "B.").unwrap().add(2);
-    let page = text(&mut encoder, &engine.refresh());
-    assert!(page.contains("b_total value=2i") && page.lines().count() == 2, "{page}");
+    let body = text(&mut encoder, &engine.refresh());
+    assert!(body.contains("b_total value=2i") && body.lines().count() == 2, "{body}");
 }
 
 /// Stored fields, by measurement and tags.
-type Stored = BTreeMap<(String, BTreeMap<String, String>), BTreeMap<String, Json>>;
+type StoredFields = BTreeMap<(String, BTreeMap<String, String>), BTreeMap<String, Json>>;
 
 /// Returns the expected tag value for a label value of [`odd_registry`].
 fn expected_tag_value(value: &str) -> String {
@@ -121,12 +121,12 @@ fn assert_stored(
     tolerance: f64,
     field: impl Fn(&str, &BTreeMap<String, String>, &str) -> Option<Json>,
 ) {
-    let assert_close = |found: Option<Json>, expected: f64, what: &str| {
-        let found = found.unwrap_or_else(|| panic!("{what} is missing"));
-        let found: f64 = found.as_f64().unwrap_or_else(|| panic!("{what}: {found}"));
+    let assert_close = |found: Option<Json>, expected: f64, description: &str| {
+        let found = found.unwrap_or_else(|| panic!("{description} is missing"));
+        let found: f64 = found.as_f64().unwrap_or_else(|| panic!("{description}: {found}"));
         assert!(
             (found - expected).abs() <= expected.abs() * tolerance + tolerance * 1e-300,
-            "{what}: {found}, not {expected}"
+            "{description}: {found}, not {expected}"
         );
     };
     let mut checked = 0;
@@ -138,7 +138,7 @@ fn assert_stored(
         let mut tags: BTreeMap<_, _> = labels
             .map(|(name, value)| (unreserved_name(name), expected_tag_value(value)))
             .collect();
-        let what = format!("{name}{tags:?}");
+        let description = format!("{name}{tags:?}");
         // A newline and the two characters `\n` are written identically. Only the second of those
         // series gets a `collision` tag, and `*` matches its hash.
         if series.label("odd") == Some("a\\nline") {
@@ -147,21 +147,21 @@ fn assert_stored(
         checked += 1;
         match series.value {
             Value::Counter(count) if name == "spent_seconds_total" => {
-                assert_close(field(name, &tags, "value"), count as f64 / 1e9, &what);
+                assert_close(field(name, &tags, "value"), count as f64 / 1e9, &description);
             }
             Value::Counter(count) => {
-                assert_close(field(name, &tags, "value"), count as f64, &what);
+                assert_close(field(name, &tags, "value"), count as f64, &description);
             }
             Value::UpDownCounter(count) => {
-                assert_close(field(name, &tags, "value"), count as f64, &what);
+                assert_close(field(name, &tags, "value"), count as f64, &description);
             }
             Value::Gauge(value) if value.is_finite() => {
-                assert_close(field(name, &tags, "value"), value, &what);
+                assert_close(field(name, &tags, "value"), value, &description);
             }
-            Value::Gauge(_) => assert_eq!(field(name, &tags, "value"), None, "{what}"),
+            Value::Gauge(_) => assert_eq!(field(name, &tags, "value"), None, "{description}"),
             Value::Histogram(histogram) => {
                 for (key, value) in statistics(histogram) {
-                    assert_close(field(name, &tags, key), value, &format!("{what} {key}"));
+                    assert_close(field(name, &tags, key), value, &format!("{description} {key}"));
                 }
             }
             other => panic!("{other:?}"),
@@ -184,7 +184,12 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
 }
 
 /// Finds a field by its tags, where `*` matches any value.
-fn find(stored: &Stored, name: &str, tags: &BTreeMap<String, String>, field: &str) -> Option<Json> {
+fn find(
+    stored: &StoredFields,
+    name: &str,
+    tags: &BTreeMap<String, String>,
+    field: &str,
+) -> Option<Json> {
     let tags_match = |found: &BTreeMap<String, String>| {
         found.len() == tags.len()
             && tags.iter().all(|(k, v)| found.get(k).is_some_and(|found| v == "*" || found == v))
@@ -212,13 +217,13 @@ fn influxd_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> 
 
 /// Selects everything from `measurement` in the database `test`. Returns the fields and the
 /// distinct timestamps.
-fn query_stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
+fn query_stored(influx: &Server, measurement: &str) -> (StoredFields, BTreeSet<i64>) {
     let query = percent_encoded(&format!("SELECT * FROM {measurement} GROUP BY *"));
     let path = format!("/query?db=test&epoch=ns&q={query}");
     let (status, body) = influx.http_request("GET", &path, "", b"");
     assert_eq!(status, 200, "{body}");
     let response: Json = serde_json::from_str(&body).unwrap();
-    let (mut stored, mut times) = (Stored::new(), BTreeSet::new());
+    let (mut stored, mut times) = (StoredFields::new(), BTreeSet::new());
     let no_series = Vec::new();
     for series in response["results"][0]["series"].as_array().unwrap_or(&no_series) {
         // A tag is empty if only other series of the measurement have it.
@@ -303,13 +308,13 @@ fn victoria_metrics_accepts_both_write_paths() {
 }
 
 /// Returns everything that was written to `db`.
-fn export_database(victoria: &Server, db: &str) -> Stored {
+fn export_database(victoria: &Server, db: &str) -> StoredFields {
     let selector = percent_encoded(&format!("{{db=\"{db}\"}}"));
     let (_, _) = victoria.http_request("GET", "/internal/force_flush", "", b"");
     let (status, body) =
         victoria.http_request("GET", &format!("/api/v1/export?match[]={selector}"), "", b"");
     assert_eq!(status, 200, "{body}");
-    let mut stored = Stored::new();
+    let mut stored = StoredFields::new();
     for line in body.lines() {
         let series: Json = serde_json::from_str(line).unwrap();
         let mut tags = BTreeMap::new();

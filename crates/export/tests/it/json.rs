@@ -266,8 +266,8 @@ fn corrupt_documents_and_histograms_never_panic() {
     for _ in 0..500 {
         let mut json = intact.clone();
         for _ in 0..=random_below(3) {
-            let at = random_below(json.len());
-            json[at] = b"0123456789-.\"{}[],:eAn\\"[random_below(23)];
+            let index = random_below(json.len());
+            json[index] = b"0123456789-.\"{}[],:eAn\\"[random_below(23)];
         }
         if let Ok(snapshot) = JsonSnapshot::parse(&json) {
             parsed_count += 1;
@@ -279,8 +279,8 @@ fn corrupt_documents_and_histograms_never_panic() {
         let intact = histogram.to_hdr_v2();
         for _ in 0..30 {
             let mut bytes = intact.clone();
-            let at = random_below(bytes.len());
-            bytes[at] = random_below(256) as u8;
+            let index = random_below(bytes.len());
+            bytes[index] = random_below(256) as u8;
             bytes.truncate(random_below(2 * intact.len()).max(1));
             if let Ok(parsed) = HistogramSnapshot::from_hdr_v2(&bytes, Unit::None) {
                 assert!(parsed.quantile(0.5).is_some() || parsed.is_empty());

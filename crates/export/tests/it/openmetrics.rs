@@ -13,14 +13,15 @@ use test_support::{manual_engine, manual_engine_with_clock};
 const START: Duration = Duration::from_millis(1_700_000_000_250);
 
 /// A label value with every character that OpenMetrics or another format must escape.
-const ODD: &str = "a \"quoted\" back\\slash, a\nline, # {x=\"1\"} 2 3, }, tab\t, \r and ünïcödé";
+const SPECIAL_CHARS: &str =
+    "a \"quoted\" back\\slash, a\nline, # {x=\"1\"} 2 3, }, tab\t, \r and ünïcödé";
 
 labels! {
     /// The role of a node.
     enum Role("role") { Follower = "follower", Leader = "leader", Odd = "odd \"one\"\\" }
 }
 
-fn page_of(engine: &Engine) -> String {
+fn render_openmetrics(engine: &Engine) -> String {
     String::from_utf8(OpenMetricsEncoder::new().to_vec(&engine.refresh())).unwrap()
 }
 
@@ -80,7 +81,7 @@ h{h="leader"} 1
 h{h="odd \"one\"\\"} 0
 # EOF
 "##;
-    assert_eq!(page_of(&engine), expected);
+    assert_eq!(render_openmetrics(&engine), expected);
     // Without the optional `_created` lines.
     let actual = OpenMetricsEncoder::new().created(false).to_vec(&engine.refresh());
     let expected_without_created: String =
@@ -113,11 +114,11 @@ fn a_bucket_shows_the_latest_of_its_exemplars() {
     clock.advance(Duration::from_secs(1));
     histogram.record_with_exemplar(20, [2; 16], [2; 8]);
     histogram.record_with_exemplar(10, [3; 16], [3; 8]);
-    let page = page_of(&engine);
-    let line = |le: &str| page.lines().find(|line| line.contains(le)).unwrap().to_owned();
-    assert!(line("le=\"10.0\"").ends_with("\"} 10 1700000001.25"), "{page}");
-    assert!(line("le=\"1000.0\"").ends_with("\"} 20 1700000001.25"), "{page}");
-    assert!(!line("le=\"+Inf\"").contains('#'), "{page}");
+    let body = render_openmetrics(&engine);
+    let line = |le: &str| body.lines().find(|line| line.contains(le)).unwrap().to_owned();
+    assert!(line("le=\"10.0\"").ends_with("\"} 10 1700000001.25"), "{body}");
+    assert!(line("le=\"1000.0\"").ends_with("\"} 20 1700000001.25"), "{body}");
+    assert!(!line("le=\"+Inf\"").contains('#'), "{body}");
 }
 
 #[test]
@@ -145,7 +146,7 @@ task_created 2
 task_total 1
 # EOF
 "#;
-    assert_eq!(page_of(&manual_engine(&registry)), expected);
+    assert_eq!(render_openmetrics(&manual_engine(&registry)), expected);
 }
 
 #[test]
@@ -157,7 +158,7 @@ fn the_strict_parser_reads_float_metrics_with_any_values() {
         registry.metric("spent_total", "").float_counter().unwrap().add(0.5);
         registry.metric("size", "").float_histogram(&[bound]).unwrap().record(value);
         registry.summary("wait", "", SummarySettings::new()).unwrap().record(value);
-        let parsed = parse(page_of(&engine).as_bytes());
+        let parsed = parse(render_openmetrics(&engine).as_bytes());
         // With an invalid bound or sum, the histogram is instead split into `unknown` families.
         assert_eq!(parsed.families.contains_key("size"), bound > 0.0 && value > 0.0);
         assert_eq!(parsed.families["wait"].0, if value < 0.0 { "unknown" } else { "summary" });
@@ -168,7 +169,7 @@ fn the_strict_parser_reads_float_metrics_with_any_values() {
 /// names.
 fn registry_with_every_type() -> Registry {
     let registry = Registry::new();
-    for (value, label) in [(1, ODD), (2, ""), (3, "plain")] {
+    for (value, label) in [(1, SPECIAL_CHARS), (2, ""), (3, "plain")] {
         let counter = registry.metric("requests_total", "Requests\nin \\ two lines.");
         counter.label("odd", label).counter().unwrap().add(value);
         let gauge = registry.metric("level", "Levels.").label("odd", label).gauge().unwrap();
@@ -206,10 +207,10 @@ fn the_strict_parser_reads_every_number() {
     let engine = manual_engine(&registry);
     engine.refresh();
     let now = engine.refresh();
-    let page = OpenMetricsEncoder::new().to_vec(&now);
-    let parsed = parse(&page);
+    let body = OpenMetricsEncoder::new().to_vec(&now);
+    let parsed = parse(&body);
     for series in now.series() {
-        check_series(&parsed, &series, &String::from_utf8_lossy(&page));
+        check_series(&parsed, &series, &String::from_utf8_lossy(&body));
     }
     let exemplars = parsed.samples.values().filter(|sample| sample.exemplar.is_some()).count();
     assert!(exemplars > 20, "{exemplars} exemplars on the page");
@@ -238,18 +239,18 @@ fn the_strict_parser_reads_the_self_monitoring_metrics() {
     let registry = Registry::new();
     let engine = test_support::manual_engine_with_own_metrics(&registry);
     engine.refresh();
-    let parsed = parse(page_of(&engine).as_bytes());
+    let parsed = parse(render_openmetrics(&engine).as_bytes());
     assert_eq!(parsed.families["tachometer"].0, "info");
     assert_eq!(parsed.families["tachometer_cut_wait_seconds"].1, "seconds");
 }
 
 /// Asserts that a series appears under its registered name, with the right value.
-fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str) {
+fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, body: &str) {
     let definition = series.definition;
     let value = |suffix: &str| {
         let key = (format!("{}{suffix}", definition.name), parser::labels(series.labels));
         let found = parsed.samples.get(&key);
-        found.unwrap_or_else(|| panic!("{definition} {:?} is not on\n{page}", series.labels)).value
+        found.unwrap_or_else(|| panic!("{definition} {:?} is not on\n{body}", series.labels)).value
     };
     let divisor = definition.unit.divisor() as f64;
     match series.value {

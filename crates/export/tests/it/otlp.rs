@@ -16,7 +16,8 @@ use test_support::random::Random;
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
 /// Characters that JSON must escape, and similar ones that it need not.
-const ODD: &str = "a \"quoted\" back\\slash, a\nline, \u{1}\u{7f}\t and ünïcödé \u{10FFFF}";
+const SPECIAL_CHARS: &str =
+    "a \"quoted\" back\\slash, a\nline, \u{1}\u{7f}\t and ünïcödé \u{10FFFF}";
 const SERVICE_NAME: (&str, &str) = ("service.name", "orders");
 
 fn encoders() -> [OtlpEncoder; 2] {
@@ -55,7 +56,9 @@ const UNITS: [(Unit, &str); 5] = [
 
 impl AllKinds {
     fn new(registry: &Registry) -> AllKinds {
-        let metric = |name: String, unit| registry.metric(name, ODD).unit(unit).label("odd", ODD);
+        let metric = |name: String, unit| {
+            registry.metric(name, SPECIAL_CHARS).unit(unit).label("odd", SPECIAL_CHARS)
+        };
         let names_and_units =
             |kind: &str| UNITS.map(|(unit, name)| (format!("{kind}_{name}"), unit));
         let precisions = [Precision::One, Precision::Two, Precision::Three];
@@ -89,7 +92,7 @@ impl AllKinds {
                 1 => self.up_downs[pick_index(random, 5)].add(value as i64 - (1 << 62)),
                 2 => self.gauges[pick_index(random, 5)].set(f64::from_bits(random.next())),
                 3 => {
-                    let peer = format!("{ODD}{}", random.below(30));
+                    let peer = format!("{SPECIAL_CHARS}{}", random.below(30));
                     self.family.at([&peer, ""]).inc();
                 }
                 4 => {
@@ -387,8 +390,9 @@ fn the_default_service_name_includes_the_executable() {
     let exe = std::env::current_exe().unwrap();
     let name = format!("unknown_service:{}", exe.file_name().unwrap().to_str().unwrap());
     for encoder in [OtlpEncoder::protobuf(), OtlpEncoder::json()] {
-        let configured = encoder.resource("host.name", ODD).unwrap().scope("shard", "7").unwrap();
-        let attributes = [("service.name", &*name), ("host.name", ODD)];
+        let configured =
+            encoder.resource("host.name", SPECIAL_CHARS).unwrap().scope("shard", "7").unwrap();
+        let attributes = [("service.name", &*name), ("host.name", SPECIAL_CHARS)];
         let mut receiver =
             Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &attributes);
         receiver.scope = vec![("shard".to_owned(), "7".to_owned())];

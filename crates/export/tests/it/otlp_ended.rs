@@ -15,7 +15,7 @@ use test_support::random::Random;
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
 /// How long a series must be idle to expire.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const SERVICE_NAME: (&str, &str) = ("service.name", "orders");
 const TEMPORALITIES: [Temporality; 2] = [Temporality::Cumulative, Temporality::Delta];
 
@@ -50,7 +50,8 @@ struct Families {
 
 impl Families {
     fn new(registry: &Registry) -> Families {
-        let metric = |name: &str| registry.metric(name, "By key.").limit(5_000).expire_after(IDLE);
+        let metric =
+            |name: &str| registry.metric(name, "By key.").limit(5_000).expire_after(IDLE_TIMEOUT);
         Families {
             counters: metric("count_total").family(["key"]).unwrap(),
             up_downs: metric("balance").family(["key"]).unwrap(),
@@ -97,7 +98,7 @@ fn an_expired_series_is_ended_once_and_may_restart() {
                 if round % 10 == 1 {
                     families.up_downs.at(["expiring"]).add(std::mem::take(&mut balance_to_restore));
                 }
-                clock.advance(IDLE / 4);
+                clock.advance(IDLE_TIMEOUT / 4);
                 let now = engine.refresh();
                 ended[round as usize / 10] += send(&mut encoder, &mut receiver, &now);
                 encoder.commit();
@@ -223,9 +224,9 @@ fn a_change_of_kind_ends_the_old_series() {
 #[test]
 fn a_restarted_series_counts_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
-    let metric = registry.metric("count_total", "By key.").limit(10).expire_after(IDLE);
+    let metric = registry.metric("count_total", "By key.").limit(10).expire_after(IDLE_TIMEOUT);
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
-    let metric = registry.metric("sizes", "By key.").limit(10).expire_after(IDLE);
+    let metric = registry.metric("sizes", "By key.").limit(10).expire_after(IDLE_TIMEOUT);
     let sizes: Family<Histogram, 1> = metric.family(["key"]).unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
@@ -240,7 +241,7 @@ fn a_restarted_series_counts_from_zero() {
     let first = snapshot_after(SECOND);
     encoder.to_vec(&first);
     encoder.commit();
-    for elapsed in [SECOND, IDLE, SECOND, SECOND] {
+    for elapsed in [SECOND, IDLE_TIMEOUT, SECOND, SECOND] {
         snapshot_after(elapsed);
     }
     assert!(engine.snapshot().is_empty(), "the series have expired");

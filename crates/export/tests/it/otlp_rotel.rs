@@ -12,7 +12,7 @@ use tachometer::{
 };
 use test_support::otlp::rotel::Rotel;
 
-const ODD: &str = "a \"quoted\" back\\slash and ünïcödé";
+const SPECIAL_CHARS: &str = "a \"quoted\" back\\slash and ünïcödé";
 /// The headings that start a point in the collector's output.
 const POINT_HEADINGS: [&str; 2] = ["NumberDataPoints #", "ExponentialHistogramDataPoints #"];
 
@@ -42,11 +42,14 @@ impl Node {
         let peers = registry.metric("peers_total", "By peer.").limit(700);
         let peers: Family<tachometer::Counter, 1> = peers.family(["peer"]).unwrap();
         for peer in 0..700 {
-            peers.at([&format!("{ODD} {peer:0>50}")]).add(peer);
+            peers.at([&format!("{SPECIAL_CHARS} {peer:0>50}")]).add(peer);
         }
         let balance = registry.metric("balance_bytes", "Up and down.").unit(Unit::Bytes);
         balance.up_down_counter().unwrap().add(-17);
-        let load = registry.metric("load_ratio", ODD).unit(Unit::Ratio).label("odd", ODD);
+        let load = registry
+            .metric("load_ratio", SPECIAL_CHARS)
+            .unit(Unit::Ratio)
+            .label("odd", SPECIAL_CHARS);
         load.gauge().unwrap().set(0.625);
         let latency = with_histogram.then(|| {
             let latency = registry.metric("latency_seconds", "From proposal to commit.");

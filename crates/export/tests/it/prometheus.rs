@@ -18,14 +18,16 @@ struct Node {
 }
 
 /// A label value with every character that the text formats must escape.
-const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
+const SPECIAL_CHARS: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 
 fn node() -> Node {
     let registry = Registry::new();
     let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
     let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
     let latency = latency.unit(Unit::Nanoseconds).histogram().unwrap();
-    let lag = registry.metric("raft_follower_lag_entries", "Entries behind.").label("peer", ODD);
+    let lag = registry
+        .metric("raft_follower_lag_entries", "Entries behind.")
+        .label("peer", SPECIAL_CHARS);
     lag.up_down_counter().unwrap().add(-17);
     let load = registry.metric("raft_load_ratio", "Load.").unit(Unit::Ratio).gauge().unwrap();
     load.set(0.625);
@@ -52,9 +54,9 @@ impl Node {
 }
 
 /// Returns the upper bound and cumulative count of each latency bucket in a scrape response.
-fn buckets(page: &Response) -> Vec<(f64, f64)> {
+fn buckets(response: &Response) -> Vec<(f64, f64)> {
     let lines =
-        page.body.lines().filter_map(|l| l.strip_prefix("raft_commit_latency_seconds_bucket{"));
+        response.body.lines().filter_map(|l| l.strip_prefix("raft_commit_latency_seconds_bucket{"));
     lines
         .map(|line| {
             let (labels, count) = line.rsplit_once("} ").unwrap();
@@ -68,9 +70,9 @@ fn buckets(page: &Response) -> Vec<(f64, f64)> {
 /// as in `histogram_quantile`.
 fn quantile(buckets: &[(f64, f64)], q: f64) -> (f64, f64, f64) {
     let rank = q * buckets.last().unwrap().1;
-    let at = buckets.iter().position(|bucket| bucket.1 >= rank).unwrap();
-    let (from, below) = if at == 0 { (0.0, 0.0) } else { buckets[at - 1] };
-    let (to, count) = buckets[at];
+    let index = buckets.iter().position(|bucket| bucket.1 >= rank).unwrap();
+    let (from, below) = if index == 0 { (0.0, 0.0) } else { buckets[index - 1] };
+    let (to, count) = buckets[index];
     (from, to, from + (to - from) * (rank - below) / (count - below))
 }
 
@@ -83,17 +85,17 @@ fn prometheus_reads_what_was_recorded() {
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("raft_commits_total{node=\"n1\"}", 100_000.0);
     prometheus.wait_for("raft_load_ratio", 0.625);
-    let escaped_odd = ODD.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    let escaped_odd = SPECIAL_CHARS.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
     prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{escaped_odd}\"}}"), -17.0);
 
     // The count, sum and buckets match the scrape response, and the quantiles follow from them.
-    let (page, snapshot) = (node.scrape(), node.engine.snapshot());
+    let (response, snapshot) = (node.scrape(), node.engine.snapshot());
     let histogram = snapshot.histogram("raft_commit_latency_seconds").unwrap();
     let is_close = |value: f64, expected: f64| (value - expected).abs() <= 1e-9 * expected.abs();
     let sum = prometheus.query("raft_commit_latency_seconds_sum").unwrap();
     assert!(is_close(sum, histogram.sum_exported()), "{sum}");
     prometheus.wait_for("raft_commit_latency_seconds_count", histogram.count() as f64);
-    let buckets = buckets(&page);
+    let buckets = buckets(&response);
     // The 22 default bounds, and `+Inf`.
     assert_eq!(buckets.len(), 23);
     // Prometheus requests OpenMetrics, and stores bounds as they are written there.
@@ -131,9 +133,9 @@ fn prometheus_reads_what_was_recorded() {
     assert_eq!(prometheus.query("sum(tachometer_http_requests_total{code!=\"200\"})"), None);
     let scrapes = "tachometer_http_requests_total{code=\"200\",path=\"/metrics\"}";
     assert!(prometheus.query(scrapes).unwrap() >= 5.0);
-    let page = OpenMetricsEncoder::new().to_vec(&node.engine.snapshot());
-    let page = String::from_utf8(page).unwrap();
-    let samples = page.lines().filter(|line| !line.starts_with('#')).count();
+    let response = OpenMetricsEncoder::new().to_vec(&node.engine.snapshot());
+    let response = String::from_utf8(response).unwrap();
+    let samples = response.lines().filter(|line| !line.starts_with('#')).count();
     // The listener omits the self-monitoring counters that are zero, whereas the encoder writes
     // them all.
     let scraped = prometheus.query("scrape_samples_scraped").unwrap();
@@ -198,7 +200,7 @@ fn promtool_reports_no_problems() {
     let node = node();
     node.record_commits(1_000);
     node.scrape();
-    let page = node.scrape();
+    let response = node.scrape();
     let mut promtool = Command::new("promtool")
         .args(["check", "metrics"])
         .stdin(Stdio::piped())
@@ -206,9 +208,9 @@ fn promtool_reports_no_problems() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    promtool.stdin.take().unwrap().write_all(page.body.as_bytes()).unwrap();
+    promtool.stdin.take().unwrap().write_all(response.body.as_bytes()).unwrap();
     let output = promtool.wait_with_output().unwrap();
     let diagnostics = [output.stdout, output.stderr].concat();
     let diagnostics = String::from_utf8_lossy(&diagnostics);
-    assert!(output.status.success() && diagnostics.is_empty(), "{diagnostics}\n{}", page.body);
+    assert!(output.status.success() && diagnostics.is_empty(), "{diagnostics}\n{}", response.body);
 }

@@ -14,7 +14,7 @@ use test_support::protobuf;
 use test_support::protobuf::{Family, families};
 use test_support::{manual_engine, manual_engine_with_clock, render_page};
 
-const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
+const SPECIAL_CHARS: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 /// One metric of each kind and unit, and histograms of each precision with values from 0 to an
@@ -23,7 +23,7 @@ fn registry() -> Registry {
     let registry = Registry::new();
     let counter = registry.metric("busy_seconds_total", "Time, with a \\ and a\nline.");
     counter.unit(Unit::Nanoseconds).counter().unwrap().add(1_500_000_000);
-    for kind in ["a", ODD, ""] {
+    for kind in ["a", SPECIAL_CHARS, ""] {
         let counter = registry.metric("odd_total", "Odd.").label("kind", kind).label("A", "b");
         counter.counter().unwrap().add(u64::MAX >> 12);
     }
@@ -33,7 +33,7 @@ fn registry() -> Registry {
     registry.gauge("everything", "No limit.").unwrap().set(f64::INFINITY);
     for (precision, name) in precisions() {
         let metric = registry.metric(name, "Waited.").unit(Unit::Nanoseconds).precision(precision);
-        let histogram = metric.label("peer", ODD).histogram().unwrap();
+        let histogram = metric.label("peer", SPECIAL_CHARS).histogram().unwrap();
         for value in log_spaced_values() {
             histogram.record(value);
         }
@@ -67,8 +67,9 @@ fn precisions() -> [(Precision, &'static str); 3] {
 /// Returns values from 1 ns to an hour, evenly spaced on a logarithmic scale.
 fn log_spaced_values() -> impl Iterator<Item = u64> {
     let steps = 4_000;
-    let octaves = (3600.0 * NANOS_PER_SECOND as f64).log2();
-    (0..=steps).map(move |at| (octaves * f64::from(at) / f64::from(steps)).exp2().round() as u64)
+    let max_exponent = (3600.0 * NANOS_PER_SECOND as f64).log2();
+    (0..=steps)
+        .map(move |at| (max_exponent * f64::from(at) / f64::from(steps)).exp2().round() as u64)
 }
 
 fn decoded(snapshot: &Snapshot) -> Vec<Family> {
@@ -77,8 +78,8 @@ fn decoded(snapshot: &Snapshot) -> Vec<Family> {
 
 /// Returns the samples of the text format, keyed by rendered name and labels.
 fn text_samples(engine: &Engine) -> HashMap<String, f64> {
-    let page = render_page(engine);
-    let samples = page.lines().filter(|line| !line.starts_with('#'));
+    let body = render_page(engine);
+    let samples = body.lines().filter(|line| !line.starts_with('#'));
     let sample = |line: &str| {
         let (series, value) = line.rsplit_once(' ').unwrap();
         (series.to_owned(), value.parse().unwrap())
@@ -89,8 +90,9 @@ fn text_samples(engine: &Engine) -> HashMap<String, f64> {
 fn text_series_key(name: &str, labels: &[(String, String)], le: Option<f64>) -> String {
     let escape = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
     let rendered = labels.iter().map(|(key, value)| format!("{key}=\"{}\"", escape(value)));
-    let all: Vec<_> = rendered.chain(le.map(|le| format!("le=\"{}\"", protobuf::le(le)))).collect();
-    if all.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", all.join(",")) }
+    let pairs: Vec<_> =
+        rendered.chain(le.map(|le| format!("le=\"{}\"", protobuf::le(le)))).collect();
+    if pairs.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", pairs.join(",")) }
 }
 
 #[test]
@@ -104,11 +106,14 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
         .iter()
         .flat_map(|family| family.metrics.iter().map(move |metric| (family, metric)));
     let mut assert_matches_text = |key: String, value: f64| {
-        let wanted = text
+        let text_value = text
             .remove(&key)
             .unwrap_or_else(|| panic!("{key} is duplicated or missing from the text format"));
-        let is_close = (value - wanted).abs() <= 1e-15 * wanted.abs();
-        assert!(value == wanted || is_close || value.is_nan() && wanted.is_nan(), "{key}: {value}");
+        let is_close = (value - text_value).abs() <= 1e-15 * text_value.abs();
+        assert!(
+            value == text_value || is_close || value.is_nan() && text_value.is_nan(),
+            "{key}: {value}"
+        );
     };
     for series in snapshot.series() {
         let (family, metric) = metrics.next().unwrap();
@@ -171,13 +176,13 @@ fn check_native(decoded_histogram: &protobuf::Histogram, values: &HistogramSnaps
             zeros += count;
             continue;
         }
-        let buckets_per_octave = f64::powi(2.0, decoded_histogram.schema as i32);
-        let mut index = (lowest.ln() / std::f64::consts::LN_2 * buckets_per_octave).ceil();
+        let buckets_per_doubling = f64::powi(2.0, decoded_histogram.schema as i32);
+        let mut index = (lowest.ln() / std::f64::consts::LN_2 * buckets_per_doubling).ceil();
         // Correct for rounding in the logarithm. Bounds at powers of two are exact.
-        while ((index - 1.0) / buckets_per_octave).exp2() >= lowest {
+        while ((index - 1.0) / buckets_per_doubling).exp2() >= lowest {
             index -= 1.0;
         }
-        while (index / buckets_per_octave).exp2() < lowest {
+        while (index / buckets_per_doubling).exp2() < lowest {
             index += 1.0;
         }
         *expected.entry(index as i64).or_insert(0) += count;
@@ -195,12 +200,12 @@ fn output_is_streamed_in_bounded_chunks() {
     }
     let snapshot = manual_engine(&registry).refresh();
     let mut encoder = ProtobufEncoder::new();
-    let page = encoder.to_vec(&snapshot);
+    let body = encoder.to_vec(&snapshot);
     let (mut buffer, mut streamed) = (Vec::new(), Vec::new());
     encoder.write(&snapshot, &mut buffer, &mut streamed).unwrap();
-    assert!(streamed == page, "streaming must not change the output");
-    assert!(page.len() > 800_000 && buffer.capacity() < 200_000, "{}", buffer.capacity());
-    let families = families(&page).unwrap();
+    assert!(streamed == body, "streaming must not change the output");
+    assert!(body.len() > 800_000 && buffer.capacity() < 200_000, "{}", buffer.capacity());
+    let families = families(&body).unwrap();
     assert_eq!(families.len(), 1);
     let sum: f64 = families[0].metrics.iter().map(|metric| metric.counter.unwrap()).sum();
     assert_eq!(sum, (0..20_000).sum::<u64>() as f64);
@@ -261,8 +266,9 @@ fn prometheus_stores_native_histograms_at_full_precision() {
     prometheus.wait_for("lag_entries", -17.0);
     prometheus.wait_for("load_ratio", 0.625);
     prometheus.wait_for("everything", f64::INFINITY);
-    let odd = ODD.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-    prometheus.wait_for(&format!("odd_total{{kind=\"{odd}\",A=\"b\"}}"), (u64::MAX >> 12) as f64);
+    let escaped = SPECIAL_CHARS.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    prometheus
+        .wait_for(&format!("odd_total{{kind=\"{escaped}\",A=\"b\"}}"), (u64::MAX >> 12) as f64);
     prometheus.wait_for("histogram_count(unused)", 0.0);
     prometheus.wait_for("histogram_count(sizes)", 7.0);
     // The zero bucket contains only zeros.

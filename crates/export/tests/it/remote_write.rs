@@ -12,7 +12,7 @@ use test_support::protobuf;
 use test_support::protobuf::{Request, Series};
 use test_support::{manual_engine, manual_engine_with_clock};
 
-const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
+const SPECIAL_CHARS: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 /// The bits of the NaN that Prometheus uses as a staleness marker, which ends a series.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 const SECOND: Duration = Duration::from_secs(1);
@@ -22,7 +22,7 @@ use RemoteWriteVersion::{V1, V2};
 /// One metric of each kind.
 fn registry() -> Registry {
     let registry = Registry::new();
-    for kind in ["a", ODD] {
+    for kind in ["a", SPECIAL_CHARS] {
         let metric = registry.metric("odd_total", "Odd.").label("kind", kind).label("A", "b");
         metric.counter().unwrap().add(1 << 40);
     }
@@ -87,8 +87,8 @@ fn stale_series(series: &[Series]) -> Vec<String> {
 #[test]
 fn both_versions_match_the_protobuf_exposition() {
     let snapshot = manual_engine(&registry()).refresh();
-    let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
-    let families = protobuf::families(&page).unwrap();
+    let scrape_body = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
+    let families = protobuf::families(&scrape_body).unwrap();
     let time = snapshot.unix_time().as_millis() as u64;
     for version in [V1, V2] {
         let mut encoder = RemoteWriteEncoder::new(version).max_buckets(usize::MAX);
@@ -150,14 +150,14 @@ fn a_native_histogram_has_no_more_buckets_than_its_limit() {
         let all = series.flat_map(|series| series.histograms);
         all.max_by_key(|histogram| histogram.native.len()).unwrap()
     };
-    let fine = native(usize::MAX);
-    assert!(fine.native.len() > tachometer::limits::DEFAULT_REMOTE_WRITE_BUCKETS);
+    let full_resolution = native(usize::MAX);
+    assert!(full_resolution.native.len() > tachometer::limits::DEFAULT_REMOTE_WRITE_BUCKETS);
     for limit in [tachometer::limits::DEFAULT_REMOTE_WRITE_BUCKETS, 20] {
         let coarse = native(limit);
         assert!((limit / 2..=limit).contains(&coarse.native.len()), "{}", coarse.native.len());
         let mut expected = BTreeMap::new();
-        for (index, count) in &fine.native {
-            let merge_factor = 1 << (fine.schema - coarse.schema);
+        for (index, count) in &full_resolution.native {
+            let merge_factor = 1 << (full_resolution.schema - coarse.schema);
             *expected.entry((index + merge_factor - 1).div_euclid(merge_factor)).or_insert(0) +=
                 count;
         }
@@ -168,7 +168,7 @@ fn a_native_histogram_has_no_more_buckets_than_its_limit() {
 #[test]
 fn a_classic_histogram_is_a_series_for_each_bound() {
     let snapshot = manual_engine(&registry()).refresh();
-    let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
+    let scrape_body = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
     for version in [V1, V2] {
         let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(true);
         let mut values = BTreeMap::new();
@@ -178,7 +178,9 @@ fn a_classic_histogram_is_a_series_for_each_bound() {
             values.insert((series.name().to_owned(), le), series.samples[0].0);
         }
         // Type 4 is a histogram.
-        for family in protobuf::families(&page).unwrap().iter().filter(|family| family.kind == 4) {
+        for family in
+            protobuf::families(&scrape_body).unwrap().iter().filter(|family| family.kind == 4)
+        {
             let histogram = family.metrics[0].histogram.as_ref().unwrap();
             let mut remove_value = |suffix: &str, le: Option<String>| {
                 values.remove(&(format!("{}{suffix}", family.name), le)).unwrap()

@@ -75,7 +75,7 @@ impl Receiver {
                     assert!(digits.bytes().all(|b| b.is_ascii_digit() || b == b'.'), "{line:?}");
                     rate = digits.parse().unwrap();
                 }
-                ("#", all) => tags = all.to_owned(),
+                ("#", tag_list) => tags = tag_list.to_owned(),
                 _ => panic!("{line:?}"),
             }
         }
@@ -110,9 +110,9 @@ impl Receiver {
 /// Sends one delta, and acknowledges it. Returns the number of datagrams.
 fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -> usize {
     let snapshot = engine.refresh();
-    let page = encoder.to_vec(&snapshot);
+    let payload = encoder.to_vec(&snapshot);
     let mut datagrams = 0;
-    for datagram in encoder.datagrams(&page) {
+    for datagram in encoder.datagrams(&payload) {
         receiver.receive(datagram);
         datagrams += 1;
     }
@@ -123,7 +123,7 @@ fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -
 #[test]
 fn lines_match_the_documented_format() {
     let snapshot = manual_engine(&odd_registry()).refresh();
-    let page = String::from_utf8(StatsdEncoder::new().to_vec(&snapshot)).unwrap();
+    let payload = String::from_utf8(StatsdEncoder::new().to_vec(&snapshot)).unwrap();
     // The values are those that `odd_registry` records. The last line has the midpoint of the
     // bucket that holds `u64::MAX`.
     for line in [
@@ -141,9 +141,11 @@ fn lines_match_the_documented_format() {
         "size:0|h",
         "size:18410715276690587647|h",
     ] {
-        assert!(page.contains(&format!("{line}\n")), "{line}\n{page}");
+        assert!(payload.contains(&format!("{line}\n")), "{line}\n{payload}");
     }
-    assert!(!page.contains("nan") && !page.contains("infinite") && !page.contains("empty"));
+    assert!(
+        !payload.contains("nan") && !payload.contains("infinite") && !payload.contains("empty")
+    );
     let plain = String::from_utf8(StatsdEncoder::plain().to_vec(&snapshot)).unwrap();
     for line in [
         "odd_total.odd.plain:1|c",
@@ -304,15 +306,15 @@ fn a_histogram_keeps_its_count_and_its_shape() {
             send(&mut encoder, &engine, &mut receiver);
             assert!(receiver.lines - lines_before <= limits::MAX_STATSD_LINES);
         }
-        let all = engine.refresh().histogram("wait_seconds").unwrap();
+        let cumulative = engine.refresh().histogram("wait_seconds").unwrap();
         // Plain StatsD timers are in milliseconds, and DogStatsD histograms are in seconds.
         let divisor = if server == Statsd { 1e6 } else { 1e9 };
         let mut values = receiver.histograms["wait_seconds"].clone();
         values.sort_by(|a, b| a.0.total_cmp(&b.0));
         let count: u64 = values.iter().map(|(_, count)| count).sum();
-        assert_eq!(count, all.count());
+        assert_eq!(count, cumulative.count());
         let sum: f64 = values.iter().map(|(value, count)| value * *count as f64).sum();
-        let exact = all.sum() as f64 / divisor;
+        let exact = cumulative.sum() as f64 / divisor;
         assert!((sum - exact).abs() <= 0.004 * exact, "{decades} decades: {sum}, not {exact}");
         // The allowed relative error, by number of decades. It grows with the range, because more
         // buckets are merged.
@@ -326,7 +328,7 @@ fn a_histogram_keeps_its_count_and_its_shape() {
                 below >= rank
             });
             let sent = sent.unwrap().0;
-            let exact = all.quantile(q).unwrap() as f64 / divisor;
+            let exact = cumulative.quantile(q).unwrap() as f64 / divisor;
             assert!((sent - exact).abs() <= error * exact, "{decades}, {q}: {sent}, not {exact}");
         }
     }
@@ -345,10 +347,10 @@ fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
             wait.record(if at % 50 == 7 { 100_000_000 } else { 1_000_000 + at % 1_000 * 100 });
         }
         let snapshot = manual_engine(&registry).refresh();
-        let all = snapshot.histogram("wait_seconds").unwrap();
-        let page = String::from_utf8(StatsdEncoder::plain().to_vec(&snapshot)).unwrap();
+        let cumulative = snapshot.histogram("wait_seconds").unwrap();
+        let payload = String::from_utf8(StatsdEncoder::plain().to_vec(&snapshot)).unwrap();
         let (mut timers, mut count) = (Vec::new(), 0.0);
-        for line in page.lines() {
+        for line in payload.lines() {
             let parts: Vec<&str> = line.split([':', '|']).collect();
             timers.push(parts[1].parse::<f64>().unwrap());
             let rate = parts.get(3).map_or(1.0, |rate| rate[1..].parse::<f64>().unwrap());
@@ -357,11 +359,11 @@ fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
         assert_eq!(count.round() as u64, values);
         let is_close = |value: f64, expected: f64| (value / expected - 1.0).abs() < 0.02;
         let mean = timers.iter().sum::<f64>() / timers.len() as f64;
-        assert!(is_close(mean, all.sum() as f64 / values as f64 / 1e6), "{mean}");
+        assert!(is_close(mean, cumulative.sum() as f64 / values as f64 / 1e6), "{mean}");
         timers.sort_by(f64::total_cmp);
         for q in [0.5, 0.9] {
             let upper = timers[(q * timers.len() as f64).round() as usize - 1];
-            assert!(is_close(upper, all.quantile(q).unwrap() as f64 / 1e6), "{q}: {upper}");
+            assert!(is_close(upper, cumulative.quantile(q).unwrap() as f64 / 1e6), "{q}: {upper}");
         }
     }
 }
@@ -380,12 +382,12 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
     for limit in [limits::MIN_STATSD_DATAGRAM_BYTES, limits::STATSD_DATAGRAM_BYTES, 8_000] {
         for encoder in [StatsdEncoder::new(), StatsdEncoder::plain()] {
             let mut encoder = encoder.datagram_bytes(limit).unwrap();
-            let page = encoder.to_vec(&snapshot);
-            let datagrams: Vec<_> = encoder.datagrams(&page).collect();
+            let payload = encoder.to_vec(&snapshot);
+            let datagrams: Vec<_> = encoder.datagrams(&payload).collect();
             assert!(datagrams.iter().all(|datagram| datagram.len() <= limit));
             let mut rejoined = datagrams.join(&b'\n');
             rejoined.push(b'\n');
-            assert_eq!(rejoined, page, "nothing is lost or split");
+            assert_eq!(rejoined, payload, "nothing is lost or split");
             let ends_with_reset = |datagram: &&[u8]| datagram.ends_with(b":0|g");
             let splits_negative_gauge =
                 |pair: &[&[u8]]| ends_with_reset(&pair[0]) && pair[1].starts_with(b"more.index");

@@ -14,12 +14,12 @@ use test_support::push::steps::with_short_intervals;
 
 /// A protocol that sends each snapshot to the [`SteppedPusher`], and then waits to be resumed.
 #[derive(Debug)]
-struct Capture {
+struct CapturingProtocol {
     snapshots: mpsc::Sender<Arc<Snapshot>>,
     resume: mpsc::Receiver<()>,
 }
 
-impl Protocol for Capture {
+impl Protocol for CapturingProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         // Both calls fail once the scenario has ended.
         if self.snapshots.send(snapshot.clone()).is_ok() && self.resume.recv().is_ok() {
@@ -55,7 +55,7 @@ impl SteppedPusher {
         });
         let (snapshot_sender, snapshots) = mpsc::channel();
         let (resume, resume_receiver) = mpsc::channel();
-        let capture = Capture { snapshots: snapshot_sender, resume: resume_receiver };
+        let capture = CapturingProtocol { snapshots: snapshot_sender, resume: resume_receiver };
         let target = with_short_intervals(Target::http_with(server.url(), capture));
         let pusher = Pusher::builder(engine).target("golden", target).start().unwrap();
         SteppedPusher {

@@ -9,7 +9,7 @@ use tachometer::{
 };
 
 /// How long a series must be idle to expire. It is also the length of the summaries' window.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A set of metrics that have a series for each value of the label `key`.
 pub(super) trait Metrics {
@@ -35,7 +35,7 @@ pub(super) fn lifecycle<M: Metrics>(timeline: &mut Timeline) {
     metrics.record("a", 1);
     timeline.step(Sent, "a records 1");
     for _ in 0..3 {
-        timeline.clock.advance(IDLE);
+        timeline.clock.advance(IDLE_TIMEOUT);
         metrics.record("a", 2);
         timeline.step(Sent, "a records 2, b is idle for longer than its expiry");
     }
@@ -98,7 +98,7 @@ pub(super) struct Integers {
 impl Metrics for Integers {
     fn register(scope: &Registry) -> Self {
         let expiring = |name: &str, help: &str| -> MetricBuilder<'_> {
-            scope.metric(name, help).expire_after(IDLE)
+            scope.metric(name, help).expire_after(IDLE_TIMEOUT)
         };
         scope.info("build_info", "Build.", [("version", "1.2")]).unwrap();
         scope.metric("free_bytes", "Free.").unit(Unit::Bytes).gauge_from(|| 512.0).unwrap();
@@ -182,18 +182,18 @@ impl Metrics for Summaries {
 
     fn record(&mut self, key: &str, n: u64) {
         let Summaries { parent, all } = self;
-        let at = all.iter().position(|(other, ..)| other == key).unwrap_or_else(|| {
+        let index = all.iter().position(|(other, ..)| other == key).unwrap_or_else(|| {
             let scope = parent.scope([("key", key)]).unwrap();
-            let settings = SummarySettings::new().quantiles(&[0.5, 1.0]).window(IDLE);
+            let settings = SummarySettings::new().quantiles(&[0.5, 1.0]).window(IDLE_TIMEOUT);
             let summary = scope.summary("pause_seconds", "Pause.", settings).unwrap();
             all.push((key.to_owned(), scope, summary));
             all.len() - 1
         });
-        assert!(all[at].2.record(n as f64 / 8.0));
+        assert!(all[index].2.record(n as f64 / 8.0));
     }
 
     fn remove(&mut self, key: &str) {
-        let at = self.all.iter().position(|(other, ..)| other == key).unwrap();
-        self.all.remove(at).1.unregister();
+        let index = self.all.iter().position(|(other, ..)| other == key).unwrap();
+        self.all.remove(index).1.unregister();
     }
 }

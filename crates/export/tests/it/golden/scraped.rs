@@ -37,7 +37,7 @@ const POLLS: [(Poll, Outcome, &str); 15] = [
 
 /// Returns a scrape response in the text format, or `None` if the poll fails. Half of the events
 /// (rounded down) wait 0.25 s, and the rest wait 0.75 s.
-fn text_page(poll: Poll) -> Option<String> {
+fn text_response(poll: Poll) -> Option<String> {
     let count = match poll {
         Poll::Count(count) => count,
         Poll::Empty => return Some(String::new()),
@@ -60,7 +60,7 @@ fn text_page(poll: Poll) -> Option<String> {
 }
 
 /// The JSON snapshot of another engine that has only integer series.
-fn peer_page(poll: Poll) -> Option<Vec<u8>> {
+fn json_response(poll: Poll) -> Option<Vec<u8>> {
     let registry = Registry::new();
     match poll {
         Poll::Count(count) => {
@@ -77,11 +77,11 @@ fn peer_page(poll: Poll) -> Option<Vec<u8>> {
     Some(JsonEncoder::new().to_vec(&test_support::manual_engine(&registry).refresh()))
 }
 
-/// Takes a snapshot after each of [`POLLS`]. `page` renders the response of the source.
-fn run_polls(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<Vec<u8>>) {
-    let mut pages = POLLS.map(|(poll, ..)| page(poll)).into_iter();
-    let source = source::from_fn("peer", move |_| match pages.next().flatten() {
-        Some(page) => Samples::parse(format, &page),
+/// Takes a snapshot after each of [`POLLS`]. `render` returns the response of the source.
+fn run_polls(timeline: &mut Timeline, format: PageFormat, render: fn(Poll) -> Option<Vec<u8>>) {
+    let mut responses = POLLS.map(|(poll, ..)| render(poll)).into_iter();
+    let source = source::from_fn("peer", move |_| match responses.next().flatten() {
+        Some(body) => Samples::parse(format, &body),
         None => Err(SourceError::failed("the peer is down")),
     });
     let sources = Sources::builder().source(source, PollSettings::new());
@@ -95,20 +95,20 @@ fn run_polls(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Opti
 }
 
 pub(super) fn polled_text(timeline: &mut Timeline) {
-    run_polls(timeline, PageFormat::Text, |poll| text_page(poll).map(String::into_bytes));
+    run_polls(timeline, PageFormat::Text, |poll| text_response(poll).map(String::into_bytes));
 }
 
 pub(super) fn polled_peer(timeline: &mut Timeline) {
-    run_polls(timeline, PageFormat::Json, peer_page);
+    run_polls(timeline, PageFormat::Json, json_response);
 }
 
 /// Runs [`POLLS`] with another library's registry, which is read whenever a snapshot is taken.
 pub(super) fn included(timeline: &mut Timeline) {
     let current = Arc::new(Mutex::new(Poll::Empty));
     let shared = current.clone();
-    source::include(&timeline.registry, move |page| {
-        let text = text_page(*shared.lock().unwrap());
-        text.map(|text| page.push_str(&text)).ok_or("the registry cannot be encoded")
+    source::include(&timeline.registry, move |body| {
+        let text = text_response(*shared.lock().unwrap());
+        text.map(|text| body.push_str(&text)).ok_or("the registry cannot be encoded")
     });
     for (poll, outcome, description) in POLLS {
         *current.lock().unwrap() = poll;

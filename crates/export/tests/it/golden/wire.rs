@@ -62,10 +62,10 @@ Exemplar 2:time:fixed 3:double:double 4:span_id:hex 5:trace_id:hex 6:int:sfixed 
 /// The NaN with which Prometheus marks the end of a series.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 
-pub(super) fn metric_families(mut page: &[u8]) -> String {
+pub(super) fn metric_families(mut body: &[u8]) -> String {
     let mut text = String::new();
-    while !page.is_empty() {
-        text += &print(EXPOSITION, "Family", delimited(&mut page), &[]);
+    while !body.is_empty() {
+        text += &print(EXPOSITION, "Family", delimited(&mut body), &[]);
     }
     text
 }

@@ -45,12 +45,12 @@ pub fn labels(all: &[(String, String)]) -> String {
     if all.is_empty() { "-".to_owned() } else { all.join(",") }
 }
 
-/// Parses `page`.
+/// Parses `body`.
 ///
 /// # Panics
 ///
-/// Panics if the parser rejects `page`. The message includes its error and the input.
-pub fn parse(page: &[u8]) -> Parsed {
+/// Panics if the parser rejects `body`. The message includes its error and the input.
+pub fn parse(body: &[u8]) -> Parsed {
     let mut process = Command::new("python3")
         .env("PYTHONPATH", test_support::folders::tool("python"))
         .args(["-c", SCRIPT])
@@ -61,12 +61,12 @@ pub fn parse(page: &[u8]) -> Parsed {
         .spawn()
         .unwrap();
     let mut input = process.stdin.take().unwrap();
-    let bytes = page.to_vec();
+    let bytes = body.to_vec();
     let writer = std::thread::spawn(move || input.write_all(&bytes));
     let output = process.wait_with_output().unwrap();
     let _ = writer.join();
     let stderr_text = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{stderr_text}\n{}", String::from_utf8_lossy(page));
+    assert!(output.status.success(), "{stderr_text}\n{}", String::from_utf8_lossy(body));
     let mut parsed = Parsed::default();
     for line in String::from_utf8(output.stdout).unwrap().lines() {
         match line.split('\t').collect::<Vec<_>>()[..] {

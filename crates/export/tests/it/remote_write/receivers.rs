@@ -1,6 +1,6 @@
 //! Remote write requests, checked with a real Prometheus and VictoriaMetrics.
 
-use super::{ODD, SECOND, clock_time, registry};
+use super::{SECOND, SPECIAL_CHARS, clock_time, registry};
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 use tachometer::RemoteWriteVersion::{self, V1, V2};
@@ -29,10 +29,10 @@ fn post<'a>(
             body.len()
         ));
         client.send(body);
-        let answer = client.read_head();
+        let response = client.read_head();
         (
-            answer.status,
-            RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some()),
+            response.status,
+            RemoteWriteVersion::COUNTED.iter().any(|name| response.header(name).is_some()),
         )
     };
     bodies.map(send).collect()
@@ -93,8 +93,8 @@ fn prometheus_accepts_native_histograms_and_staleness_markers() {
     }
     wait_for(address, "load_ratio", Some(0.625));
     wait_for(address, "lag_entries", Some(-17.0));
-    let odd = format!("odd_total{{kind=\"{}\",A=\"b\"}}", escaped(ODD));
-    wait_for(address, &odd, Some((1u64 << 40) as f64));
+    let escaped_selector = format!("odd_total{{kind=\"{}\",A=\"b\"}}", escaped(SPECIAL_CHARS));
+    wait_for(address, &escaped_selector, Some((1u64 << 40) as f64));
     wait_for(address, "histogram_count(sizes)", Some(7.0));
     wait_for(address, "histogram_count(unused)", Some(0.0));
     wait_for(address, "histogram_count(idle{key=\"x\"})", Some(1.0));
@@ -136,14 +136,15 @@ fn victoria_metrics_accepts_classic_histograms_and_staleness_markers() {
         assert_eq!(V2.answer(status, counted), RemoteWriteAnswer::FallBack, "{status}");
     }
     encoder.set_version(V1);
-    assert!(post(address, V1, encoder.encode(&first)).iter().all(|answer| answer.0 == 204));
+    assert!(post(address, V1, encoder.encode(&first)).iter().all(|response| response.0 == 204));
     wait_for(address, "load_ratio", Some(0.625));
     wait_for(address, "lag_entries", Some(-17.0));
-    let odd = format!("odd_total{{kind=\"{}\",A=\"b\"}}", escaped(ODD));
-    wait_for(address, &odd, Some((1u64 << 40) as f64));
-    let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &first);
+    let escaped_selector = format!("odd_total{{kind=\"{}\",A=\"b\"}}", escaped(SPECIAL_CHARS));
+    wait_for(address, &escaped_selector, Some((1u64 << 40) as f64));
+    let scrape_body = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &first);
     // Type 4 is a histogram.
-    for family in protobuf::families(&page).unwrap().iter().filter(|family| family.kind == 4) {
+    for family in protobuf::families(&scrape_body).unwrap().iter().filter(|family| family.kind == 4)
+    {
         let (name, histogram) = (&family.name, family.metrics[0].histogram.as_ref().unwrap());
         wait_for(address, &format!("{name}_count"), Some(histogram.count as f64));
         wait_for(address, &format!("{name}_sum"), Some(histogram.sum));
@@ -158,7 +159,7 @@ fn victoria_metrics_accepts_classic_histograms_and_staleness_markers() {
     fewer.metric("load_ratio", "Load.").unit(Unit::Ratio).gauge().unwrap().set(0.5);
     clock.advance(10 * SECOND);
     let fewer = manual_engine_with_clock(&fewer, &clock).refresh();
-    assert!(post(address, V1, encoder.encode(&fewer)).iter().all(|answer| answer.0 == 204));
+    assert!(post(address, V1, encoder.encode(&fewer)).iter().all(|response| response.0 == 204));
     wait_for(address, "load_ratio", Some(0.5));
     wait_for(address, "count({__name__=~\".+\"})", Some(1.0));
 }
