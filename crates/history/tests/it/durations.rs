@@ -17,31 +17,31 @@ fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
     let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
-    let tick = || {
+    let next_snapshot = || {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     };
-    tick();
+    next_snapshot();
     for _ in 0..integers {
         wait.record(3);
-        tick();
+        next_snapshot();
     }
     for _ in 0..8 {
         wait.record_duration(Duration::from_millis(250));
-        tick();
+        next_snapshot();
     }
     let window = history.window("wait_seconds", &[], Duration::from_secs(60)).unwrap();
     let query = Query::parse("histogram_sum(wait_seconds)").unwrap();
-    let answer = query
+    let result = query
         .instant(
             &history,
             tachometer_history::rules::now_ms(&history).unwrap(),
             &Settings::default(),
         )
         .unwrap();
-    let Answer::Vector(found) = &answer else { panic!("{answer:?}") };
-    let [sample] = &found[..] else { panic!("{answer:?}") };
-    let Sample::Float(latest) = sample.value else { panic!("{answer:?}") };
+    let Answer::Vector(samples) = &result else { panic!("{result:?}") };
+    let [sample] = &samples[..] else { panic!("{result:?}") };
+    let Sample::Float(latest) = sample.value else { panic!("{result:?}") };
     (window.count().unwrap(), window.sum().unwrap() as f64 / 1e9, latest)
 }
 
@@ -79,9 +79,13 @@ fn stored_durations_keep_their_length_after_a_restart() {
         // Only the first process records: ten times 250 ms, in the unit of each metric's name.
         for (name, sum) in names.into_iter().zip([2.5, 2_500.0]) {
             let window = history.window(name, &[], Duration::from_secs(60)).unwrap();
-            let all = window.histogram().unwrap();
-            assert_eq!((all.count(), all.sum_exported()), (10, sum), "{name} at {start_seconds}");
-            let median = all.quantile_duration(0.5).unwrap();
+            let merged = window.histogram().unwrap();
+            assert_eq!(
+                (merged.count(), merged.sum_exported()),
+                (10, sum),
+                "{name} at {start_seconds}"
+            );
+            let median = merged.quantile_duration(0.5).unwrap();
             assert!(
                 median.abs_diff(quarter) < quarter / 100,
                 "{name} at {start_seconds}: {median:?}"

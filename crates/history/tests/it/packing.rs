@@ -18,10 +18,11 @@ use tachometer_history::formats::{
 /// Generates either nearby buckets with small counts, or scattered ones with counts of any size.
 fn part() -> impl Strategy<Value = Part> {
     let near = (0u32..400, 1u64..6);
-    let far = (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, shift)| (n >> shift).max(1)));
+    let scattered =
+        (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, shift)| (n >> shift).max(1)));
     let buckets = prop_oneof![
         4 => btree_map(near.0, near.1, 0..40).boxed(),
-        1 => btree_map(far.0, far.1, 0..12).boxed(),
+        1 => btree_map(scattered.0, scattered.1, 0..12).boxed(),
     ];
     (buckets, any::<u128>(), 0u32..128)
         .prop_map(|(buckets, sum, shift)| (buckets.into_iter().collect(), sum >> shift))
@@ -35,7 +36,7 @@ fn normalize(precision: u8, (counts, sum): Part, max_count: u64) -> Part {
 }
 
 /// The total increase of the rows whose index is in `range`.
-fn total_gain(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
+fn total_increase(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
     let (mut counts, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows.iter().filter(|row| range.contains(&row.0)) {
         for (ordinal, count) in &part.0 {
@@ -60,7 +61,7 @@ fn round_trip(
         if dense {
             assert_eq!(
                 gained(precision, &bytes, range.clone()),
-                total_gain(rows, &range),
+                total_increase(rows, &range),
                 "{range:?}"
             );
         }
@@ -85,12 +86,12 @@ fn the_dense_encoding_rejects_counts_above_its_limits() {
     // The dense encoding's limits on the number of values in all rows, and in the base.
     let (max_rows, max_base) = (1 << 40, 1 << 44);
     for precision in 0..3 {
-        let packs = |base: u64, row: u64| {
+        let can_encode = |base: u64, row: u64| {
             let (base, rows) = (one_bucket(base), [(0, one_bucket(row))]);
             round_trip(precision, Some(&base), &rows, true).is_some()
         };
-        assert!(packs(1, max_rows) && !packs(1, max_rows + 1));
-        assert!(packs(max_base, 1) && !packs(max_base + 1, 1));
+        assert!(can_encode(1, max_rows) && !can_encode(1, max_rows + 1));
+        assert!(can_encode(max_base, 1) && !can_encode(max_base + 1, 1));
         let overflowing = (vec![(3, u64::MAX), (4, u64::MAX)], 0);
         assert_eq!(round_trip(precision, Some(&overflowing), &[], true), None);
     }

@@ -21,7 +21,9 @@ fn a_tier_keeps_a_peak_from_anywhere_in_a_step_longer_than_the_peak_window() {
         let history = history.tier(seconds(STEP), seconds(3_600)).start(&engine).unwrap();
         for second in 0..800 {
             if second == spike_second {
-                [900.0, -4.0, 0.0].into_iter().for_each(|value| queue.set(value));
+                for value in [900.0, -4.0, 0.0] {
+                    queue.set(value);
+                }
                 sizes.record(12_345);
             }
             clock.advance(seconds(1));

@@ -81,10 +81,14 @@ fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
             let has_baseline = history.kept().is_some_and(|(oldest, _)| low > oldest);
             if starts.bounds() == (low, high) && has_baseline {
                 let ended = between("ended_total");
-                let begun = starts.increase().unwrap();
+                let start_count = starts.increase().unwrap();
                 let ends = history.between("ended_total", &[], low, high).unwrap();
                 if ends.bounds() == (low, high) {
-                    assert_eq!((begun, ended), (histogram.count(), histogram.count()), "{round}");
+                    assert_eq!(
+                        (start_count, ended),
+                        (histogram.count(), histogram.count()),
+                        "{round}"
+                    );
                 }
             }
             round += 1;

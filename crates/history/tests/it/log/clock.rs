@@ -21,9 +21,9 @@ fn rows_survive_a_long_gap() {
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(3_300);
-    let kept = history.kept().unwrap();
+    let retained_range = history.kept().unwrap();
     assert_eq!(
-        kept,
+        retained_range,
         (seconds(START + 4), seconds(START + 3_300)),
         "the oldest row ends the first step"
     );
@@ -31,12 +31,15 @@ fn rows_survive_a_long_gap() {
     run.clock.advance(seconds(TWO_DAYS));
     run.steps(100);
     history.sync(WAIT_TIMEOUT).unwrap();
-    assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(TWO_DAYS + 100)));
+    assert_eq!(
+        history.kept().unwrap(),
+        (retained_range.0, retained_range.1 + seconds(TWO_DAYS + 100))
+    );
     assert_eq!(increase_over(&history, 2 * TWO_DAYS), 3_400 * 3_401 / 2);
     drop((history, run));
     let run = Run::begin(2 * TWO_DAYS);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
-    assert_eq!(history.kept().unwrap().0, kept.0);
+    assert_eq!(history.kept().unwrap().0, retained_range.0);
     assert_eq!(increase_over(&history, 3 * TWO_DAYS), 3_400 * 3_401 / 2);
 }
 

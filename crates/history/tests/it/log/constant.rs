@@ -172,7 +172,7 @@ fn rarely_changing_series_match_the_model() {
 /// Evaluates the query `text` at `time`, and returns the value of its first sample, if any.
 fn query(history: &History, text: &str, time: Duration) -> Option<f64> {
     let time = time.as_millis() as i64;
-    let answer = Query::parse(text).unwrap().instant(history, time, &Settings::default());
-    let Ok(Answer::Vector(samples)) = answer else { panic!("{answer:?}") };
+    let result = Query::parse(text).unwrap().instant(history, time, &Settings::default());
+    let Ok(Answer::Vector(samples)) = result else { panic!("{result:?}") };
     samples.first().and_then(|sample| sample.value.as_float())
 }

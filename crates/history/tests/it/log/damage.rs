@@ -102,10 +102,10 @@ fn truncation_at_any_byte_keeps_the_earlier_rows() {
             let (history, damaged) = load_segments(&files);
             let row_seconds = check(&history, &format!("segment {index} cut at {cut}"));
             let complete_rows = ends.iter().skip(1).filter(|end| **end <= cut).count() as u64;
-            let kept: Vec<u64> =
+            let surviving_seconds: Vec<u64> =
                 row_seconds.into_iter().filter(|time| time / 60 * 60 == run_start).collect();
             let expected: Vec<u64> = (run_start + 1..=run_start + complete_rows).collect();
-            assert_eq!(kept, expected, "cut at {cut}");
+            assert_eq!(surviving_seconds, expected, "cut at {cut}");
             assert_eq!(damaged, usize::from(!ends.contains(&cut)), "cut at {cut}");
         }
     }
@@ -175,12 +175,17 @@ fn increases_across_a_damaged_segment_are_correct() {
     }
     drop(history);
     let total = |second: u64| second * (second + 1) / 2;
-    let all = segments(&dir.log());
-    let fine: Vec<usize> = (0..all.len()).filter(|at| is_finest(&all[*at].1)).collect();
-    assert!(fine.len() >= 6, "a segment is an eighth of the span: {}", fine.len());
-    let files: Vec<_> = all.into_iter().map(|segment| segment.1).collect();
+    let all_segments = segments(&dir.log());
+    let finest_indices: Vec<usize> =
+        (0..all_segments.len()).filter(|at| is_finest(&all_segments[*at].1)).collect();
+    assert!(
+        finest_indices.len() >= 6,
+        "a segment is an eighth of the span: {}",
+        finest_indices.len()
+    );
+    let files: Vec<_> = all_segments.into_iter().map(|segment| segment.1).collect();
     let mut random = Random::new(7);
-    for &index in &fine[..fine.len() - 1] {
+    for &index in &finest_indices[..finest_indices.len() - 1] {
         let mut files: Vec<_> = files.clone();
         let byte = HEADER_BYTES + random.below((files[index].len() - HEADER_BYTES) as u64) as usize;
         files[index][byte] ^= 1;
@@ -211,8 +216,8 @@ fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(11);
     drop((history, run));
-    let all = segments(&dir.log());
-    let (path, bytes) = all.iter().find(|segment| is_finest(&segment.1)).unwrap();
+    let all_segments = segments(&dir.log());
+    let (path, bytes) = all_segments.iter().find(|segment| is_finest(&segment.1)).unwrap();
     let ends = record_ends(bytes);
     // Truncated within the eighth row.
     std::fs::write(path, &bytes[..ends[7] + 3]).unwrap();

@@ -136,12 +136,12 @@ fn the_history_survives_write_errors() {
             "the partial row was truncated: {:?}",
             history.damage()
         );
-        let kept = points(&history, "work_total");
+        let retained_points = points(&history, "work_total");
         assert!(
-            kept.len() < before_restart.len()
-                && kept.iter().all(|point| before_restart.contains(point))
+            retained_points.len() < before_restart.len()
+                && retained_points.iter().all(|point| before_restart.contains(point))
         );
-        assert_eq!(kept.last(), before_restart.last());
+        assert_eq!(retained_points.last(), before_restart.last());
         let window = history.window("work_total", &[], seconds(3600)).unwrap();
         assert_eq!(
             window.increase().unwrap() as f64,

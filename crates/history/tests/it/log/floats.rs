@@ -114,9 +114,9 @@ fn has_sums(model: &Model, from: u64, to: u64) -> bool {
     model.range(from..to + 1).all(|(_, row)| !row.sum.is_nan())
 }
 
-fn assert_near(found: f64, expected: f64, context: &str) {
-    let is_near = (found - expected).abs() <= 1e-9 * expected.abs().max(1.0);
-    assert!(is_near || found.is_nan() && expected.is_nan(), "{context}: {found}, not {expected}");
+fn assert_near(actual: f64, expected: f64, context: &str) {
+    let is_near = (actual - expected).abs() <= 1e-9 * expected.abs().max(1.0);
+    assert!(is_near || actual.is_nan() && expected.is_nan(), "{context}: {actual}, not {expected}");
 }
 
 /// Asserts that every stored sample equals the value in its snapshot.
@@ -127,9 +127,9 @@ fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
         let matchers =
             matchers.map(|(key, value)| Matcher::new(key, MatchOp::Equal, value).unwrap());
         let (from, to) = ((START + from) as i64 * 1_000, i64::MAX / 2);
-        let (found, mut samples) = (history.select(&matchers, from, to).unwrap(), Vec::new());
-        assert_eq!(found.len(), 1, "{name} {le}");
-        found[0].floats(from, to, &mut samples);
+        let (selected, mut samples) = (history.select(&matchers, from, to).unwrap(), Vec::new());
+        assert_eq!(selected.len(), 1, "{name} {le}");
+        selected[0].floats(from, to, &mut samples);
         samples.retain(|(_, value)| !is_stale(*value));
         assert!(samples.len() > 20, "{name} {le}");
         for (time, value) in samples {
@@ -178,9 +178,12 @@ fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to:
     let has_detail = !values.is_empty() && values.iter().all(|value| *value >= 0.0);
     assert_eq!(histogram.max().is_some(), has_detail, "{context}");
     for q in [0.0, 0.5, 0.99, 1.0].into_iter().filter(|_| has_detail) {
-        let found = histogram.quantile(q).unwrap() as f64 / 1e9;
+        let actual = histogram.quantile(q).unwrap() as f64 / 1e9;
         let expected = values[((q * values.len() as f64).ceil() as usize).max(1) - 1];
-        assert!((found / expected - 1.0).abs() < 0.01, "{context}: {q} is {found}, not {expected}");
+        assert!(
+            (actual / expected - 1.0).abs() < 0.01,
+            "{context}: {q} is {actual}, not {expected}"
+        );
     }
     has_detail
 }
@@ -214,9 +217,9 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
     let evaluate = |text: &str| {
         let time = (START + to) as i64 * 1_000;
         let result = Query::parse(text).unwrap().instant(history, time, &Settings::default());
-        let Ok(Answer::Vector(found)) = result else { panic!("{text}: {result:?}") };
-        assert_eq!(found.len(), 1, "{text} at {to}");
-        found[0].value.as_float().unwrap()
+        let Ok(Answer::Vector(samples)) = result else { panic!("{text}: {result:?}") };
+        assert_eq!(samples.len(), 1, "{text} at {to}");
+        samples[0].value.as_float().unwrap()
     };
     let context = format!("at {to}");
     if has_sums(model, to - 19, to) {
@@ -226,12 +229,12 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
     // For these quantiles, the rank `q * count` is not a whole number. A whole rank falls between
     // two values, so the result could be near either of them.
     for q in [0.101, 0.503, 0.997] {
-        let found = evaluate(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
+        let actual = evaluate(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
         if values.iter().all(|value| *value >= 0.0) {
             let expected = values[(q * values.len() as f64) as usize];
-            assert!((found / expected - 1.0).abs() < 0.01, "{context}: {found}, not {expected}");
+            assert!((actual / expected - 1.0).abs() < 0.01, "{context}: {actual}, not {expected}");
         } else {
-            assert_near(found, interpolated(&values, bounds, q), &context);
+            assert_near(actual, interpolated(&values, bounds, q), &context);
         }
     }
     for &bound in bounds {

@@ -76,9 +76,9 @@ fn loading_long_help_texts_stays_within_the_memory_limit() {
     flush(&history);
     drop((history, engine));
 
-    let opened = builder(&dir.log()).max_bytes(LIMIT).open().unwrap();
-    assert!(opened.bytes() <= LIMIT, "{} bytes", opened.bytes());
-    assert_eq!(samples(&opened, "level_007")[0].1, [(0, 7.0)]);
+    let read_only = builder(&dir.log()).max_bytes(LIMIT).open().unwrap();
+    assert!(read_only.bytes() <= LIMIT, "{} bytes", read_only.bytes());
+    assert_eq!(samples(&read_only, "level_007")[0].1, [(0, 7.0)]);
 
     let mut run = Run::begin(10);
     let history = builder(&dir.log()).max_bytes(LIMIT).start(&run.engine).unwrap();
@@ -126,7 +126,7 @@ impl Random {
 
 /// The state of a series in one snapshot.
 #[derive(Clone, Copy)]
-struct Published {
+struct SeriesState {
     /// For a histogram, this is its count.
     value: u64,
     /// The time at which the series started. It changes when the series is removed and returns.
@@ -139,7 +139,7 @@ struct Published {
 #[derive(Default)]
 struct Model {
     /// By metric name and value of the label `key`, and then by second.
-    series: HashMap<(String, String), BTreeMap<u64, Published>>,
+    series: HashMap<(String, String), BTreeMap<u64, SeriesState>>,
     /// The number of samples that were compared with the model.
     checked: usize,
 }
@@ -164,13 +164,13 @@ impl Model {
                 let total = last.map_or(0, |last| last.total) + value - baseline;
                 by_second.insert(
                     snapshot.unix_time().as_secs() - START,
-                    Published { value, created, total },
+                    SeriesState { value, created, total },
                 );
             }
         }
     }
 
-    fn values_of(&self, name: &str, key: Option<&str>) -> &BTreeMap<u64, Published> {
+    fn values_of(&self, name: &str, key: Option<&str>) -> &BTreeMap<u64, SeriesState> {
         &self.series[&(name.to_owned(), key.unwrap().to_owned())]
     }
 
@@ -203,11 +203,11 @@ impl Model {
             for series in window.series() {
                 let key = series.label("key");
                 let count = |histogram: HistogramSnapshot| histogram.count();
-                let found = series.increase().or_else(|_| series.histogram().map(count)).unwrap();
+                let actual = series.increase().or_else(|_| series.histogram().map(count)).unwrap();
                 let until = |second| self.values_of(name, key).range(..=second).next_back();
                 let [before, after] =
                     [from, to].map(|at| until(at).map_or(0, |entry| entry.1.total));
-                assert!(found <= after - before, "{context}: {name} of {key:?}, {from} to {to}");
+                assert!(actual <= after - before, "{context}: {name} of {key:?}, {from} to {to}");
             }
         }
     }
@@ -262,8 +262,8 @@ fn samples_are_correct_while_series_are_refused_and_rows_are_dropped() {
         for _ in 0..2 {
             second = run(&dir.log(), limit, second + 2, &mut random, &mut model);
             for limit in [64 << 10, limit, 64 << 20] {
-                let opened = builder(&dir.log()).max_bytes(limit).open().unwrap();
-                model.check(&opened, limit, &format!("seed {seed}, opened with {limit} bytes"));
+                let read_only = builder(&dir.log()).max_bytes(limit).open().unwrap();
+                model.check(&read_only, limit, &format!("seed {seed}, opened with {limit} bytes"));
             }
         }
         assert!(model.checked > 10_000, "only {} samples were checked", model.checked);
@@ -295,9 +295,9 @@ fn a_directory_whose_changing_series_do_not_fit_opens_with_some_of_them() {
     drop((history, engine));
 
     for limit in [256 << 10, 512 << 10, 768 << 10, 1 << 20, 2 << 20] {
-        let opened = builder(&dir.log()).max_bytes(limit).open().unwrap();
-        assert!(opened.bytes() <= limit, "{} of {limit} bytes", opened.bytes());
-        let all = samples(&opened, "level_0");
+        let read_only = builder(&dir.log()).max_bytes(limit).open().unwrap();
+        assert!(read_only.bytes() <= limit, "{} of {limit} bytes", read_only.bytes());
+        let all = samples(&read_only, "level_0");
         assert!(all.iter().any(|(_, points)| points.len() >= 5), "no rows within {limit} bytes");
         for (labels, points) in all {
             let group: u64 = labels.get("group").unwrap().parse().unwrap();

@@ -127,8 +127,8 @@ fn rule_results_recorded_during_loading_are_kept() {
     history.loaded(WAIT_TIMEOUT).unwrap();
     run.step();
     // The result was computed from the snapshot of second 4,001, and first appears in the next one.
-    let kept = points(&history, "kept");
-    assert_eq!(kept, [(4_002, 7.0), (4_003, 7.0), (4_004, 7.0)]);
+    let stored_points = points(&history, "kept");
+    assert_eq!(stored_points, [(4_002, 7.0), (4_003, 7.0), (4_004, 7.0)]);
 }
 
 #[test]
@@ -226,14 +226,14 @@ fn a_read_only_disk_is_loaded_and_written_to_once_writable() {
         assert!(history.persistence().unwrap().failing.is_some());
         // A new directory cannot be created.
         let mut other_run = Run::begin(100);
-        let elsewhere = builder(&dir.0.join("other")).start(&other_run.engine).unwrap();
+        let other_history = builder(&dir.0.join("other")).start(&other_run.engine).unwrap();
         other_run.step();
-        assert_eq!(points(&elsewhere, "work_total").len(), 1);
+        assert_eq!(points(&other_history, "work_total").len(), 1);
         mount(&["-o", "remount,rw", disk]);
         wait_until("the disk is written to", || {
             run.step();
             other_run.step();
-            [&history, &elsewhere]
+            [&history, &other_history]
                 .iter()
                 .all(|history| history.sync(Duration::from_secs(1)).is_ok())
         });

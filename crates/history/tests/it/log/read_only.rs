@@ -131,7 +131,7 @@ fn an_opened_history_keeps_its_memory_limit() {
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(20);
     drop(history);
-    let opened = History::builder().directory(dir.log()).max_bytes(128 << 10).open().unwrap();
-    assert!(opened.bytes() <= 128 << 10, "{} bytes", opened.bytes());
-    assert_eq!(points(&opened, "level").last(), Some(&(20, 200.0)));
+    let read_only = History::builder().directory(dir.log()).max_bytes(128 << 10).open().unwrap();
+    assert!(read_only.bytes() <= 128 << 10, "{} bytes", read_only.bytes());
+    assert_eq!(points(&read_only, "level").last(), Some(&(20, 200.0)));
 }

@@ -235,9 +235,9 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
         run.step();
     }
     flush(&history);
-    let opened = builder().open().unwrap();
+    let read_only = builder().open().unwrap();
     for (from, to) in (1..500).step_by(13).flat_map(|from| [(from, from + 1), (from, 500)]) {
-        let [recorded, loaded] = [&history, &opened].map(|history| {
+        let [recorded, loaded] = [&history, &read_only].map(|history| {
             let window = history.between("size", &[], seconds(START + from), seconds(START + to));
             window.unwrap().histogram().unwrap()
         });
@@ -283,10 +283,10 @@ fn many_series_are_loaded_as_they_were_recorded() {
         engine.refresh();
     }
     flush(&history);
-    let opened = builder().open().unwrap();
+    let read_only = builder().open().unwrap();
     let windows = |name: &str, from: u64, to: u64| {
         let (from, to) = (seconds(START + from), seconds(START + to));
-        [&history, &opened].map(|history| history.between(name, &[], from, to).unwrap())
+        [&history, &read_only].map(|history| history.between(name, &[], from, to).unwrap())
     };
     for (name, count) in [("level", 150), ("work_total", 1)] {
         let [recorded, loaded] = windows(name, 0, 300).map(|window| {

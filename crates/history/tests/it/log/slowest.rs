@@ -67,19 +67,24 @@ fn operations_are_read_back_by_another_process_and_after_a_restart() {
     own_process(|| {
         let (dir, mut writer) = (TempDir::new(), Writer::at(START));
         let history = builder(&dir.log()).start(&writer.engine).unwrap();
-        (0..12).for_each(|id| writer.step(id));
+        for id in 0..12 {
+            writer.step(id);
+        }
         history.flush(WAIT_TIMEOUT).unwrap();
         assert_eq!(writer.published.len(), 12);
         assert_eq!(all_operations(&history), writer.published);
-        let opened = History::builder().directory(dir.log()).open().unwrap();
-        assert_eq!(all_operations(&opened), writer.published);
+        let read_only = History::builder().directory(dir.log()).open().unwrap();
+        assert_eq!(all_operations(&read_only), writer.published);
         // Operation `id` starts in second `id`. The first range just includes the end of operation
         // 3 and the start of operation 5. The second range is a millisecond shorter at each end.
         assert_eq!(
-            ids(&opened.slowest(seconds(START + 3) + 4 * MS, seconds(START + 5))),
+            ids(&read_only.slowest(seconds(START + 3) + 4 * MS, seconds(START + 5))),
             [5, 4, 3]
         );
-        assert_eq!(ids(&opened.slowest(seconds(START + 3) + 5 * MS, seconds(START + 5) - MS)), [4]);
+        assert_eq!(
+            ids(&read_only.slowest(seconds(START + 3) + 5 * MS, seconds(START + 5) - MS)),
+            [4]
+        );
         drop(history);
 
         // The clock of the next process is an hour behind, so all earlier times are shifted.
@@ -98,10 +103,12 @@ fn a_coarse_tier_keeps_the_slowest_of_each_step() {
     own_process(|| {
         let (dir, mut writer) = (TempDir::new(), Writer::at(START));
         let history = builder(&dir.log()).start(&writer.engine).unwrap();
-        (0..200).for_each(|id| writer.step(id));
+        for id in 0..200 {
+            writer.step(id);
+        }
         history.flush(WAIT_TIMEOUT).unwrap();
-        let opened = History::builder().directory(dir.log()).open().unwrap();
-        for history in [history, opened] {
+        let read_only = History::builder().directory(dir.log()).open().unwrap();
+        for history in [history, read_only] {
             // These five seconds are one step of the coarse tier, and the finest tier no longer has
             // them. A step keeps its four slowest operations.
             let step = history.slowest(seconds(START + 9), seconds(START + 14) - MS);
@@ -117,9 +124,11 @@ fn a_small_history_keeps_the_latest_operations() {
         let mut writer = Writer::at(START);
         let builder = History::builder().tier(seconds(1), seconds(3_600)).max_bytes(256 << 10);
         let history = builder.start(&writer.engine).unwrap();
-        (0..500).for_each(|id| writer.step(id));
-        let kept = all_operations(&history);
-        assert!((50..200).contains(&kept.len()), "{}", kept.len());
-        assert_eq!(kept, writer.published[..kept.len()]);
+        for id in 0..500 {
+            writer.step(id);
+        }
+        let retained_operations = all_operations(&history);
+        assert!((50..200).contains(&retained_operations.len()), "{}", retained_operations.len());
+        assert_eq!(retained_operations, writer.published[..retained_operations.len()]);
     });
 }

@@ -83,9 +83,9 @@ fn check(history: &History) {
     // Returns the increase from second 21 to 81, which covers 59 updates. PromQL extrapolates these
     // 60 seconds to the range of 61, so undo that.
     let increase = |text: &str| {
-        let found = evaluate(history, text, 81);
-        assert_eq!(found.len(), 1, "{text}");
-        (found[0] * 60.0 / 61.0 * 1e6).round() / 1e6
+        let results = evaluate(history, text, 81);
+        assert_eq!(results.len(), 1, "{text}");
+        (results[0] * 60.0 / 61.0 * 1e6).round() / 1e6
     };
     assert_eq!(increase("increase(orders_total[61s])"), 2.0 * 59.0);
     assert_eq!(increase("increase(busy_seconds_total[61s])"), 0.125 * 59.0);
@@ -149,8 +149,8 @@ fn the_mean_of_a_summary_is_correct_from_its_first_value() {
         let check = |history: &History| {
             let mean = "rate(request_seconds_sum[5m]) / rate(request_seconds_count[5m])";
             for second in query_seconds {
-                let found = evaluate(history, mean, second);
-                assert!((found[0] - value).abs() < tolerance, "{found:?} at {second}");
+                let results = evaluate(history, mean, second);
+                assert!((results[0] - value).abs() < tolerance, "{results:?} at {second}");
             }
         };
         check(&history);

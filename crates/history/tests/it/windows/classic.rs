@@ -15,9 +15,9 @@ fn single_value(history: &History, query: &str, seconds: u64) -> Option<f64> {
         (seconds * 1_000) as i64,
         &Settings::default(),
     );
-    let Answer::Vector(found) = result.unwrap() else { panic!("{query} has no vector") };
-    assert!(found.len() < 2, "{query}: {found:?}");
-    found.first().map(|sample| sample.value.as_float().unwrap())
+    let Answer::Vector(samples) = result.unwrap() else { panic!("{query} has no vector") };
+    assert!(samples.len() < 2, "{query}: {samples:?}");
+    samples.first().map(|sample| sample.value.as_float().unwrap())
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn classic_histogram_series_match_the_scrape_response() {
         for ((name, labels), value) in samples {
             let labels: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
             let query = format!("{name}{{{}}}", labels.join(","));
-            let found = single_value(&history, &query, START + second);
-            assert_eq!(found, Some(value.parse().unwrap()), "{query} after {second} s");
+            let actual = single_value(&history, &query, START + second);
+            assert_eq!(actual, Some(value.parse().unwrap()), "{query} after {second} s");
         }
     }
     let now = START + 60;
@@ -66,8 +66,8 @@ fn classic_histogram_series_match_the_scrape_response() {
     let both = "sum(increase(size[10s])) or sum by (le) (increase(size_bucket[10s]))";
     let result =
         Query::parse(both).unwrap().instant(&history, now as i64 * 1_000, &Settings::default());
-    let Answer::Vector(found) = result.unwrap() else { panic!("{both} has no vector") };
-    assert!(found.len() == 1 && found[0].value.as_float().is_none(), "{found:?}");
+    let Answer::Vector(samples) = result.unwrap() else { panic!("{both} has no vector") };
+    assert!(samples.len() == 1 && samples[0].value.as_float().is_none(), "{samples:?}");
     // A regular expression selects the native histogram, not its classic series.
     let all = history.select(
         &[Matcher::new("__name__", MatchOp::Regex, ".*size.*").unwrap()],

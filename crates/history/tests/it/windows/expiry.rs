@@ -121,8 +121,8 @@ fn a_full_history_refuses_no_series_while_groups_are_replaced_for_hours() {
         assert!(step < 30 || to - from >= Duration::from_secs(60), "in step {step}");
     }
     // The last minute has 30 steps, each of which replaces a group.
-    let all = history.window("level_0", &[], Duration::from_secs(60)).unwrap();
-    assert!(all.series().count() >= GROUPS + 29, "the ended series that the rule reads remain");
+    let window = history.window("level_0", &[], Duration::from_secs(60)).unwrap();
+    assert!(window.series().count() >= GROUPS + 29, "the ended series that the rule reads remain");
 }
 
 #[test]

@@ -241,10 +241,10 @@ mod queried {
         }
         let now = super::START + seconds(3_600);
         let assert_near = |query: &str, at: Duration, expected: f64| {
-            let found = evaluate(&history, query, at);
+            let actual = evaluate(&history, query, at);
             assert!(
-                matches!(found[..], [value] if (value - expected).abs() <= 0.01 * expected),
-                "{query}: {found:?}"
+                matches!(actual[..], [value] if (value - expected).abs() <= 0.01 * expected),
+                "{query}: {actual:?}"
             );
         };
         assert_near(r#"rate(work_total{at="a"}[5m])"#, now, 3.0);
