@@ -44,8 +44,8 @@ fn arc_forwards_source_methods() {
     let erased: Arc<dyn Source> = concrete.clone();
     let query = Query::parse("up").unwrap();
     for source in [&concrete as &dyn Source, &erased] {
-        let answer = query.instant(source, 5, &Settings::default()).unwrap();
-        assert!(matches!(answer, Answer::Scalar { value: 7.0, .. }) && source.evaluates());
+        let result = query.instant(source, 5, &Settings::default()).unwrap();
+        assert!(matches!(result, Answer::Scalar { value: 7.0, .. }) && source.evaluates());
         assert!(source.select(&[], 0, 0).is_err());
     }
 }
@@ -429,8 +429,8 @@ impl Source for FixedSource {
 
 impl FixedSource {
     fn instant_vector(&self, query: &str) -> Vec<InstantSample> {
-        let answer = Query::parse(query).unwrap().instant(self, 0, &Settings::default()).unwrap();
-        let Answer::Vector(samples) = answer else { unreachable!() };
+        let result = Query::parse(query).unwrap().instant(self, 0, &Settings::default()).unwrap();
+        let Answer::Vector(samples) = result else { unreachable!() };
         samples
     }
 }

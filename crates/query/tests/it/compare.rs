@@ -25,7 +25,7 @@ enum Point {
 type SeriesMap = BTreeMap<String, BTreeMap<i64, Point>>;
 
 /// A result in a form that is the same for the evaluator and for Prometheus.
-struct Normalized {
+struct NormalizedResult {
     /// The result type: `scalar`, `string`, `vector` or `matrix`.
     kind: &'static str,
     /// A scalar is stored under an empty key. A string is stored as a key without points.
@@ -56,7 +56,7 @@ fn histogram(value: &Value) -> Point {
     Point::Histogram(number(&value["count"]), number(&value["sum"]), buckets)
 }
 
-fn from_prometheus(data: &Value) -> Normalized {
+fn from_prometheus(data: &Value) -> NormalizedResult {
     let mut by_labels = SeriesMap::new();
     let mut order = Vec::new();
     let kind = match data["resultType"].as_str().unwrap() {
@@ -69,11 +69,11 @@ fn from_prometheus(data: &Value) -> Normalized {
         let result = &data["result"];
         let point = (time(&result[0]), Point::Float(number(&result[1])));
         by_labels.entry(String::new()).or_default().extend([point]);
-        return Normalized { kind, by_labels, order };
+        return NormalizedResult { kind, by_labels, order };
     }
     if kind == "string" {
         by_labels.insert(data["result"][1].as_str().unwrap().to_owned(), BTreeMap::new());
-        return Normalized { kind, by_labels, order };
+        return NormalizedResult { kind, by_labels, order };
     }
     for series in data["result"].as_array().unwrap() {
         let labels: BTreeMap<_, _> = series["metric"].as_object().unwrap().iter().collect();
@@ -89,7 +89,7 @@ fn from_prometheus(data: &Value) -> Normalized {
         points.extend(floats.iter().map(|at| (time(&at[0]), Point::Float(number(&at[1])))));
         points.extend(histograms.iter().map(|at| (time(&at[0]), histogram(&at[1]))));
     }
-    Normalized { kind, by_labels, order }
+    NormalizedResult { kind, by_labels, order }
 }
 
 fn from_distribution(distribution: &Distribution) -> Point {
@@ -98,13 +98,13 @@ fn from_distribution(distribution: &Distribution) -> Point {
     Point::Histogram(distribution.count(), distribution.sum(), buckets)
 }
 
-fn from_evaluator(answer: Answer) -> Normalized {
+fn from_evaluator(result: Answer) -> NormalizedResult {
     let mut by_labels = SeriesMap::new();
     let mut order = Vec::new();
     let key = |labels: &tachometer::query::Labels| {
         serde_json::to_string(&labels.iter().collect::<BTreeMap<_, _>>()).unwrap()
     };
-    let kind = match answer {
+    let kind = match result {
         Answer::Scalar { time_ms, value } => {
             by_labels.entry(String::new()).or_default().insert(time_ms, Point::Float(value));
             "scalar"
@@ -138,7 +138,7 @@ fn from_evaluator(answer: Answer) -> Normalized {
             "matrix"
         }
     };
-    Normalized { kind, by_labels, order }
+    NormalizedResult { kind, by_labels, order }
 }
 
 /// Returns `true` if two numbers are equal up to a relative error of 1e-9. An absolute error of
@@ -164,7 +164,11 @@ fn is_same_point(a: &Point, b: &Point) -> bool {
 
 /// Describes the first difference between the evaluator's result (`ours`) and that of Prometheus
 /// (`theirs`). The order of the values only matters if `is_ordered` is set.
-fn difference(ours: &Normalized, theirs: &Normalized, is_ordered: bool) -> Option<String> {
+fn difference(
+    ours: &NormalizedResult,
+    theirs: &NormalizedResult,
+    is_ordered: bool,
+) -> Option<String> {
     if ours.kind != theirs.kind {
         return Some(format!("a {}, not a {}", ours.kind, theirs.kind));
     }
@@ -218,7 +222,7 @@ pub fn compare(
         QueryTime::Range(from, to, step) => query.range(memory, (from, to), step, &settings),
     });
     let query_param = ("query", text.to_owned());
-    let answer = match when {
+    let reference = match when {
         QueryTime::At(time) => {
             connection.query("/api/v1/query", &[query_param, ("time", seconds(time))])
         }
@@ -228,18 +232,18 @@ pub fn compare(
             connection.query("/api/v1/query_range", &[query_param, start, end, step])
         }
     };
-    match (evaluated, answer) {
-        (Ok(evaluated), Ok(answer)) => {
-            let (evaluated, answer) = (from_evaluator(evaluated), from_prometheus(&answer));
+    match (evaluated, reference) {
+        (Ok(evaluated), Ok(reference)) => {
+            let (evaluated, reference) = (from_evaluator(evaluated), from_prometheus(&reference));
             let is_ordered = ["sort", "topk", "bottomk"].iter().any(|name| text.starts_with(name));
-            match difference(&evaluated, &answer, is_ordered) {
-                None if answer.by_labels.is_empty() => Ok(Agreement::Empty),
+            match difference(&evaluated, &reference, is_ordered) {
+                None if reference.by_labels.is_empty() => Ok(Agreement::Empty),
                 None => Ok(Agreement::Points),
                 Some(difference) => Err(difference),
             }
         }
         (Err(_), Err(_)) => Ok(Agreement::Error),
         (Ok(_), Err(error)) => Err(format!("an answer, not the error {error}")),
-        (Err(error), Ok(answer)) => Err(format!("the error {error}, not {answer}")),
+        (Err(error), Ok(reference)) => Err(format!("the error {error}, not {reference}")),
     }
 }

@@ -16,8 +16,8 @@ fn context() -> Context {
 
 /// Evaluates a query at 2 s in `context`, and returns the value of its first series.
 fn value(text: &str, context: &Context) -> Result<f64, QueryError> {
-    let answer = Query::parse_in(text, context)?.instant_in(&source(), 2_000, context)?;
-    let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
+    let result = Query::parse_in(text, context)?.instant_in(&source(), 2_000, context)?;
+    let Answer::Vector(samples) = result else { panic!("{result:?}") };
     Ok(samples[0].value.as_float().unwrap())
 }
 
@@ -36,8 +36,8 @@ fn a_query_keeps_the_dialect_that_it_was_parsed_in() {
     let experimental = context().language(Language { experimental: true, prometheus_2: false });
     // `step()` makes the evaluator parse the text again.
     let query = Query::parse_in("limitk(1, count_over_time(up[step()]))", &experimental).unwrap();
-    let answer = query.range(&source(), (2_000, 2_000), 2_000, &Settings::default()).unwrap();
-    let Answer::Matrix(series) = answer else { panic!("{answer:?}") };
+    let result = query.range(&source(), (2_000, 2_000), 2_000, &Settings::default()).unwrap();
+    let Answer::Matrix(series) = result else { panic!("{result:?}") };
     assert_eq!(series[0].floats, [(2_000, 2.0)]);
 }
 
@@ -76,9 +76,9 @@ fn annotations_go_only_to_the_context() {
 #[test]
 fn a_query_inside_a_source_shares_the_outer_context() {
     /// A source that runs a query of its own, which produces a warning.
-    struct Nested;
+    struct QueryingSource;
 
-    impl Source for Nested {
+    impl Source for QueryingSource {
         fn select(
             &self,
             _: &[Matcher],
@@ -92,8 +92,8 @@ fn a_query_inside_a_source_shares_the_outer_context() {
 
     let query = Query::parse("other").unwrap();
     let collecting = context().collect_notes();
-    query.instant_in(&Nested, 0, &collecting).unwrap();
+    query.instant_in(&QueryingSource, 0, &collecting).unwrap();
     assert_eq!(collecting.take_notes().warnings.len(), 1);
-    let refused = query.instant_in(&Nested, 0, &context().max_bytes(10));
+    let refused = query.instant_in(&QueryingSource, 0, &context().max_bytes(10));
     assert!(matches!(refused, Err(QueryError::TooMany { limit: 10, .. })), "{refused:?}");
 }

@@ -68,12 +68,12 @@ fn assert_agreement(queries: &[(String, QueryTime)]) -> [usize; 3] {
 #[ignore = "needs Prometheus"]
 fn written_queries_are_answered_as_by_prometheus() {
     let queries = written::queries();
-    let all: Vec<_> =
+    let cases: Vec<_> =
         queries.iter().flat_map(|q| QUERY_TIMES.map(|when| (q.clone(), when))).collect();
-    let counts = assert_agreement(&all);
+    let counts = assert_agreement(&cases);
     let points = counts[Agreement::Points as usize];
     // Agreeing on errors and empty results proves little, so most queries must return points.
-    assert!(points > 4_000 && points > all.len() / 2, "{counts:?} of {}", all.len());
+    assert!(points > 4_000 && points > cases.len() / 2, "{counts:?} of {}", cases.len());
 }
 
 /// Keeps the list of known differences from becoming outdated.

@@ -43,7 +43,7 @@ pub struct TestCase {
     /// evaluation times.
     pub range: Option<(i64, i64, i64)>,
     /// The annotations that must be present or absent, optionally with their text.
-    pub notes: Vec<(Note, Option<String>)>,
+    pub annotations: Vec<(ExpectedAnnotation, Option<String>)>,
     /// The expected scalar. A case sets only one of `number`, `text_value` and `series`.
     pub number: Option<f64>,
     /// The expected string.
@@ -53,7 +53,7 @@ pub struct TestCase {
 
 /// An expectation that the result has, or does not have, an annotation of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Note {
+pub enum ExpectedAnnotation {
     Warning,
     Info,
     NoWarning,
@@ -118,9 +118,9 @@ fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
             (Times::Range(parse_ms(&from), parse_ms(&to), parse_ms(&step)), text)
         }
     };
-    let notes = match command {
-        "eval_warn" => vec![(Note::Warning, None)],
-        "eval_info" => vec![(Note::Info, None)],
+    let annotations = match command {
+        "eval_warn" => vec![(ExpectedAnnotation::Warning, None)],
+        "eval_info" => vec![(ExpectedAnnotation::Info, None)],
         _ => Vec::new(),
     };
     TestCase {
@@ -130,7 +130,7 @@ fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
         fails: command == "eval_fail",
         is_ordered: command == "eval_ordered",
         range: None,
-        notes,
+        annotations,
         number: None,
         text_value: None,
         series: Vec::new(),
@@ -153,10 +153,10 @@ impl TestCase {
         match what {
             "fail" => self.fails = true,
             "ordered" => self.is_ordered = true,
-            "warn" => self.notes.push((Note::Warning, text)),
-            "info" => self.notes.push((Note::Info, text)),
-            "no_warn" => self.notes.push((Note::NoWarning, None)),
-            "no_info" => self.notes.push((Note::NoInfo, None)),
+            "warn" => self.annotations.push((ExpectedAnnotation::Warning, text)),
+            "info" => self.annotations.push((ExpectedAnnotation::Info, text)),
+            "no_warn" => self.annotations.push((ExpectedAnnotation::NoWarning, None)),
+            "no_info" => self.annotations.push((ExpectedAnnotation::NoInfo, None)),
             "string" => self.text_value = Some(rest.trim().trim_matches(['"', '`']).to_owned()),
             "range" => {
                 let words: Vec<_> = rest.split_ascii_whitespace().collect();

@@ -2,7 +2,7 @@
 //! optionally Prometheus's own suite.
 
 use crate::compare::is_near;
-use crate::notation::{Command, LOOKBACK, Note, TestCase, Times, read, sample_time};
+use crate::notation::{Command, ExpectedAnnotation, LOOKBACK, TestCase, Times, read, sample_time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer::query::{
@@ -128,8 +128,8 @@ fn evaluate(case: &TestCase, memory: &Memory, settings: &Settings) -> Result<Ans
 }
 
 /// Converts a result to a list of series, preserving their order.
-fn series(answer: Answer) -> Vec<(Labels, Points)> {
-    match answer {
+fn series(result: Answer) -> Vec<(Labels, Points)> {
+    match result {
         Answer::Vector(samples) => samples
             .into_iter()
             .map(|item| (item.labels, [(item.time_ms, item.value)].into()))
@@ -153,44 +153,44 @@ fn series(answer: Answer) -> Vec<(Labels, Points)> {
 /// Evaluates a case, and describes how the result differs from the expected one.
 fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
     let settings = Settings { lookback: LOOKBACK, ..Settings::default() };
-    let (answer, notes) = noted(|| evaluate(case, memory, &settings));
-    let answer = match answer {
+    let (actual, annotations) = noted(|| evaluate(case, memory, &settings));
+    let actual = match actual {
         Err(_) if case.fails => return Ok(()),
         Err(error) => return Err(error.to_string()),
-        Ok(answer) if case.fails => return Err(format!("no error, but {answer:?}")),
-        Ok(answer) => answer,
+        Ok(actual) if case.fails => return Err(format!("no error, but {actual:?}")),
+        Ok(actual) => actual,
     };
-    for (note, text) in &case.notes {
+    for (expectation, text) in &case.annotations {
         // Keeps only the annotations that Prometheus also produces, and removes the trailing
         // ` (line:column)` from each.
-        let prometheus_notes = |all: &[String]| -> Vec<String> {
-            let theirs = all.iter().filter(|item| item.starts_with("PromQL "));
-            theirs
+        let prometheus_annotations = |all: &[String]| -> Vec<String> {
+            let from_prometheus = all.iter().filter(|item| item.starts_with("PromQL "));
+            from_prometheus
                 .map(|item| {
                     item.rsplit_once(" (").map_or(item.clone(), |(item, _)| item.to_owned())
                 })
                 .collect()
         };
-        let (all, is_expected) = match note {
-            Note::Warning => (prometheus_notes(&notes.warnings), true),
-            Note::NoWarning => (prometheus_notes(&notes.warnings), false),
-            Note::Info => (prometheus_notes(&notes.infos), true),
-            Note::NoInfo => (prometheus_notes(&notes.infos), false),
+        let (all, is_expected) = match expectation {
+            ExpectedAnnotation::Warning => (prometheus_annotations(&annotations.warnings), true),
+            ExpectedAnnotation::NoWarning => (prometheus_annotations(&annotations.warnings), false),
+            ExpectedAnnotation::Info => (prometheus_annotations(&annotations.infos), true),
+            ExpectedAnnotation::NoInfo => (prometheus_annotations(&annotations.infos), false),
         };
         let text =
             text.as_ref().map(|text| text.rsplit_once(" (1:").map_or(&**text, |(text, _)| text));
         let found = text.map_or(!all.is_empty(), |text| all.iter().any(|item| item == text));
         if found != is_expected {
-            return Err(format!("{note:?} {text:?}, not {all:?}"));
+            return Err(format!("{expectation:?} {text:?}, not {all:?}"));
         }
     }
     if let Some(text) = &case.text_value {
-        return match answer {
+        return match actual {
             Answer::Text { value, .. } if value == *text => Ok(()),
             other => Err(format!("{text:?}, not {other:?}")),
         };
     }
-    let answer = series(answer);
+    let actual = series(actual);
     let steps =
         |(from, to, step)| (0..).map(move |n| from + n * step).take_while(move |at| *at <= to);
     let times: Vec<i64> = match (case.range, case.times) {
@@ -222,16 +222,16 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
             });
             all.collect::<Vec<_>>().join("; ")
         };
-        Err(format!("expected {}\n          found {}", text(&expected), text(&answer)))
+        Err(format!("expected {}\n          found {}", text(&expected), text(&actual)))
     };
-    if answer.len() != expected.len() {
+    if actual.len() != expected.len() {
         return mismatch();
     }
     for (index, (labels, points)) in expected.iter().enumerate() {
         let found = if case.is_ordered {
-            Some(&answer[index]).filter(|(other, _)| other == labels)
+            Some(&actual[index]).filter(|(other, _)| other == labels)
         } else {
-            answer.iter().find(|(other, _)| other == labels)
+            actual.iter().find(|(other, _)| other == labels)
         };
         let Some((_, found)) = found else { return mismatch() };
         let is_same = found.len() == points.len()
@@ -317,8 +317,8 @@ fn the_prometheus_suite_passes_except_for_known_failures() {
         let dir = std::env::var_os("PROMQL_SUITE");
         let dir = dir.expect("set PROMQL_SUITE to the directory with Prometheus's test files");
         Language { experimental: true, ..Language::default() }.apply();
-        let known = include_str!("questions/known_failures.txt").lines();
-        let known: Vec<_> = known.filter(|line| !line.starts_with('#')).collect();
+        let known_failures = include_str!("questions/known_failures.txt").lines();
+        let known_failures: Vec<_> = known_failures.filter(|line| !line.starts_with('#')).collect();
         // Runs the file that a line of `known_failures.txt` names, and returns the outcome in the
         // format of that line: `FILE CASE_COUNT: FAILED_LINE FAILED_LINE ...`.
         let run = |expected: &&str| {
@@ -331,6 +331,6 @@ fn the_prometheus_suite_passes_except_for_known_failures() {
             let lines = failures.iter().map(|item| format!(" {}", item.split_once(':').unwrap().0));
             format!("{name} {count}:{}", lines.collect::<String>())
         };
-        assert_eq!(known.iter().map(run).collect::<Vec<_>>(), known);
+        assert_eq!(known_failures.iter().map(run).collect::<Vec<_>>(), known_failures);
     });
 }

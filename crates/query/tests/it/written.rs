@@ -5,13 +5,13 @@
 /// selectors and operators.
 pub fn queries() -> Vec<String> {
     let single = include_str!("written.promql");
-    let mut all: Vec<String> = single.lines().map(str::to_owned).collect();
-    all.push("sum(\n  rate(http_requests_total[5m]) # a comment\n)".to_owned());
-    add_combinations(&mut all);
-    all
+    let mut queries: Vec<String> = single.lines().map(str::to_owned).collect();
+    queries.push("sum(\n  rate(http_requests_total[5m]) # a comment\n)".to_owned());
+    add_combinations(&mut queries);
+    queries
 }
 
-fn add_combinations(all: &mut Vec<String>) {
+fn add_combinations(queries: &mut Vec<String>) {
     let ranges = [
         "http_requests_total[5m]",
         "http_requests_total{job=\"api\",code=\"200\"}[1m]",
@@ -61,14 +61,14 @@ fn add_combinations(all: &mut Vec<String>) {
         "absent_over_time",
     ];
     for range in ranges {
-        all.extend(range_functions.map(|function| format!("{function}({range})")));
+        queries.extend(range_functions.map(|function| format!("{function}({range})")));
         // `predict_linear` with `@` is a known difference from Prometheus; see `different.rs`.
         if !range.contains('@') {
-            all.push(format!("predict_linear({range}, 600)"));
+            queries.push(format!("predict_linear({range}, 600)"));
         }
-        all.push(format!("holt_winters({range}, 0.3, 0.6)"));
+        queries.push(format!("holt_winters({range}, 0.3, 0.6)"));
         for q in ["-1", "0", "0.25", "0.9", "1", "2", "NaN"] {
-            all.push(format!("quantile_over_time({q}, {range})"));
+            queries.push(format!("quantile_over_time({q}, {range})"));
         }
     }
     let vectors =
@@ -110,16 +110,16 @@ fn add_combinations(all: &mut Vec<String>) {
         let is_comparable =
             |function: &&str| vector != "constant" || !["ln", "log10"].contains(function);
         let maths = maths.into_iter().filter(is_comparable);
-        all.extend(maths.map(|function| format!("{function}({vector})")));
-        all.extend(
+        queries.extend(maths.map(|function| format!("{function}({vector})")));
+        queries.extend(
             ["1", "0.5", "7", "0", "-2", "NaN", "Inf"].map(|to| format!("round({vector}, {to})")),
         );
         for (min, max) in
             [("0", "10"), ("10", "0"), ("-Inf", "+Inf"), ("NaN", "5"), ("5", "NaN"), ("3", "3")]
         {
-            all.push(format!("clamp({vector}, {min}, {max})"));
-            all.push(format!("clamp_min({vector}, {min})"));
-            all.push(format!("clamp_max({vector}, {max})"));
+            queries.push(format!("clamp({vector}, {min}, {max})"));
+            queries.push(format!("clamp_min({vector}, {min})"));
+            queries.push(format!("clamp_max({vector}, {max})"));
         }
     }
     let calendar = [
@@ -133,7 +133,7 @@ fn add_combinations(all: &mut Vec<String>) {
         "year",
     ];
     for function in calendar {
-        all.push(format!("{function}()"));
+        queries.push(format!("{function}()"));
         for vector in [
             "start_time_seconds",
             // 2000-02-29, the last second of 1969, 2024-02-29, and the last second of 2100-02-28.
@@ -144,16 +144,16 @@ fn add_combinations(all: &mut Vec<String>) {
             "timestamp(rare)",
             "queue_length * 86400 * 29",
         ] {
-            all.push(format!("{function}({vector})"));
+            queries.push(format!("{function}({vector})"));
         }
     }
-    add_aggregations(all);
-    add_operators(all);
-    add_matchers(all);
-    add_histograms(all);
+    add_aggregations(queries);
+    add_operators(queries);
+    add_matchers(queries);
+    add_histograms(queries);
 }
 
-fn add_aggregations(all: &mut Vec<String>) {
+fn add_aggregations(queries: &mut Vec<String>) {
     let groupings = [
         "",
         "by (job)",
@@ -181,27 +181,30 @@ fn add_aggregations(all: &mut Vec<String>) {
                 // whether its square overflows depends on the summation order. `temperature`
                 // includes NaN, which is a known difference from Prometheus; see `different.rs`.
                 if !["constant", "temperature"].contains(&inner) || !op.starts_with("std") {
-                    all.push(format!("{op} {grouping} ({inner})"));
+                    queries.push(format!("{op} {grouping} ({inner})"));
                 }
             }
             for q in ["0.5", "0", "1", "-0.1", "1.1", "0.37", "NaN"] {
-                all.push(format!("quantile {grouping} ({q}, {inner})"));
+                queries.push(format!("quantile {grouping} ({q}, {inner})"));
             }
         }
         // The values must be distinct, because the winner of a tie is unspecified.
         for k in ["1", "3", "0", "-1", "100", "2.9", "NaN", "1e300", "scalar(vector(2))"] {
-            all.push(format!("topk {grouping} ({k}, temperature{{room!~\"none|attic|hall\"}})"));
-            all.push(format!("bottomk {grouping} ({k}, temperature{{room!~\"none|attic|hall\"}})"));
+            queries
+                .push(format!("topk {grouping} ({k}, temperature{{room!~\"none|attic|hall\"}})"));
+            queries.push(format!(
+                "bottomk {grouping} ({k}, temperature{{room!~\"none|attic|hall\"}})"
+            ));
         }
-        all.push(format!("count_values {grouping} (\"value\", queue_length)"));
-        all.push(format!("count_values {grouping} (\"job\", queue_length)"));
-        all.push(format!("count_values {grouping} (\"value\", constant)"));
+        queries.push(format!("count_values {grouping} (\"value\", queue_length)"));
+        queries.push(format!("count_values {grouping} (\"job\", queue_length)"));
+        queries.push(format!("count_values {grouping} (\"value\", constant)"));
     }
-    all.push("topk(2, temperature{room=~\"kitchen|none|cellar\"})".to_owned());
-    all.push("bottomk(2, temperature{room=~\"kitchen|none|cellar\"})".to_owned());
+    queries.push("topk(2, temperature{room=~\"kitchen|none|cellar\"})".to_owned());
+    queries.push("bottomk(2, temperature{room=~\"kitchen|none|cellar\"})".to_owned());
 }
 
-fn add_operators(all: &mut Vec<String>) {
+fn add_operators(queries: &mut Vec<String>) {
     let arithmetic = ["+", "-", "*", "/", "%", "^", "atan2"];
     let comparisons = ["==", "!=", ">", "<", ">=", "<="];
     let sets = ["and", "or", "unless"];
@@ -215,7 +218,7 @@ fn add_operators(all: &mut Vec<String>) {
             ("Inf", "-Inf"),
             ("2", "-3"),
         ] {
-            all.push(format!("{a} {op} {b}"));
+            queries.push(format!("{a} {op} {b}"));
         }
         // Prometheus keeps the metric name after `atan2`, and this evaluator does not; see
         // `different.rs`. Adding zero drops the name beforehand in both.
@@ -224,27 +227,27 @@ fn add_operators(all: &mut Vec<String>) {
                 "atan2" => format!("(0 + {name})"),
                 _ => name.to_owned(),
             });
-        all.push(format!("{temperature} {op} 3"));
-        all.push(format!("3 {op} {temperature}"));
-        all.push(format!("{constant} {op} {constant}"));
-        all.push(format!("{constant} {op} 0"));
-        all.push(format!("queue_length {op} on (job, instance) queue_length offset 5m"));
-        all.push(format!("{requests} {op} {requests}"));
-        all.push(format!("temperature {op} nothing"));
+        queries.push(format!("{temperature} {op} 3"));
+        queries.push(format!("3 {op} {temperature}"));
+        queries.push(format!("{constant} {op} {constant}"));
+        queries.push(format!("{constant} {op} 0"));
+        queries.push(format!("queue_length {op} on (job, instance) queue_length offset 5m"));
+        queries.push(format!("{requests} {op} {requests}"));
+        queries.push(format!("temperature {op} nothing"));
     }
     for op in comparisons {
         for (a, b) in [("7", "2.5"), ("3", "3"), ("NaN", "NaN"), ("Inf", "Inf")] {
-            all.push(format!("{a} {op} bool {b}"));
+            queries.push(format!("{a} {op} bool {b}"));
         }
-        all.push(format!("1 {op} 2"));
+        queries.push(format!("1 {op} 2"));
         for boolean in ["", "bool"] {
-            all.push(format!("queue_length {op} {boolean} 3"));
-            all.push(format!("3 {op} {boolean} queue_length"));
-            all.push(format!("temperature {op} {boolean} temperature offset 1m"));
-            all.push(format!("temperature {op} {boolean} NaN"));
-            all.push(format!("queue_length {op} {boolean} on (job, instance) build_info"));
-            all.push(format!("queue_length {op} {boolean} on (job) group_left build_info"));
-            all.push(format!("constant {op} {boolean} ignoring (kind) group_left vector(1)"));
+            queries.push(format!("queue_length {op} {boolean} 3"));
+            queries.push(format!("3 {op} {boolean} queue_length"));
+            queries.push(format!("temperature {op} {boolean} temperature offset 1m"));
+            queries.push(format!("temperature {op} {boolean} NaN"));
+            queries.push(format!("queue_length {op} {boolean} on (job, instance) build_info"));
+            queries.push(format!("queue_length {op} {boolean} on (job) group_left build_info"));
+            queries.push(format!("constant {op} {boolean} ignoring (kind) group_left vector(1)"));
         }
     }
     for op in ["+", "*", "==", "> bool", "<"] {
@@ -276,7 +279,7 @@ fn add_operators(all: &mut Vec<String>) {
                 ("queue_length", "sum by (job) (queue_length)"),
                 ("sum by (job, instance) (http_requests_total)", "queue_length"),
             ] {
-                all.push(format!("{a} {op} {matching} {b}"));
+                queries.push(format!("{a} {op} {matching} {b}"));
             }
         }
     }
@@ -299,16 +302,16 @@ fn add_operators(all: &mut Vec<String>) {
                 ("queue_length", "nothing"),
                 ("pod_restarts_total", "pod_restarts_total > 30"),
             ] {
-                all.push(format!("{a} {op} {matching} {b}"));
+                queries.push(format!("{a} {op} {matching} {b}"));
             }
         }
-        all.push(format!("1 {op} 2"));
-        all.push(format!("temperature {op} 2"));
-        all.push(format!("temperature {op} on (room) group_left temperature"));
+        queries.push(format!("1 {op} 2"));
+        queries.push(format!("temperature {op} 2"));
+        queries.push(format!("temperature {op} on (room) group_left temperature"));
     }
 }
 
-fn add_matchers(all: &mut Vec<String>) {
+fn add_matchers(queries: &mut Vec<String>) {
     for matcher in [
         "job=\"api\"",
         "job!=\"api\"",
@@ -337,10 +340,10 @@ fn add_matchers(all: &mut Vec<String>) {
         "job=`api`",
         "job=\"\\x61pi\"",
     ] {
-        all.push(format!("http_requests_total{{{matcher}}}"));
-        all.push(format!("count({{{matcher}}})"));
-        all.push(format!("absent(http_requests_total{{{matcher},instance=\"nobody\"}})"));
-        all.push(format!("absent_over_time(nothing{{{matcher}}}[5m])"));
+        queries.push(format!("http_requests_total{{{matcher}}}"));
+        queries.push(format!("count({{{matcher}}})"));
+        queries.push(format!("absent(http_requests_total{{{matcher},instance=\"nobody\"}})"));
+        queries.push(format!("absent_over_time(nothing{{{matcher}}}[5m])"));
     }
     for name in [
         "__name__=\"rare\"",
@@ -348,25 +351,25 @@ fn add_matchers(all: &mut Vec<String>) {
         "__name__!~\".*a.*\",job=\"web\"",
         "__name__=~\".+\",room=\"hall\"",
     ] {
-        all.push(format!("{{{name}}}"));
-        all.push(format!("rate({{{name}}}[10m])"));
-        all.push(format!("-{{{name}}}"));
-        all.push(format!("last_over_time({{{name}}}[10m])"));
+        queries.push(format!("{{{name}}}"));
+        queries.push(format!("rate({{{name}}}[10m])"));
+        queries.push(format!("-{{{name}}}"));
+        queries.push(format!("last_over_time({{{name}}}[10m])"));
     }
 }
 
-fn add_histograms(all: &mut Vec<String>) {
+fn add_histograms(queries: &mut Vec<String>) {
     for q in ["-0.1", "0", "0.1", "0.5", "0.9", "0.99", "1", "1.5", "NaN", "scalar(vector(0.5))"] {
-        all.push(format!("histogram_quantile({q}, latency_seconds_bucket)"));
-        all.push(format!("histogram_quantile({q}, rate(latency_seconds_bucket[5m]))"));
-        all.push(format!(
+        queries.push(format!("histogram_quantile({q}, latency_seconds_bucket)"));
+        queries.push(format!("histogram_quantile({q}, rate(latency_seconds_bucket[5m]))"));
+        queries.push(format!(
             "histogram_quantile({q}, sum by (le) (rate(latency_seconds_bucket[5m])))"
         ));
-        all.push(format!("histogram_quantile({q}, sum by (le, job) (latency_seconds_bucket))"));
-        all.push(format!("histogram_quantile({q}, latency_seconds_bucket{{le!=\"+Inf\"}})"));
-        all.push(format!("histogram_quantile({q}, latency_seconds_bucket{{le=\"+Inf\"}})"));
-        all.push(format!("histogram_quantile({q}, negative_bucket)"));
-        all.push(format!("histogram_quantile({q}, temperature)"));
+        queries.push(format!("histogram_quantile({q}, sum by (le, job) (latency_seconds_bucket))"));
+        queries.push(format!("histogram_quantile({q}, latency_seconds_bucket{{le!=\"+Inf\"}})"));
+        queries.push(format!("histogram_quantile({q}, latency_seconds_bucket{{le=\"+Inf\"}})"));
+        queries.push(format!("histogram_quantile({q}, negative_bucket)"));
+        queries.push(format!("histogram_quantile({q}, temperature)"));
         for inner_query in [
             "native_seconds",
             "rate(native_seconds[5m])",
@@ -374,10 +377,10 @@ fn add_histograms(all: &mut Vec<String>) {
             "sum(rate(native_seconds[5m]))",
         ] {
             if q != "0" {
-                all.push(format!("histogram_quantile({q}, {inner_query})"));
+                queries.push(format!("histogram_quantile({q}, {inner_query})"));
             }
-            all.push(format!("histogram_fraction({q}, 3, {inner_query})"));
-            all.push(format!("histogram_fraction(-2, {q}, {inner_query})"));
+            queries.push(format!("histogram_fraction({q}, 3, {inner_query})"));
+            queries.push(format!("histogram_fraction(-2, {q}, {inner_query})"));
         }
     }
     for inner_query in [
@@ -398,19 +401,19 @@ fn add_histograms(all: &mut Vec<String>) {
         "native_seconds and on () temperature{room=\"hall\"}",
         "native_seconds unless on (job) queue_length",
     ] {
-        all.push(inner_query.to_owned());
+        queries.push(inner_query.to_owned());
         if !inner_query.ends_with("[5m:1m]")
             && !inner_query.contains("temperature{")
             && !inner_query.contains("or temperature")
         {
-            all.push(format!("histogram_count({inner_query})"));
-            all.push(format!("histogram_sum({inner_query})"));
+            queries.push(format!("histogram_count({inner_query})"));
+            queries.push(format!("histogram_sum({inner_query})"));
         }
     }
-    all.extend(["count", "group"].map(|op| format!("{op}(native_seconds)")));
-    all.extend(
+    queries.extend(["count", "group"].map(|op| format!("{op}(native_seconds)")));
+    queries.extend(
         ["count", "present", "absent"].map(|op| format!("{op}_over_time(native_seconds[5m])")),
     );
-    all.extend(["absent", "timestamp"].map(|op| format!("{op}(native_seconds)")));
-    all.extend(["histogram_count", "histogram_sum"].map(|op| format!("{op}(temperature)")));
+    queries.extend(["absent", "timestamp"].map(|op| format!("{op}(native_seconds)")));
+    queries.extend(["histogram_count", "histogram_sum"].map(|op| format!("{op}(temperature)")));
 }
