@@ -1,9 +1,8 @@
-//! Tests of OTLP over gRPC, with a real collector that restarts, and with servers that return every
-//! status, invalid or oversized responses, or nothing.
+//! Tests of OTLP over gRPC, with fake servers that return every status, invalid or oversized
+//! responses, or nothing.
 //!
 //! `node.step(&pusher)` increments the counter `n_total` and queues a snapshot for each target.
 
-use crate::grpc_server;
 use crate::grpc_server::{Call, Reply, Server, status};
 use crate::node::{Node, SHORT_DELAY, start, with_short_delays};
 use base64::Engine as _;
@@ -13,25 +12,19 @@ use opentelemetry_proto::tonic::collector::metrics::v1::{
 };
 use opentelemetry_proto::tonic::metrics::v1::{metric, number_data_point};
 use prost::Message as _;
-use std::fs::File;
 use std::net::{SocketAddr, TcpListener};
-use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer::{Pusher, Target, Temporality};
+use tachometer::{Pusher, Target};
 use test_support::http::tools;
-use test_support::otlp::rotel;
 use test_support::push::authority;
 use test_support::push::authority::{Authority, CURRENTLY_VALID};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, wait_until};
-use test_support::push::steps::accepted;
-use test_support::servers;
 
 /// Returns the value of the test counter in a request.
-fn value(call: &Call) -> i64 {
+fn counter_value(call: &Call) -> i64 {
     let request = ExportMetricsServiceRequest::decode(call.message()).unwrap();
     let metrics = request.resource_metrics.iter().flat_map(|r| &r.scope_metrics);
     let mut metrics = metrics.flat_map(|scope| &scope.metrics);
@@ -43,7 +36,7 @@ fn value(call: &Call) -> i64 {
     }
 }
 
-fn grpc(server: &Server) -> Target {
+fn target_for(server: &Server) -> Target {
     with_short_delays(Target::otlp_grpc(server.url())).time_limit(fake::WAIT_TIMEOUT)
 }
 
@@ -64,7 +57,7 @@ fn request_follows_the_grpc_and_otlp_specifications() {
     }
     wait_until("five responses", || pusher.status()[0].sent == 5);
     let calls = server.calls();
-    assert_eq!(calls.iter().map(value).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
+    assert_eq!(calls.iter().map(counter_value).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
     let call = &calls[0];
     assert_eq!(call.head.method(), "POST");
     let path = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
@@ -75,8 +68,9 @@ fn request_follows_the_grpc_and_otlp_specifications() {
     assert!(call.header("user-agent").starts_with("tachometer/"));
     assert_eq!(call.header("x-scope-orgid"), "team a");
     assert_eq!(call.header("authorization"), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
-    let limit_ms = call.header("grpc-timeout").strip_suffix('m').unwrap().parse::<u32>().unwrap();
-    assert!((1..=25_000).contains(&limit_ms), "{limit_ms}");
+    let grpc_timeout_ms =
+        call.header("grpc-timeout").strip_suffix('m').unwrap().parse::<u32>().unwrap();
+    assert!((1..=25_000).contains(&grpc_timeout_ms), "{grpc_timeout_ms}");
     assert_eq!(node.counter("tachometer_push_sent_total", &[("target", "t")]), 5);
     assert_eq!(pusher.status()[0].last_error, None);
 }
@@ -115,7 +109,7 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     // Accept any call after the end of the script, such as the push when the pusher stops.
     let server =
         Server::start(None, move |number| script.get(number).cloned().unwrap_or_else(accept));
-    let pusher = start(&node, grpc(&server));
+    let pusher = start(&node, target_for(&server));
     node.step(&pusher);
     wait_until("the first delivery", || pusher.status()[0].sent == 1);
     assert_eq!(server.calls().len(), retried + 1);
@@ -127,7 +121,7 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     for call in bodies {
         assert!(call.body == calls[retried].body);
     }
-    let delay = calls[retried].at - calls[retried - 1].at;
+    let delay = calls[retried].received_at - calls[retried - 1].received_at;
     assert!(delay >= Duration::from_secs(1), "{delay:?}");
     assert_eq!(node.failures("t", "status"), retried as u64);
     // Reading the failure count took a snapshot, which is pushed too.
@@ -167,7 +161,7 @@ fn rejected_points_are_counted_and_secrets_are_redacted() {
         _ => Reply::Trailers(leaking.clone()),
     });
     let node = Node::new();
-    let pusher = start(&node, grpc(&server).header("authorization", "Bearer hunter2!"));
+    let pusher = start(&node, target_for(&server).header("authorization", "Bearer hunter2!"));
     node.step(&pusher);
     wait_until("a response", || pusher.status()[0].sent == 1);
     assert_eq!(pusher.status()[0].rejected, 3);
@@ -204,7 +198,7 @@ fn invalid_responses_are_classified_and_retried() {
         let server = Server::start(None, move |_| {
             if has_recovered.load(Ordering::SeqCst) { accept() } else { bad.clone() }
         });
-        let pusher = start(&node, grpc(&server));
+        let pusher = start(&node, target_for(&server));
         node.step(&pusher);
         wait_until("an error", || pusher.status()[0].last_error.is_some());
         let error = pusher.status()[0].last_error.clone().unwrap();
@@ -212,20 +206,23 @@ fn invalid_responses_are_classified_and_retried() {
         recovered.store(true, Ordering::SeqCst);
         wait_until("a response", || pusher.status()[0].sent >= 1);
         let calls = server.calls();
-        assert!(calls.iter().any(|call| !call.body.is_empty() && value(call) == 1), "{reply:?}");
+        assert!(
+            calls.iter().any(|call| !call.body.is_empty() && counter_value(call) == 1),
+            "{reply:?}"
+        );
         assert!(node.failures("t", reason) >= 1, "{reply:?}: {error}");
         assert_eq!(pusher.status()[0].dropped, 0, "{reply:?}");
     }
     // Oversized trailers are truncated, but their status still counts.
     let node = Node::new();
     let server = Server::start(None, move |_| Reply::Trailers(huge.clone()));
-    let pusher = start(&node, grpc(&server));
+    let pusher = start(&node, target_for(&server));
     node.step(&pusher);
     wait_until("a response", || pusher.status()[0].sent == 1);
     // A proxy in front of the server responds with plain HTTP.
     let node = Node::new();
     let server = Server::start(None, |_| Reply::Http(404, Vec::new()));
-    let pusher = start(&node, grpc(&server));
+    let pusher = start(&node, target_for(&server));
     node.step(&pusher);
     wait_until("a refusal", || pusher.status()[0].dropped == 1);
     assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("404"));
@@ -290,7 +287,7 @@ fn failing_servers_do_not_delay_a_healthy_one() {
     pusher.stop();
     assert!(node.failures("mute", "timeout") > 0 && node.failures("silent", "timeout") > 0);
     assert!(node.failures("endless", "malformed") > 0 && node.failures("plain", "malformed") > 0);
-    let values: Vec<i64> = good.calls().iter().map(value).collect();
+    let values: Vec<i64> = good.calls().iter().map(counter_value).collect();
     assert!(values.is_sorted() && values.len() >= 30, "{values:?}");
 }
 
@@ -348,162 +345,4 @@ fn invalid_grpc_settings_have_descriptive_errors() {
         let text = error.to_string();
         assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
     }
-}
-
-/// A real OpenTelemetry collector, `rotel`, that appends what it decodes to a file.
-struct Collector {
-    running: servers::Running,
-}
-
-impl Collector {
-    fn start(folder: &Path, [http, grpc]: [SocketAddr; 2]) -> Collector {
-        let path_of = |name: &str| folder.join(name).display().to_string();
-        let output = File::options().create(true).append(true).open(path_of("output")).unwrap();
-        let mut command = Command::new(rotel::program());
-        command
-            .args(["start", "--exporter", "blackhole", "--debug-log", "metrics"])
-            .args(["--debug-log-verbosity", "detailed"])
-            .args(["--otlp-http-endpoint", &http.to_string()])
-            .args(["--otlp-grpc-endpoint", &grpc.to_string()])
-            .args(["--pid-file", &path_of("pid"), "--log-file", &path_of("log")])
-            .stdout(output)
-            .stderr(Stdio::null());
-        let running = servers::Running::start(&mut command, &[http, grpc], "");
-        Collector { running: running.expect("rotel starts") }
-    }
-}
-
-/// The start time, end time and value of a counter point.
-type Point = (u64, u64, u64);
-
-/// Returns the points of `service`'s counter that the collector printed, in order.
-fn printed_points(folder: &Path, service: &str) -> Vec<Point> {
-    let text = std::fs::read_to_string(folder.join("output")).unwrap();
-    let resource = format!("     -> service.name: Str({service})\n");
-    let mut points = Vec::new();
-    for part in text.split("ResourceMetrics #").filter(|part| part.contains(&resource)) {
-        let metrics = part.split("\nMetric #").skip(1);
-        for metric in metrics.filter(|metric| metric.contains("-> Name: n_total\n")) {
-            let number = |key: &str| {
-                let begin = format!("{key}: ");
-                let line = metric.lines().find_map(|line| line.strip_prefix(&begin));
-                line.and_then(|number| number.parse::<u64>().ok())
-            };
-            // Skip a metric that has too few lines, because the collector is still printing it.
-            if let Some(value) = number("Value").filter(|_| metric.matches('\n').count() > 8) {
-                points.push((
-                    number("StartTimestamp").unwrap(),
-                    number("Timestamp").unwrap(),
-                    value,
-                ));
-            }
-        }
-    }
-    points
-}
-
-#[test]
-#[ignore = "needs rotel"]
-fn collector_outage_loses_and_duplicates_nothing() {
-    let folder = tools::folder("push-grpc-rotel");
-    let addresses: [SocketAddr; 2] =
-        test_support::loopback::free_addresses(2).try_into().expect("two addresses");
-    let start = || Collector::start(&folder, addresses);
-    let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));
-    let registry = tachometer::Registry::new();
-    let count = registry.counter("n_total", "Counted.").unwrap();
-    let engine = test_support::manual_engine_with_clock(&registry, &clock);
-    let target = |service: &str, temporality: Temporality| {
-        let target = Target::otlp_grpc(format!("http://{}", addresses[1]));
-        let target = target.resource("service.name", service).temporality(temporality);
-        with_short_delays(target).retry(SHORT_DELAY, SHORT_DELAY * 5).time_limit(fake::WAIT_TIMEOUT)
-    };
-    let builder = Pusher::builder(&engine)
-        .target("all", target("all", Temporality::Cumulative))
-        .target("deltas", target("deltas", Temporality::Delta).gzip(true));
-    let pusher = builder.flush_within(fake::WAIT_TIMEOUT).start().unwrap();
-    let work = || {
-        count.add(3);
-        clock.advance(Duration::from_secs(1));
-    };
-    let push = |snapshots: usize| {
-        for _ in 0..snapshots {
-            let before = accepted(&pusher);
-            work();
-            engine.refresh();
-            wait_until("a payload", || accepted(&pusher) > before);
-        }
-    };
-    let mut collector = start();
-    push(10);
-    wait_until("delivery", || pusher.status().iter().all(|status| status.waiting == 0));
-    // The collector prints asynchronously.
-    let assert_printed = |snapshots: u64| {
-        wait_until("cumulative points", || {
-            printed_points(&folder, "all").len() as u64 >= snapshots
-        });
-        let sum = || printed_points(&folder, "deltas").iter().map(|point| point.2).sum::<u64>();
-        wait_until("deltas", || sum() >= 3 * snapshots);
-        assert_eq!(sum(), 3 * snapshots);
-    };
-    assert_printed(10);
-    collector.running.stop();
-    push(10);
-    assert!(pusher.status()[0].waiting == 10 && pusher.status()[1].waiting >= 1);
-    let _collector = start();
-    push(9);
-    // `stop` takes the final snapshot.
-    work();
-    assert!(pusher.stop().is_complete());
-    assert_printed(30);
-
-    let all = printed_points(&folder, "all");
-    assert_eq!(all.iter().map(|point| point.2).collect::<Vec<_>>(), multiples(30, 3));
-    assert!(all.is_sorted_by(|a, b| a.1 < b.1 && a.0 == b.0), "{all:?}");
-    // Each delta begins where the one before it ended.
-    let deltas = printed_points(&folder, "deltas");
-    assert!(deltas.windows(2).all(|pair| pair[0].1 == pair[1].0), "{deltas:?}");
-    assert_eq!(deltas.last().unwrap().1, all.last().unwrap().1);
-    let _ = std::fs::remove_dir_all(folder);
-}
-
-/// The first `count` multiples of `step`.
-fn multiples(count: u64, step: u64) -> Vec<u64> {
-    (1..=count).map(|factor| factor * step).collect()
-}
-
-#[test]
-#[ignore = "needs rotel and openssl"]
-fn large_requests_reach_a_collector_behind_tls() {
-    let folder = tools::folder("push-grpc-rotel-tls");
-    let authority = Authority::new(&folder, "ca");
-    let identity = authority.issue("server", "DNS:localhost", CURRENTLY_VALID);
-    let versions = [&rustls::version::TLS12, &rustls::version::TLS13];
-    let config = authority::server(&identity, &[b"h2"], &versions);
-    let addresses: [SocketAddr; 2] =
-        test_support::loopback::free_addresses(2).try_into().expect("two addresses");
-    let _collector = Collector::start(&folder, addresses);
-    let (_runtime, proxy) = grpc_server::proxy(config, addresses[1]);
-
-    let registry = tachometer::Registry::new();
-    let count = registry.counter("n_total", "Counted.").unwrap();
-    // 500 labels of 4,000 bytes make a request of about 2 MB.
-    let text = "x".repeat(4_000);
-    for index in 0..500 {
-        let metric = registry.metric("large", "L.").label("text", format!("{text}{index}"));
-        metric.gauge().unwrap().set(f64::from(index));
-    }
-    let engine = test_support::manual_engine(&registry);
-    let target = Target::otlp_grpc(format!("https://localhost:{}", proxy.port()));
-    let target = target.resource("service.name", "large").ca_file(&authority.certificate);
-    let target = with_short_delays(target).time_limit(fake::WAIT_TIMEOUT);
-    let builder = Pusher::builder(&engine).target("t", target).flush_within(fake::WAIT_TIMEOUT);
-    let pusher = builder.start().unwrap();
-    count.add(7);
-    let flush = pusher.stop();
-    assert!(flush.is_complete(), "{flush:?}");
-    wait_until("the point", || !printed_points(&folder, "large").is_empty());
-    let points = printed_points(&folder, "large");
-    assert!(points.len() == 1 && points[0].2 == 7, "{points:?}");
-    let _ = std::fs::remove_dir_all(folder);
 }

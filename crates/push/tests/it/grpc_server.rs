@@ -16,7 +16,7 @@ pub struct Call {
     /// The raw body, including the 5-byte header that [`framed`] describes.
     pub body: Vec<u8>,
     /// When the call was fully received.
-    pub at: Instant,
+    pub received_at: Instant,
 }
 
 impl Call {
@@ -81,8 +81,8 @@ impl Server {
         tls: Option<Arc<rustls::ServerConfig>>,
         script: impl Fn(usize) -> Reply + Send + Sync + 'static,
     ) -> Server {
-        let runtime = tokio::runtime::Builder::new_multi_thread();
-        let runtime = { runtime }.worker_threads(1).enable_all().build().unwrap();
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).enable_all().build().unwrap();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
         let calls = Arc::<Mutex<Vec<Call>>>::default();
@@ -129,7 +129,7 @@ async fn serve(
         let number = {
             let mut calls = calls.lock().unwrap();
             let head = Request::from_parts(head, ());
-            calls.push(Call { head, body: Vec::new(), at: Instant::now() });
+            calls.push(Call { head, body: Vec::new(), received_at: Instant::now() });
             calls.len() - 1
         };
         let reply = script(number);
@@ -161,7 +161,7 @@ async fn send_reply(
         let _ = body.flow_control().release_capacity(chunk.len());
         calls.lock().unwrap()[number].body.extend_from_slice(&chunk);
     }
-    calls.lock().unwrap()[number].at = Instant::now();
+    calls.lock().unwrap()[number].received_at = Instant::now();
     if let Reply::Reset(reason) = reply {
         return respond.send_reset(reason);
     }
@@ -224,8 +224,8 @@ fn header_map(fields: Fields) -> HeaderMap {
 /// Starts a proxy that terminates TLS and forwards the plaintext to `upstream`. The proxy runs
 /// until the returned runtime is dropped.
 pub fn proxy(config: Arc<rustls::ServerConfig>, upstream: SocketAddr) -> (Runtime, SocketAddr) {
-    let runtime = tokio::runtime::Builder::new_multi_thread();
-    let runtime = { runtime }.worker_threads(1).enable_all().build().unwrap();
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = builder.worker_threads(1).enable_all().build().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = listener.local_addr().unwrap();
     let acceptor = tokio_rustls::TlsAcceptor::from(config);

@@ -1,12 +1,13 @@
 //! Integration tests of pushing to servers that are down, slow, silent or misbehaving.
 //!
-//! The tests check that no payload is lost while the target's queue (its *spool*) has room, that no
+//! The tests check that no payload is lost while the target's spool has capacity, that no
 //! acknowledged payload is sent again, and that no target delays another.
 
 mod connections;
 mod delivery;
 mod environment;
 mod grpc;
+mod grpc_collector;
 mod grpc_server;
 mod lines;
 mod node;
