@@ -15,22 +15,22 @@ fn the_configured_budget_applies_to_running_components() {
         let stats = || -> serde_json::Value {
             serde_json::from_slice(responder.respond("GET", "/stats", []).body()).unwrap()
         };
-        let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
+        let (memory, cpu) = (&stats()["memory"], &stats()["processor"]);
         assert_eq!(memory["history"]["limit_bytes"], 64 << 20);
         // Without a budget, the total is the history's 64 MiB plus the default 1 GiB for requests.
         assert_eq!(memory["limit_bytes"], (64 << 20) + (1 << 30), "the sum of the limits");
-        assert_eq!(processor["limit"], serde_json::Value::Null);
+        assert_eq!(cpu["limit"], serde_json::Value::Null);
 
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("budget.toml");
         std::fs::write(&path, "[budget]\nmemory = 16_000_000\nprocessor = 0.05\n").unwrap();
         let (_, shared) = Config::load_all(Some(&path)).unwrap();
         assert_eq!(shared.budget, BudgetConfig::load(Some(&path)).unwrap());
         shared.apply().unwrap();
-        let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
+        let (memory, cpu) = (&stats()["memory"], &stats()["processor"]);
         assert_eq!(memory["limit_bytes"], 16_000_000);
         assert_eq!(memory["history"]["limit_bytes"], 8_000_000, "half of the budget");
         assert_eq!(memory["requests"]["limit_bytes"], 8_000_000);
-        assert_eq!(processor["limit"], 0.05);
+        assert_eq!(cpu["limit"], 0.05);
 
         let error = BudgetConfig { memory: Some(1_000), processor: None }.apply().unwrap_err();
         assert!(

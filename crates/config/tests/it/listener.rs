@@ -52,8 +52,8 @@ fn every_setting_takes_effect() {
     for credentials in ["Bearer hunter2-text", "Bearer hunter2-file", "Basic YW5uOmh1bnRlcjItYW5u"]
     {
         let header = format!("Authorization: {credentials}\r\n");
-        let answer = get_with(address, "/internal/metrics", &header);
-        assert_eq!(answer.value("events_total"), Some("7"), "{credentials}");
+        let response = get_with(address, "/internal/metrics", &header);
+        assert_eq!(response.value("events_total"), Some("7"), "{credentials}");
         assert_eq!(get_with(address, "/metrics", &header).status, 404);
     }
     let stats = get_with(address, "/internal/stats", "Authorization: Bearer hunter2-text\r\n").body;

@@ -18,8 +18,8 @@ fn configured_sums_apply_to_later_listeners() {
             scope.counter("raft_commits_total", "Commits.").unwrap().add(2);
         }
         let engine = manual_engine(&registry);
-        let answer = Responder::new(&engine).unwrap().respond("GET", "/metrics", []);
-        assert!(answer.body().ends_with(b"\nraft_commits_total 4\n"));
+        let response = Responder::new(&engine).unwrap().respond("GET", "/metrics", []);
+        assert!(response.body().ends_with(b"\nraft_commits_total 4\n"));
         let (_, description) = Config::check_file(&path).unwrap();
         assert!(description.contains("scrape: raft_* summed over group"), "{description}");
 

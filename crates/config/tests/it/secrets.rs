@@ -1,4 +1,4 @@
-//! Secrets are read from their sources and never shown.
+//! Secrets are read from their sources and never printed.
 
 use crate::keys::error_of;
 use serde::{Deserialize, Serialize};
@@ -107,7 +107,7 @@ fn a_secret_under_the_wrong_table_is_not_shown() {
 
 /// A minimal configuration with one secret.
 #[derive(Debug, Serialize, Deserialize)]
-struct Holder {
+struct SecretConfig {
     password: Secret,
 }
 
@@ -117,7 +117,7 @@ fn secrets_are_resolved_but_never_displayed() {
     std::fs::write(&path, "hunter2\n").unwrap();
     let texts = ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {path:?} }}")];
     for text in texts {
-        let holder: Holder = toml::from_str(&text).unwrap();
+        let holder: SecretConfig = toml::from_str(&text).unwrap();
         assert_eq!(holder.password.reveal().unwrap(), "hunter2");
         assert!(!format!("{holder:?}").contains("hunter2"));
         assert!(!toml::to_string(&holder).unwrap().contains("hunter2"));
@@ -131,10 +131,10 @@ fn secrets_are_resolved_but_never_displayed() {
     let error = Secret::env("TACHOMETER_NO_SUCH_VARIABLE").reveal().unwrap_err();
     assert!(error.contains("TACHOMETER_NO_SUCH_VARIABLE"), "{error}");
     for value in ["12345678", "1.25", "true", "-7", "[7]", "1979-05-27"] {
-        let error = toml::from_str::<Holder>(&format!("password = {value}")).unwrap_err();
+        let error = toml::from_str::<SecretConfig>(&format!("password = {value}")).unwrap_err();
         let message = error.message();
         assert!(message.contains("expected") && !message.contains(value), "{message}");
     }
-    let error = toml::from_str::<Holder>("password = { fil = \"x\" }").unwrap_err();
+    let error = toml::from_str::<SecretConfig>("password = { fil = \"x\" }").unwrap_err();
     assert!(error.to_string().contains("expected `file` or `env`"), "{error}");
 }

@@ -50,10 +50,11 @@ fn every_request_setting_takes_effect() {
             .find(|request| request.header(header) == Some(value))
             .unwrap_or_else(|| panic!("{value}"))
     };
-    let page = request_with("authorization", "Bearer hunter2-token");
-    assert_eq!(page.header("x-tenant"), Some("hunter2-tenant"));
+    let request = request_with("authorization", "Bearer hunter2-token");
+    assert_eq!(request.header("x-tenant"), Some("hunter2-tenant"));
     assert!(
-        page.header("content-type")
+        request
+            .header("content-type")
             .is_some_and(|kind| kind.starts_with("application/openmetrics-text"))
     );
     // This is `ann:hunter2-ann` in base 64.
@@ -363,9 +364,9 @@ fn a_configured_target_pushes_to_a_real_pushgateway() {
     let pusher = start_pusher(&config, &engine);
     wait_until("a push", || pusher.status()[0].sent > 0);
     assert!(pusher.stop().is_complete());
-    let page = real::get(address, "/metrics");
+    let exposition = real::get(address, "/metrics");
     let series = "events_total{instance=\"n 1/a\",job=\"nightly\"} 7";
-    assert!(page.contains(series), "{page}");
+    assert!(exposition.contains(series), "{exposition}");
     assert!(folder.join("spool").exists());
     std::fs::remove_file(folder.join("spool")).unwrap();
     assert_eq!(config.targets["gateway"].interval.0, Duration::from_millis(50));

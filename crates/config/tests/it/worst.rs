@@ -24,10 +24,10 @@ fn the_section_replaces_the_setting_of_later_engines() {
         }
         let engine = Engine::builder().registry(&registry).own_metrics(false);
         let engine = engine.export_worst(Worst::new("queue", 3)).start().unwrap();
-        let answer = Responder::new(&engine).unwrap().respond("GET", "/metrics", []);
+        let response = Responder::new(&engine).unwrap().respond("GET", "/metrics", []);
         // Queue `b` has the lowest value. The remainder is the sum of the other two, 5 + 7.
         let expected = "free{queue=\"(other)\",remainder=\"true\"} 12\nfree{queue=\"b\"} 1\n";
-        assert!(answer.body().ends_with(expected.as_bytes()));
+        assert!(response.body().ends_with(expected.as_bytes()));
         let (_, description) = Config::check_file(&path).unwrap();
         assert!(description.contains("worst: exports the worst 1 by queue"), "{description}");
     });

@@ -334,8 +334,8 @@ fn history_records_past_health_states() {
     }
     let evaluate = |text: &str| {
         let query = Query::parse(text).unwrap();
-        let answer = query.instant(&history, 1_700_000_005_000, &Settings::default()).unwrap();
-        let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
+        let result = query.instant(&history, 1_700_000_005_000, &Settings::default()).unwrap();
+        let Answer::Vector(samples) = result else { panic!("{result:?}") };
         samples.iter().map(|sample| sample.value.clone()).collect::<Vec<_>>()
     };
     let number = |value: f64| vec![Sample::Float(value)];

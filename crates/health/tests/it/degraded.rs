@@ -20,7 +20,7 @@ const UP_RULES: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]"
 
 #[test]
 fn degradation_is_a_warning_and_never_affects_readiness() {
-    let mut fixture = Fixture::with(UP_RULES, Health::builder().unready_from(Warning));
+    let mut fixture = Fixture::with_builder(UP_RULES, Health::builder().unready_from(Warning));
     assert_eq!(fixture.step().status, Healthy);
     assert!(!fixture.health.to_json().contains("degraded"));
     // Report a problem as the history would. "written again" is logged when the problem ends.
@@ -60,7 +60,7 @@ fn overdue_rules_fail_health_but_not_readiness() {
 #[test]
 fn a_firing_alert_makes_the_node_unready() {
     let builder = Health::builder().unready_from(Warning);
-    let mut fixture = Fixture::with(UP_RULES, builder).series("up", &[0.0]);
+    let mut fixture = Fixture::with_builder(UP_RULES, builder).series("up", &[0.0]);
     assert!(!fixture.step().ready);
 }
 

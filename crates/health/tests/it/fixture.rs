@@ -21,10 +21,10 @@ pub struct Fixture {
 
 impl Fixture {
     pub fn new(rules: &str) -> Fixture {
-        Fixture::with(rules, Health::builder())
+        Fixture::with_builder(rules, Health::builder())
     }
 
-    pub fn with(rules: &str, builder: HealthBuilder) -> Fixture {
+    pub fn with_builder(rules: &str, builder: HealthBuilder) -> Fixture {
         let clock = ManualClock::at(Duration::from_secs(START as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).own_metrics(true);
         // A snapshot waits for updates on all threads, and a busy machine may deschedule another
@@ -81,7 +81,7 @@ impl Fixture {
 }
 
 /// Converts a time from a report to seconds since `START`.
-pub fn second_of(since_ms: i64) -> i64 {
+pub fn seconds_since_start(since_ms: i64) -> i64 {
     assert_eq!(since_ms % 1_000, 0, "{since_ms}");
     since_ms / 1_000 - START
 }
@@ -89,7 +89,7 @@ pub fn second_of(since_ms: i64) -> i64 {
 /// Returns a component's state and the second at which it began.
 pub fn state_of(report: &HealthReport, component: &str) -> (HealthState, i64) {
     let component = component_of(report, component);
-    (component.state, second_of(component.since_ms))
+    (component.state, seconds_since_start(component.since_ms))
 }
 
 pub fn component_of<'a>(report: &'a HealthReport, component: &str) -> &'a ComponentReport {

@@ -92,7 +92,7 @@ fn status_codes_follow_the_health_state() {
 
 #[test]
 fn json_report_contains_every_field() {
-    let mut fixture = Fixture::with(
+    let mut fixture = Fixture::with_builder(
         "groups: [{name: raft, rules: [{alert: Slow, expr: latency > 0.25, labels: {severity: warning, component: consensus}, annotations: {summary: slow}}]}]",
         Health::builder().check("storage", "disk", HOUR, HOUR, || {
             CheckOutcome::critical("full").value(0.99).threshold(">=", 0.95)

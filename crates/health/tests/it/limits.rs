@@ -61,7 +61,7 @@ fn issues_from_checks_and_rules_share_one_limit() {
     let builder = Health::builder()
         .check("c", "worse", HOUR, HOUR, || CheckOutcome::failing("worse"))
         .check("c", "less", HOUR, HOUR, || CheckOutcome::warning("less"));
-    let mut fixture = Fixture::with(&rules, builder);
+    let mut fixture = Fixture::with_builder(&rules, builder);
     fixture.health.run_checks();
     let report = fixture.step();
     let component = component_of(&report, "c");
@@ -73,7 +73,7 @@ fn issues_from_checks_and_rules_share_one_limit() {
 
 #[test]
 fn components_beyond_the_limit_are_merged_into_other() {
-    let mut fixture = Fixture::with(
+    let mut fixture = Fixture::with_builder(
         "groups: [{name: g, rules: [{alert: A, expr: x, labels: {severity: critical, component: '{{ $labels.i }}'}}]}]",
         Health::builder().component("own"),
     );
@@ -110,7 +110,7 @@ fn untrusted_text_is_escaped_and_truncated() {
         Health::builder().component(untrusted).check("storage", untrusted, HOUR, HOUR, move || {
             CheckOutcome::warning(&message).value(f64::NEG_INFINITY).threshold("<", f64::NAN)
         });
-    let mut fixture = Fixture::with(
+    let mut fixture = Fixture::with_builder(
         "groups: [{name: g, rules: [{alert: A, expr: x > -Inf, labels: {component: network}, annotations: {summary: '{{ $labels.i }}'}}]}]",
         builder,
     );

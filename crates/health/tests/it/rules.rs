@@ -1,6 +1,6 @@
 //! How alerts become component issues, when the issues begin, and which of them affect the state.
 
-use crate::fixture::{Fixture, START, component_of, issue_texts, second_of, state_of};
+use crate::fixture::{Fixture, START, component_of, issue_texts, seconds_since_start, state_of};
 use tachometer::health::HealthState::{Critical, Failing, Healthy, Warning};
 use tachometer::query::{MatchOp, Matcher};
 use tachometer::rules::Silence;
@@ -53,16 +53,19 @@ fn a_component_follows_its_alerts_from_pending_to_resolved() {
     let report = fixture.step_until(4);
     assert_eq!(state_of(&report, "consensus"), (Healthy, 0), "pending does not count");
     let pending = &component_of(&report, "consensus").pending;
-    assert_eq!((pending.len(), pending[0].state, second_of(pending[0].since_ms)), (1, Warning, 3));
+    assert_eq!(
+        (pending.len(), pending[0].state, seconds_since_start(pending[0].since_ms)),
+        (1, Warning, 3)
+    );
     assert_eq!(report.rules.unwrap().pending, 1);
 
     let report = fixture.step_until(6);
     assert_eq!(state_of(&report, "consensus"), (Warning, 5));
-    assert_eq!((report.status, second_of(report.since_ms)), (Warning, 5));
+    assert_eq!((report.status, seconds_since_start(report.since_ms)), (Warning, 5));
     let issue = &component_of(&report, "consensus").issues[0];
     assert_eq!((issue.what.as_str(), issue.value), ("commits of n1 are slow", Some(0.5)));
     assert_eq!(
-        second_of(issue.since_ms),
+        seconds_since_start(issue.since_ms),
         3,
         "the issue dates from when the condition began to hold"
     );
@@ -96,7 +99,7 @@ fn a_component_follows_its_alerts_from_pending_to_resolved() {
     assert_eq!(state_of(&report, "consensus"), (Warning, 10), "the leader is back");
     let report = fixture.step_until(20);
     assert_eq!(state_of(&report, "consensus"), (Healthy, 13));
-    assert_eq!((report.status, second_of(report.since_ms)), (Healthy, 13));
+    assert_eq!((report.status, seconds_since_start(report.since_ms)), (Healthy, 13));
     assert!(component_of(&report, "consensus").issues.is_empty());
     assert_eq!(state_of(&report, "storage"), (Healthy, 0), "other components are unaffected");
 }
@@ -219,7 +222,7 @@ fn failing_rule_is_an_issue_of_the_metrics_component() {
     assert_eq!(state_of(&report, "metrics"), (Warning, 3));
     let issue = &component_of(&report, "metrics").issues[0];
     assert!(issue.what.starts_with("rule \"r\" of group \"g\" cannot be evaluated: "), "{issue:?}");
-    assert_eq!((second_of(issue.since_ms), report.rules.unwrap().failing_rules), (3, 1));
+    assert_eq!((seconds_since_start(issue.since_ms), report.rules.unwrap().failing_rules), (3, 1));
     let report = fixture.step_until(7);
     assert_eq!(state_of(&report, "metrics"), (Healthy, 6));
 }
@@ -230,7 +233,7 @@ fn evaluation_time_advances_even_if_nothing_changed() {
     for second in 0..3 {
         let report = fixture.step_until(second);
         let rules = report.rules.unwrap();
-        assert_eq!(second_of(rules.evaluated_at_ms), second);
+        assert_eq!(seconds_since_start(rules.evaluated_at_ms), second);
         assert!(rules.age.is_zero());
     }
 }
@@ -257,7 +260,8 @@ fn a_component_without_a_working_rule_or_check_is_unknown() {
     let rules = "groups: [{name: g, rules: [\
         {alert: A, expr: 'a + on () group_left {__name__=~\"a|b\"}', labels: {component: storage}}]}]";
     let builder = tachometer::Health::builder().component("ledger");
-    let mut fixture = Fixture::with(rules, builder).series("a", &[1.0; 3]).series("b", &[1.0; 3]);
+    let mut fixture =
+        Fixture::with_builder(rules, builder).series("a", &[1.0; 3]).series("b", &[1.0; 3]);
     let report = fixture.step_until(1);
     assert_eq!(report.rules.unwrap().failing_rules, 1);
     for name in ["ledger", "storage"] {

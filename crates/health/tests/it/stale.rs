@@ -61,8 +61,8 @@ fn rules_that_are_no_longer_evaluated_are_failing() {
 #[test]
 fn rules_every_sets_the_expected_evaluation_interval() {
     let interval = Duration::from_secs(15);
-    let mut fixture =
-        Fixture::with(UP_RULES, Health::builder().rules_every(interval)).series("up", &[1.0; 90]);
+    let mut fixture = Fixture::with_builder(UP_RULES, Health::builder().rules_every(interval))
+        .series("up", &[1.0; 90]);
     fixture.engine.refresh();
     let report = fixture.health.report();
     assert_eq!((report.status, report.engine, report.ready), (Failing, "starting", false));

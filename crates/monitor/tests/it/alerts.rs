@@ -1,6 +1,6 @@
 //! The selection of rules, and the delivery of their alerts.
 
-use super::{advance, body, config_file, manual};
+use super::{advance, body, config_file, manual_builder};
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Alert;
 use tachometer::health::HealthState;
@@ -29,7 +29,7 @@ fn register_leaderless_raft(registry: &Registry) -> RaftMetrics {
 fn bundle_registered_after_startup_has_its_alerts_evaluated() {
     let registry = Registry::new();
     registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.rules(RuleFile::parse("queue.yml", RULES).unwrap()).start().unwrap();
     advance(&monitor, &clock, 2);
     assert!(!has_alert(&monitor, "RaftNoLeader"));
@@ -61,7 +61,7 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
     let registry = Registry::new();
     let _raft = register_leaderless_raft(&registry);
     registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.config_file(file).start().unwrap();
     advance(&monitor, &clock, 8);
     assert!(has_alert(&monitor, "QueueLong") && !has_alert(&monitor, "RaftNoLeader"));
@@ -77,7 +77,7 @@ fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
         std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
         for keeps_alerts in [true, false] {
             let registry = Registry::new();
-            let (mut builder, clock) = manual(&registry);
+            let (mut builder, clock) = manual_builder(&registry);
             if keeps_alerts {
                 let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]);
                 builder = builder.rules(rules.unwrap());
@@ -103,7 +103,7 @@ fn alerts_are_logged_if_nothing_else_receives_them() {
     let Some(log) = stderr_of(|| {
         let registry = Registry::new();
         let _raft = register_leaderless_raft(&registry);
-        let (builder, clock) = manual(&registry);
+        let (builder, clock) = manual_builder(&registry);
         advance(&builder.start().unwrap(), &clock, 8);
     }) else {
         return;
@@ -115,7 +115,7 @@ fn alerts_are_logged_if_nothing_else_receives_them() {
 fn the_rules_section_applies_without_rule_files() {
     let state = config_file("state", "").with_file_name("alerts.state");
     let file = config_file("state-config", &format!("rules.state_file = {state:?}"));
-    let (builder, _) = manual(&Registry::new());
+    let (builder, _) = manual_builder(&Registry::new());
     drop(builder.config_file(file).start().unwrap());
     assert!(state.is_file());
 }
@@ -125,7 +125,7 @@ fn the_first_increment_of_a_float_counter_raises_an_alert() {
     let rules =
         "groups: [{name: a, rules: [{alert: Errors, expr: 'increase(errors_total[1m]) > 0'}]}]";
     let registry = Registry::new();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.rules(RuleFile::parse("errors.yml", rules).unwrap()).start().unwrap();
     advance(&monitor, &clock, 3);
     let errors = registry.metric("errors_total", "Errors.").float_counter().unwrap();
@@ -139,7 +139,7 @@ fn the_alerts_of_an_unregistered_group_resolve() {
     let registry = Registry::new();
     let group = registry.scope([("group", "orders")]).unwrap();
     let _raft = register_leaderless_raft(&group);
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.start().unwrap();
     advance(&monitor, &clock, 8);
     assert!(has_alert(&monitor, "RaftNoLeader"));
@@ -156,7 +156,7 @@ fn targets_receive_the_final_value_of_an_unregistered_series() {
         receiver.url()
     );
     let registry = Registry::new();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.config_file(config_file("ended", &text)).start().unwrap();
     let events = registry.counter("events_total", "Events.").unwrap();
     advance(&monitor, &clock, 2);
@@ -181,7 +181,7 @@ fn aggregated_alerts_identify_their_process() {
         std::fs::write(file.with_file_name("sum.yml"), rules).unwrap();
         let registry = Registry::new();
         registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
-        let (builder, clock) = manual(&registry);
+        let (builder, clock) = manual_builder(&registry);
         let monitor = builder.config_file(file).start().unwrap();
         advance(&monitor, &clock, 2);
         alertmanager.wait_for(1);
@@ -199,7 +199,7 @@ fn aggregated_alerts_identify_their_process() {
 #[test]
 fn unregistering_the_last_group_raises_no_alert() {
     let registry = Registry::new();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.start().unwrap();
     let group = registry.scope([("group", "orders")]).unwrap();
     for _ in 0..2 {
@@ -226,7 +226,7 @@ tachometer::bundle! {
 #[test]
 fn a_bundle_with_an_invalid_rule_degrades_monitoring() {
     let registry = Registry::new();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.start().unwrap();
     Invalid::register(&registry).unwrap().level.set(1.0);
     advance(&monitor, &clock, 2);
@@ -246,7 +246,7 @@ fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
         receiver.url()
     );
     let registry = Registry::new();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.config_file(config_file(name, &text)).start().unwrap();
     let job = registry.scope([("job", "a")]).unwrap();
     record(&job, &|| advance(&monitor, &clock, 3));

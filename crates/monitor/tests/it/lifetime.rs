@@ -1,6 +1,6 @@
 //! The messages that a monitor logs when it starts and when it is dropped.
 
-use super::{config_file, manual};
+use super::{config_file, manual_builder};
 use std::time::{Duration, Instant};
 use tachometer::{Monitor, MonitorBuilder, Registry};
 use test_support::process::stderr_of;
@@ -9,7 +9,8 @@ use test_support::process::stderr_of;
 fn start_logs_the_url_of_the_dashboard_or_else_of_the_metrics() {
     let Some(log) = stderr_of(|| {
         for settings in ["", "listener.prefix = '/internal'", "listener.page = false"] {
-            let builder = manual(&Registry::new()).0.config_file(config_file("url", settings));
+            let builder =
+                manual_builder(&Registry::new()).0.config_file(config_file("url", settings));
             let monitor = builder.start().unwrap();
             eprintln!("bound {}", monitor.listener().unwrap().local_addr());
         }

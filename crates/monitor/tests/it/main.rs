@@ -22,7 +22,7 @@ fn config_file(name: &str, text: &str) -> PathBuf {
 }
 
 /// Returns a builder for `registry` with a manual clock, which `advance` moves.
-fn manual(registry: &Registry) -> (MonitorBuilder, ManualClock) {
+fn manual_builder(registry: &Registry) -> (MonitorBuilder, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     (Monitor::builder().registry(registry).manual(&clock).listen("127.0.0.1:0"), clock)
 }

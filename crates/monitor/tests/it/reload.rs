@@ -1,6 +1,6 @@
 //! Rule files are reloaded when they change.
 
-use super::{advance, config_file, manual};
+use super::{advance, config_file, manual_builder};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::mpsc::channel;
@@ -28,7 +28,7 @@ fn write_config_and_rules(test: &str, names: &[&str]) -> (PathBuf, PathBuf) {
 }
 
 /// Returns the name of each firing alert, and its start in Unix milliseconds.
-fn firing(monitor: &Monitor) -> Vec<(String, i64)> {
+fn firing_alerts(monitor: &Monitor) -> Vec<(String, i64)> {
     monitor.rules().unwrap().read(|rules| {
         let alerts = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
         alerts.map(|(_, name, alert)| (name.to_owned(), alert.active_at_ms)).collect()
@@ -36,20 +36,20 @@ fn firing(monitor: &Monitor) -> Vec<(String, i64)> {
 }
 
 fn firing_names(monitor: &Monitor) -> Vec<String> {
-    firing(monitor).into_iter().map(|(name, _)| name).collect()
+    firing_alerts(monitor).into_iter().map(|(name, _)| name).collect()
 }
 
 #[test]
 fn alerts_keep_their_state_and_are_not_sent_again() {
     let (config, file) = write_config_and_rules("reload", &["Kept", "Removed"]);
-    let (builder, clock) = manual(&Registry::new());
+    let (builder, clock) = manual_builder(&Registry::new());
     let (sender, notices) = channel();
     let pager = Callback::new(move |notice| sender.send((notice.rule.clone(), notice.to)).unwrap());
     let app_rules = RuleFile::parse("own.yml", &rules(&["Own"])).unwrap();
     let monitor =
         builder.config_file(config).rules(app_rules).notify("pager", pager).start().unwrap();
     advance(&monitor, &clock, 2);
-    let initial_alerts = firing(&monitor);
+    let initial_alerts = firing_alerts(&monitor);
     // An editor empties the file before it writes the new text.
     fs::write(&file, "").unwrap();
     advance(&monitor, &clock, 1);
@@ -57,7 +57,7 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
     fs::write(file.with_file_name("b.yml"), rules(&["Second"])).unwrap();
     advance(&monitor, &clock, 3);
     assert_eq!(firing_names(&monitor), ["Added", "Kept", "Second", "Own"]);
-    assert_eq!(firing(&monitor)[1], initial_alerts[0], "`Kept` has the same start");
+    assert_eq!(firing_alerts(&monitor)[1], initial_alerts[0], "`Kept` has the same start");
     let has_thresholds =
         monitor.rules().unwrap().read(|rules| rules.status().any(|group| group.0 == "alerts.yml"));
     assert!(has_thresholds);
@@ -70,10 +70,10 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
 fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
     for (test, broken) in [("reload-broken", Some("groups: [")), ("reload-missing", None)] {
         let (config, file) = write_config_and_rules(test, &["Kept"]);
-        let (builder, clock) = manual(&Registry::new());
+        let (builder, clock) = manual_builder(&Registry::new());
         let monitor = builder.config_file(config).start().unwrap();
         advance(&monitor, &clock, 2);
-        let initial_alerts = firing(&monitor);
+        let initial_alerts = firing_alerts(&monitor);
         broken.map_or_else(|| fs::remove_file(&file), |text| fs::write(&file, text)).unwrap();
         advance(&monitor, &clock, 60);
         let report = monitor.health().report();
@@ -86,7 +86,7 @@ fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
         fs::write(&file, rules(&["Kept"])).unwrap();
         advance(&monitor, &clock, 3);
         assert_eq!(monitor.health().status(), HealthState::Healthy);
-        assert_eq!(firing(&monitor), initial_alerts);
+        assert_eq!(firing_alerts(&monitor), initial_alerts);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Rules and rate windows follow the interval at which series are sampled.
 
-use super::{advance, body, config_file, manual};
+use super::{advance, body, config_file, manual_builder};
 use std::time::Duration;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::source::{
@@ -12,7 +12,7 @@ use tachometer::{Clock as _, ManualClock, Registry};
 fn the_rules_of_bundles_follow_the_interval_of_the_engine() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor =
         builder.config_file(config_file("slow", "engine.interval = '30s'")).start().unwrap();
     for index in 1..=10 {
@@ -43,7 +43,7 @@ impl Source for JobSource {
 
 #[test]
 fn the_rate_window_fits_the_slowest_target_although_snapshots_are_more_frequent() {
-    let (builder, clock) = manual(&Registry::new());
+    let (builder, clock) = manual_builder(&Registry::new());
     let monitor = builder.start().unwrap();
     let sources = Sources::builder().start(monitor.engine()).unwrap();
     for (name, seconds) in [("fast", 5), ("slow", 30)] {

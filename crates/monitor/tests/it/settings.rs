@@ -1,6 +1,6 @@
 //! Every setting is either applied or rejected.
 
-use super::{advance, body, config_file, manual};
+use super::{advance, body, config_file, manual_builder};
 use tachometer::config::Config;
 use tachometer::query::Settings;
 use tachometer::rules::RuleFile;
@@ -40,7 +40,7 @@ fn dropping_the_monitor_flushes_the_history_and_the_targets() {
         receiver.url()
     );
     let registry = Registry::new();
-    let (builder, clock) = manual(&registry);
+    let (builder, clock) = manual_builder(&registry);
     let monitor = builder.config_file(config_file("flush", &text)).start().unwrap();
     let events = registry.counter("events_total", "Events.").unwrap();
     advance(&monitor, &clock, 3);
@@ -74,10 +74,10 @@ fn default_sections_keep_the_settings_of_the_application() {
     // A registry with a metric can no longer be configured, so startup succeeds only if it skips
     // the default `[recording]` section.
     registry.histogram("sizes", "Sizes.").unwrap();
-    drop(manual(&registry).0.start().unwrap());
+    drop(manual_builder(&registry).0.start().unwrap());
 
     let file = config_file("late", "recording.family_limit = 7");
-    let error = manual(&registry).0.config_file(file).start().unwrap_err();
+    let error = manual_builder(&registry).0.config_file(file).start().unwrap_err();
     assert!(matches!(error, StartError::Component { section: "recording", .. }), "{error}");
 }
 
@@ -85,14 +85,14 @@ fn default_sections_keep_the_settings_of_the_application() {
 fn the_operator_overrides_the_address_and_labels_in_code() {
     // The file takes precedence even if it sets the default value.
     let text = "listener.address = '127.0.0.1:9464'\nengine.labels.zone = 'file'";
-    let builder = manual(&Registry::new()).0.label("zone", "code").label("service", "code");
+    let builder = manual_builder(&Registry::new()).0.label("zone", "code").label("service", "code");
     let builder = builder.config_file(config_file("address", text));
     let mut monitor = builder.start_without_listener().unwrap();
     assert_eq!(monitor.config().listener.address, "127.0.0.1:9464");
     let metrics = test_support::render_page(monitor.engine());
     assert!(metrics.contains("service=\"code\"") && metrics.contains("zone=\"file\""), "{metrics}");
 
-    monitor = manual(&Registry::new()).0.start().unwrap();
+    monitor = manual_builder(&Registry::new()).0.start().unwrap();
     assert!(monitor.listen(|listener| listener).is_err(), "the listener is already running");
 }
 
@@ -123,7 +123,7 @@ fn config_check_and_startup_reject_the_same_files() {
         let file = config_file("refused", text);
         let checked = Config::check_file(&file).unwrap_err().to_string();
         assert!(checked.contains(line) && checked.contains(reason), "{checked}");
-        let started = manual(&Registry::new()).0.config_file(file).start().unwrap_err();
+        let started = manual_builder(&Registry::new()).0.config_file(file).start().unwrap_err();
         assert_eq!(started.to_string(), checked);
     }
 }

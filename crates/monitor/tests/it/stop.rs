@@ -1,6 +1,6 @@
 //! Alerts that fire just before the monitor stops are delivered and stored.
 
-use super::{advance, config_file, manual};
+use super::{advance, config_file, manual_builder};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -63,7 +63,7 @@ fn alert_from_the_last_updates_is_stored_in_the_history() {
         let text = format!("push.flush_within = '2m'\nhistory.directory = {directory:?}");
         let registry = Registry::new();
         let corrupt = registry.gauge("log_corrupt", "Whether the log is corrupt.").unwrap();
-        let (builder, clock) = manual(&registry);
+        let (builder, clock) = manual_builder(&registry);
         let builder = if is_manual { builder } else { Monitor::builder().registry(&registry) };
         let builder = builder.config_file(config_file("stored-config", &text));
         let builder = builder.rules(RuleFile::parse("node.yml", RULES).unwrap());
@@ -84,8 +84,11 @@ fn alert_of_a_bundle_that_no_snapshot_has_seen_is_delivered() {
     for is_manual in [true, false] {
         let registry = Registry::new();
         let (sender, notices) = channel();
-        let builder =
-            if is_manual { manual(&registry).0 } else { Monitor::builder().registry(&registry) };
+        let builder = if is_manual {
+            manual_builder(&registry).0
+        } else {
+            Monitor::builder().registry(&registry)
+        };
         let monitor = (builder.config_file(&config))
             .notify("pager", Callback::new(move |notice| sender.send(notice.rule.clone()).unwrap()))
             .start_without_listener()

@@ -31,7 +31,7 @@ fn flush(notifier: &Notifier, received: &Received) -> Vec<(String, AlertState)> 
     received.lock().unwrap().clone()
 }
 
-fn owned(changes: &[(&str, AlertState)]) -> Vec<(String, AlertState)> {
+fn to_owned_changes(changes: &[(&str, AlertState)]) -> Vec<(String, AlertState)> {
     changes.iter().map(|(group, state)| ((*group).to_owned(), *state)).collect()
 }
 
@@ -51,7 +51,7 @@ fn each_change_is_reported_once() {
         ("a", Resolved),
         ("b", Resolved),
     ];
-    assert_eq!(flush(&notifier, &received), owned(&expected));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&expected));
 }
 
 #[test]
@@ -67,9 +67,9 @@ fn pending_alerts_are_reported_only_on_request() {
     for without_leader in [&["a"][..], &[], &["a"], &["a"], &["a"], &[]] {
         node.step(&notifier, without_leader);
     }
-    assert_eq!(flush(&notifier, &received), owned(&[("a", Firing), ("a", Resolved)]));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing), ("a", Resolved)]));
     let expected = [Pending, Inactive, Pending, Firing, Resolved].map(|state| ("a", state));
-    assert_eq!(flush(&notifier, &received_with_pending), owned(&expected));
+    assert_eq!(flush(&notifier, &received_with_pending), to_owned_changes(&expected));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn pending_notices_name_the_right_file_when_groups_share_a_name() {
     node.step(&notifier, &["a"]);
     node.step(&notifier, &[]);
     let expected = [("raft.yml", Pending), ("raft.yml", Inactive)];
-    assert_eq!(flush(&notifier, &received), owned(&expected));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&expected));
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn silenced_alerts_are_reported_when_the_silence_ends() {
     // An alert that resolves while silenced is not reported either.
     silence(&mut node, "a", 5);
     node.step(&notifier, &[]);
-    assert_eq!(flush(&notifier, &received), owned(&[("a", Firing)]));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing)]));
     let bodies: Vec<Value> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
     assert_eq!(bodies.len(), 1, "{bodies:?}");
@@ -141,7 +141,7 @@ fn alert_of_a_removed_rule_becomes_inactive_not_resolved() {
     // Reload without the rule.
     node.rules = rules(other_group, RuleSettings::default());
     node.step(&notifier, &["a"]);
-    assert_eq!(flush(&notifier, &received), owned(&[("a", Firing), ("a", Inactive)]));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing), ("a", Inactive)]));
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn alerts_are_reported_again_after_a_restart() {
     // the old notifier may have reported it as firing.
     node.step(&notifier, &["a"]);
     node.step(&notifier, &["a"]);
-    assert_eq!(flush(&notifier, &received), owned(&[("a", Firing), ("b", Resolved)]));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing), ("b", Resolved)]));
 }
 
 #[test]

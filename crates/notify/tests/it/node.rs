@@ -39,9 +39,9 @@ impl Series for ConstantSeries {
 
 /// The values of the gauge `leader`, keyed by its `group` label. They apply at every timestamp.
 #[derive(Default)]
-struct Values(BTreeMap<String, f64>);
+struct LeaderGauges(BTreeMap<String, f64>);
 
-impl Source for Values {
+impl Source for LeaderGauges {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -60,7 +60,7 @@ impl Source for Values {
 /// A simulated node whose Raft groups lose and regain their leaders.
 pub struct Node {
     pub engine: Engine,
-    values: Values,
+    values: LeaderGauges,
     pub rules: Rules,
     /// The simulated time of the last evaluation, in Unix milliseconds.
     pub now_ms: i64,
@@ -75,7 +75,7 @@ pub fn node() -> Node {
 pub fn node_with(text: &str, settings: RuleSettings) -> Node {
     Node {
         engine: manual_engine_with_own_metrics(&Registry::new()),
-        values: Values::default(),
+        values: LeaderGauges::default(),
         rules: rules(text, settings),
         now_ms: wall_ms(),
     }

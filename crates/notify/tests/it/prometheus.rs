@@ -14,8 +14,8 @@ use test_support::push::fake::FakeServer;
 use test_support::servers::Server;
 
 /// Returns two alerting rules. The condition of `Always` is always true. The condition of `Ends` is
-/// true until the time `ends`, in Unix seconds.
-fn rules(ends: i64) -> String {
+/// true until the time `end_seconds`, in Unix seconds.
+fn rules(end_seconds: i64) -> String {
     format!(
         r#"
 groups:
@@ -27,7 +27,7 @@ groups:
     labels: {{severity: critical, node: its own}}
     annotations: {{summary: 'the value is {{{{ $value }}}} on {{{{ $externalLabels.zone }}}}', text: "two\nlines"}}
   - alert: Ends
-    expr: vector(time()) < {ends}
+    expr: vector(time()) < {end_seconds}
     keep_firing_for: 1s
 "#
     )
@@ -48,12 +48,12 @@ fn alerts(server: &FakeServer, name: &str) -> Vec<Map<String, Value>> {
 }
 
 /// Returns an alert's `startsAt` in Unix milliseconds.
-fn starts(alert: &Map<String, Value>) -> i64 {
+fn starts_at_ms(alert: &Map<String, Value>) -> i64 {
     parse_time_ms(alert["startsAt"].as_str().unwrap())
 }
 
 /// Returns an alert's `endsAt` in Unix milliseconds.
-fn ends(alert: &Map<String, Value>) -> i64 {
+fn ends_at_ms(alert: &Map<String, Value>) -> i64 {
     parse_time_ms(alert["endsAt"].as_str().unwrap())
 }
 
@@ -63,7 +63,7 @@ fn sample_alerts(server: &FakeServer) -> Result<[Map<String, Value>; 4], String>
     let (always, ending) = (alerts(server, "Always"), alerts(server, "Ends"));
     // While an alert is firing, its end time increases with each resend. The end time decreases
     // only when the alert resolves.
-    let resolved = ending.windows(2).find(|pair| ends(&pair[1]) < ends(&pair[0]));
+    let resolved = ending.windows(2).find(|pair| ends_at_ms(&pair[1]) < ends_at_ms(&pair[0]));
     match (&always[..], resolved) {
         ([first, resent, ..], Some([_, resolved])) => {
             Ok([first, resent, &ending[0], resolved].map(Clone::clone))
@@ -155,17 +155,17 @@ fn alerts_match_those_of_prometheus() {
         // sends nothing until it has discovered its Alertmanagers, so that evaluation may come
         // several 500 ms intervals after the alert started.
         for sent in [first, firing] {
-            let extra_ms = ends(sent) - starts(sent) - 4_000;
+            let extra_ms = ends_at_ms(sent) - starts_at_ms(sent) - 4_000;
             assert!(extra_ms >= 0 && extra_ms % 500 == 0, "{extra_ms}");
         }
-        assert_eq!(starts(resent), starts(first));
+        assert_eq!(starts_at_ms(resent), starts_at_ms(first));
         // The resend follows at the first evaluation after one second, or later on a busy machine.
-        let resend_gap_ms = ends(resent) - ends(first);
+        let resend_gap_ms = ends_at_ms(resent) - ends_at_ms(first);
         assert!(resend_gap_ms > 1_000 && resend_gap_ms % 500 == 0, "{resend_gap_ms}");
-        assert_eq!(starts(resolved), starts(firing));
+        assert_eq!(starts_at_ms(resolved), starts_at_ms(firing));
         // `keep_firing_for` delays the resolution by one second.
-        assert!(ends(resolved) >= (end + 1) * 1_000, "{} {end}", ends(resolved));
+        assert!(ends_at_ms(resolved) >= (end + 1) * 1_000, "{} {end}", ends_at_ms(resolved));
     }
-    assert_eq!([&ours[0], &ours[2]].map(|sent| ends(sent) - starts(sent)), [4_000; 2]);
-    assert_eq!(ends(&ours[3]), (end + 1) * 1_000);
+    assert_eq!([&ours[0], &ours[2]].map(|sent| ends_at_ms(sent) - starts_at_ms(sent)), [4_000; 2]);
+    assert_eq!(ends_at_ms(&ours[3]), (end + 1) * 1_000);
 }

@@ -43,14 +43,14 @@ fn requests_to_influxdb_are_as_documented() {
     assert!(requests[0].head.starts_with(request_line), "{}", requests[0].head);
     assert_eq!(requests[0].header("Authorization"), Some("Token hunter2"));
     assert_eq!(requests[0].header("Content-Encoding"), Some("gzip"));
-    let mut page = String::new();
-    flate2::read::GzDecoder::new(&requests[0].bytes[..]).read_to_string(&mut page).unwrap();
+    let mut decompressed = String::new();
+    flate2::read::GzDecoder::new(&requests[0].bytes[..]).read_to_string(&mut decompressed).unwrap();
     // The six zeros convert the time from milliseconds to nanoseconds.
     let line = |tags: &str, commits: u64| {
         let time_ms = steps.samples(commits)[commits as usize - 1].1;
         format!("raft_commits_total{tags} value={commits}i {time_ms}000000\n")
     };
-    assert!(page.contains(&line("", 1)), "{page}");
+    assert!(decompressed.contains(&line("", 1)), "{decompressed}");
     let request_line = "POST /p/write?u=a&db=db&precision=ns HTTP/1.1\r\n";
     assert!(requests[1].head.starts_with(request_line), "{}", requests[1].head);
     assert_eq!(requests[1].header("Content-Encoding"), None);
@@ -254,7 +254,7 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     let pusher = steps.start_pusher(Target::statsd(socket.local_addr().unwrap().to_string()));
     steps.record_and_advance();
     assert!(pusher.stop().is_complete());
-    let took = started.elapsed();
+    let elapsed = started.elapsed();
     let mut totals = StatsdTotals::default();
     let mut datagram = [0; 65_536];
     let mut datagrams = 0;
@@ -265,5 +265,5 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
         datagrams += 1;
     }
     let pauses = (datagrams - 1) / limits::PUSH_DATAGRAMS_AT_ONCE;
-    assert!(pauses > 0 && took >= limits::PUSH_DATAGRAMS_PAUSE * pauses as u32, "{took:?}");
+    assert!(pauses > 0 && elapsed >= limits::PUSH_DATAGRAMS_PAUSE * pauses as u32, "{elapsed:?}");
 }

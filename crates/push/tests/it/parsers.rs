@@ -44,9 +44,9 @@ fn status(kind: &str, value: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
 
 #[test]
 fn retry_delay_is_parsed_from_status_details() {
-    const KIND: &str = "type.googleapis.com/google.rpc.RetryInfo";
+    const RETRY_INFO_TYPE: &str = "type.googleapis.com/google.rpc.RetryInfo";
     let delay = |seconds: i64, nanos: i64| {
-        status(KIND, |info| {
+        status(RETRY_INFO_TYPE, |info| {
             info.message(1, |delay| {
                 delay.uint(1, seconds as u64);
                 delay.uint(2, nanos as u64);
@@ -61,7 +61,7 @@ fn retry_delay_is_parsed_from_status_details() {
     assert_eq!(parse(&delay(-1, 0)), Some(Duration::ZERO));
     assert_eq!(parse(&delay(1, -1)), Some(Duration::from_secs(1)));
     assert_eq!(parse(&delay(i64::MAX, i64::MAX)).unwrap().as_secs(), i64::MAX as u64);
-    assert_eq!(parse(&status(KIND, |_| {})), Some(Duration::ZERO));
+    assert_eq!(parse(&status(RETRY_INFO_TYPE, |_| {})), Some(Duration::ZERO));
     assert_eq!(parse(&status("type.googleapis.com/x.Y", |_| {})), None);
     assert_eq!(parse(&complete[..complete.len() - 1]), None);
     assert_eq!(parse(b""), None);
@@ -74,14 +74,14 @@ fn retry_delay_is_parsed_from_status_details() {
 fn unusual_otlp_responses_are_tolerated() {
     // Each parser returns the number of rejected points and the server's message, if the response
     // reports a partial success.
-    let parse_protobuf = |answer: &[u8]| otlp_answer(false, answer);
-    let parse_json = |answer: &[u8]| otlp_answer(true, answer);
-    for answer in [&b""[..], b"\x0a", b"\x0a\x7f", b"<html>", &[0xff; 40], b"\x12\x00"] {
-        assert_eq!(parse_protobuf(answer), None, "{answer:?}");
+    let parse_protobuf = |body: &[u8]| otlp_answer(false, body);
+    let parse_json = |body: &[u8]| otlp_answer(true, body);
+    for body in [&b""[..], b"\x0a", b"\x0a\x7f", b"<html>", &[0xff; 40], b"\x12\x00"] {
+        assert_eq!(parse_protobuf(body), None, "{body:?}");
     }
     let null = b"{\"partialSuccess\":null}";
-    for answer in [&b""[..], b"{}", null, b"[1]", b"<html>", b"{\"partialSuccess\":", b"\xff"] {
-        assert_eq!(parse_json(answer), None, "{answer:?}");
+    for body in [&b""[..], b"{}", null, b"[1]", b"<html>", b"{\"partialSuccess\":", b"\xff"] {
+        assert_eq!(parse_json(body), None, "{body:?}");
     }
     let number = br#"{"partialSuccess":{"rejectedDataPoints":3,"errorMessage":"x"}}"#;
     assert_eq!(parse_json(&number[..]), Some((3, "x".to_owned())));

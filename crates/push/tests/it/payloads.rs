@@ -78,13 +78,13 @@ fn pushed_statistics(encoder: impl Encoder, field: fn(&str) -> String) -> Vec<(O
     let latency =
         registry.metric("took_seconds", "Took.").unit(Unit::Nanoseconds).histogram().unwrap();
     let engine = test_support::manual_engine(&registry);
-    let mut page = Page::new(encoder);
+    let mut protocol = Page::new(encoder);
     let push = |(nanoseconds, count)| {
         latency.record_n(nanoseconds, count);
         // Adding a series must not reset the interval over which the quantiles are computed.
         registry.histogram(&format!("a{count}"), "Other.").unwrap();
         let mut payloads = Vec::new();
-        page.prepare(&engine.refresh(), &mut payloads);
+        protocol.prepare(&engine.refresh(), &mut payloads);
         let body = String::from_utf8(payloads.remove(0).body).unwrap();
         let body = &body[body.find("took_seconds").unwrap()..];
         let value = |name| {

@@ -65,18 +65,18 @@ fn datagrams_carry_whole_lines() {
     let pusher = start(&node, with_short_delays(target));
     node.step(&pusher);
     let snapshot = node.engine.snapshot();
-    let page = String::from_utf8(TextEncoder::new().to_vec(&snapshot));
-    let page = page.unwrap();
+    let exposition = String::from_utf8(TextEncoder::new().to_vec(&snapshot));
+    let exposition = exposition.unwrap();
     let mut received = String::new();
     let mut datagram = [0; 65_536];
-    while received.len() < page.len() {
+    while received.len() < exposition.len() {
         let len = server.recv(&mut datagram).unwrap();
         let piece = std::str::from_utf8(&datagram[..len]).unwrap();
         assert!(piece.ends_with('\n'));
         assert!(len <= 200 || piece.lines().count() == 1, "{piece}");
         received += piece;
     }
-    assert_eq!(received, page);
+    assert_eq!(received, exposition);
 }
 
 #[test]
@@ -143,8 +143,8 @@ impl Protocol for DeltaProtocol {
         true
     }
 
-    fn acknowledged(&mut self, _: Part, answer: &[u8]) {
-        assert_eq!(answer, b"taken");
+    fn acknowledged(&mut self, _: Part, response: &[u8]) {
+        assert_eq!(response, b"taken");
         self.confirmed = self.prepared;
     }
 }

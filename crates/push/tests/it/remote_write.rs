@@ -52,7 +52,7 @@ fn commits(request: &protobuf::Request) -> Vec<(Option<u64>, u64)> {
 }
 
 /// Returns the `key` label of each `idle_total` series that has a staleness marker in `request`.
-fn ended(request: &protobuf::Request) -> BTreeSet<String> {
+fn stale_keys(request: &protobuf::Request) -> BTreeSet<String> {
     let series = request.series.iter().filter(|series| series.name() == "idle_total");
     let ended = series.filter(|series| series.samples[0].0.to_bits() == STALENESS_MARKER);
     ended.map(|series| series.label("key").unwrap().to_owned()).collect()
@@ -77,7 +77,7 @@ fn common_content(request: &protobuf::Request) -> String {
 fn receiver_without_version_2_gets_everything_as_version_1() {
     // A receiver either rejects 2.0, or reads it as an empty 1.0 request and reports no written
     // count.
-    for answer in ["HTTP/1.1 415 Unsupported Media Type\r\n\r\n", RESPONSE_WITHOUT_COUNTS] {
+    for v2_response in ["HTTP/1.1 415 Unsupported Media Type\r\n\r\n", RESPONSE_WITHOUT_COUNTS] {
         let steps = Steps::new();
         let address = free_address();
         let url = format!("http://{address}/api/v1/write");
@@ -107,7 +107,7 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         let server = FakeServer::answering(&address.to_string(), move |number, stream| {
             send_text(
                 stream,
-                if number < 14 && number % 2 == 0 { answer } else { RESPONSE_WITHOUT_COUNTS },
+                if number < 14 && number % 2 == 0 { v2_response } else { RESPONSE_WITHOUT_COUNTS },
             );
         });
         wait_until_delivered(&pusher);
@@ -284,7 +284,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
     // The marker is resent only for the series that is still gone. The metadata is resent too, and
     // includes the new gauge.
-    let ended_keys: Vec<String> = requests.iter().flat_map(ended).collect();
+    let ended_keys: Vec<String> = requests.iter().flat_map(stale_keys).collect();
     assert!(!ended_keys.is_empty() && ended_keys.iter().all(|key| key == "gone"), "{ended_keys:?}");
     let described = requests.iter().filter(|request| !request.metadata.is_empty());
     assert!(described.into_iter().any(|request| request.metadata.len() == 4));
@@ -297,11 +297,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     wait_until_delivered(&pusher);
     let requests = server.requests().split_off(earlier_requests);
     let requests: Vec<_> = requests.iter().map(|request| decode(request).1).collect();
-    assert!(requests.iter().all(|request| ended(request).is_empty()));
+    assert!(requests.iter().all(|request| stale_keys(request).is_empty()));
     assert!(requests.iter().all(|request| request.metadata.is_empty()));
     assert!(pusher.stop().is_complete());
     let last = decode(server.requests().last().unwrap()).1;
-    assert_eq!(ended(&last), ["back", "stays"].map(str::to_owned).into());
+    assert_eq!(stale_keys(&last), ["back", "stays"].map(str::to_owned).into());
 }
 
 #[test]

@@ -57,14 +57,14 @@ fn with_short_delays(target: Target) -> Target {
 }
 
 /// Returns the value and time of each sample of the counter in VictoriaMetrics.
-fn stored(address: std::net::SocketAddr) -> Vec<(u64, u64)> {
-    let page = get(address, "/api/v1/export?match[]=raft_commits_total&start=0&reduce_mem_usage=1");
+fn stored_samples(address: std::net::SocketAddr) -> Vec<(u64, u64)> {
+    let body = get(address, "/api/v1/export?match[]=raft_commits_total&start=0&reduce_mem_usage=1");
     // Each line has the form `{"metric":{…},"values":[1,2],"timestamps":[1700000000000,…]}`.
     let numbers = |line: &str, name: &str| -> Vec<u64> {
         let list = line.split(&format!("\"{name}\":[")).nth(1).unwrap().split(']').next().unwrap();
         list.split(',').map(|number| number.parse().unwrap()).collect()
     };
-    let samples = page.lines().flat_map(|line| {
+    let samples = body.lines().flat_map(|line| {
         assert!(line.contains("\"node\":\"n1\""), "{line}");
         let times = numbers(line, "timestamps");
         numbers(line, "values").into_iter().zip(times).collect::<Vec<_>>()
@@ -105,9 +105,9 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
         // Flush, because samples otherwise become visible only after a delay.
         wait_until("the samples", || {
             get(address, "/internal/force_flush");
-            stored(address).iter().any(|sample| sample.0 == last)
+            stored_samples(address).iter().any(|sample| sample.0 == last)
         });
-        assert_eq!(stored(address), expected(last));
+        assert_eq!(stored_samples(address), expected(last));
     };
 
     let server = start();
@@ -149,14 +149,14 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     assert!(pusher.stop().is_complete());
     wait_until("the samples", || {
         get(address, "/internal/force_flush");
-        stored(address).iter().any(|sample| sample.0 == 100)
+        stored_samples(address).iter().any(|sample| sample.0 == 100)
     });
-    let mut samples = stored(address);
+    let mut samples = stored_samples(address);
     // Allow one duplicate. If the server is killed between storing a payload and responding, it
     // gets that payload again, with the same timestamp.
     samples.dedup();
     assert_eq!(samples, expected(100));
-    assert!(stored(address).len() <= 101);
+    assert!(stored_samples(address).len() <= 101);
     drop(server);
     let _ = std::fs::remove_dir_all(&folder);
     let _ = std::fs::remove_file(&spool);

@@ -99,18 +99,18 @@ fn a_payload_larger_than_the_spool_is_dropped() {
 }
 
 /// A directory for one test, which is removed on drop.
-struct Folder(std::path::PathBuf);
+struct TempDir(std::path::PathBuf);
 
-impl Folder {
-    fn new(name: &str) -> Folder {
+impl TempDir {
+    fn new(name: &str) -> TempDir {
         let name = format!("push-{name}-{}", std::process::id());
         let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
+        TempDir(path)
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDir {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -118,7 +118,7 @@ impl Drop for Folder {
 
 #[test]
 fn spool_file_survives_a_restart_with_a_truncated_last_record() {
-    let folder = Folder::new("restart");
+    let folder = TempDir::new("restart");
     let file = folder.0.join("spool");
     let address = free_address();
     let target = || text_target(format!("http://{address}/push")).spool_file(&file);
@@ -175,7 +175,7 @@ fn spool_file_survives_a_restart_with_a_truncated_last_record() {
 
 #[test]
 fn unrelated_file_is_rejected_and_left_unchanged() {
-    let folder = Folder::new("foreign");
+    let folder = TempDir::new("foreign");
     let node = Node::new();
     let start_error = |file: std::path::PathBuf| {
         let target = text_target("http://127.0.0.1:1/").spool_file(file);
@@ -216,7 +216,7 @@ impl Protocol for FixedSizeProtocol {
 
 #[test]
 fn spool_file_size_stays_bounded() {
-    let (node, folder) = (Node::new(), Folder::new("small"));
+    let (node, folder) = (Node::new(), TempDir::new("small"));
     let file = folder.0.join("spool");
     let target = Target::http_with(format!("http://{}/", free_address()), FixedSizeProtocol);
     let target = with_short_delays(target).spool(4, 1 << 20).spool_file(&file);
@@ -232,7 +232,7 @@ fn spool_file_size_stays_bounded() {
 
 #[test]
 fn payloads_stay_in_memory_until_the_directory_exists() {
-    let (node, folder) = (Node::new(), Folder::new("disk"));
+    let (node, folder) = (Node::new(), TempDir::new("disk"));
     let mount = folder.0.join("mount");
     let address = free_address();
     let file = mount.join("spool");

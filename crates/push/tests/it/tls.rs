@@ -148,7 +148,7 @@ fn client_certificate_is_presented_to_a_pushgateway() {
     assert!(pusher.stop().is_complete(), "{:?}", pusher.status());
     let value = node.engine.snapshot().counter("n_total").unwrap();
     let [ca, cert, key] = [&authority.certificate, &client.certificate, &client.key];
-    let page = tools::curl_text(&[
+    let body = tools::curl_text(&[
         "--fail",
         "--cacert",
         ca.to_str().unwrap(),
@@ -159,7 +159,7 @@ fn client_certificate_is_presented_to_a_pushgateway() {
         &format!("{url}/metrics"),
     ]);
     let series = format!("n_total{{instance=\"\",job=\"batch\"}} {value}\n");
-    assert!(page.contains(&series), "{series}: {page}");
+    assert!(body.contains(&series), "{series}: {body}");
     let _ = std::fs::remove_dir_all(folder);
 }
 

@@ -165,7 +165,7 @@ impl Node {
         for gauge in &self.host {
             gauge.set(healthy_or_faulty(0.5, 0.99));
         }
-        if is_faulty && second == FAULT.start {
+        if is_faulty && second == FAULT_SECONDS.start {
             self.byzantine.at(["double_vote", "v3"]).inc();
             self.violations.at(["conflicting_commit"]).inc();
         }
@@ -173,7 +173,7 @@ impl Node {
 }
 
 /// The seconds during which all faults are injected.
-const FAULT: std::ops::Range<i64> = 300..420;
+const FAULT_SECONDS: std::ops::Range<i64> = 300..420;
 
 #[test]
 fn each_alert_fires_on_its_fault_and_resolves() {
@@ -181,17 +181,17 @@ fn each_alert_fires_on_its_fault_and_resolves() {
     let node = Node::new(&registry);
     let mut lab = Lab::new(&registry, hotstuff2().rules().unwrap());
     for second in 0..1_000 {
-        if second == FAULT.start {
+        if second == FAULT_SECONDS.start {
             assert_eq!(lab.incidents, [], "nothing is wrong before the fault");
         }
-        node.work(second, FAULT.contains(&second));
+        node.work(second, FAULT_SECONDS.contains(&second));
         lab.step();
     }
     for _ in 0..30 {
         lab.step_without_snapshot();
     }
     // The updates of second `n` first appear in the snapshot of second `n + 1`.
-    let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
+    let (begin, end) = (FAULT_SECONDS.start + 1, FAULT_SECONDS.end + 1);
     // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
     // `i64::MAX` means that it does not resolve.
     let expected = [
@@ -227,10 +227,10 @@ fn raft_alerts_fire_on_their_faults() {
     let mut lab = Lab::new(&registry, self::raft().rules().unwrap());
     let mut committed = 0.0;
     for second in 0..540 {
-        if second == FAULT.start {
+        if second == FAULT_SECONDS.start {
             assert_eq!(lab.incidents, [], "nothing is wrong before the fault");
         }
-        let is_faulty = FAULT.contains(&second);
+        let is_faulty = FAULT_SECONDS.contains(&second);
         let new_entries = if is_faulty { 10 } else { 1_000 };
         committed += new_entries as f64;
         raft.commit_index.set(committed);
@@ -262,9 +262,9 @@ fn raft_alerts_fire_on_their_faults() {
         "NetworkPeerDisconnects",
     ];
     assert_eq!(rules, BTreeSet::from(expected));
-    assert!(lab.incidents.iter().all(|incident| FAULT.contains(&incident.fired)));
+    assert!(lab.incidents.iter().all(|incident| FAULT_SECONDS.contains(&incident.fired)));
     let (_, resolved) = lab.incident("ConsensusThroughputLow", "");
-    assert!(resolved.is_some_and(|at| at < FAULT.end + 60), "{resolved:?}");
+    assert!(resolved.is_some_and(|at| at < FAULT_SECONDS.end + 60), "{resolved:?}");
     let loss = lab.incident("NetworkMessageLoss", "peer=2");
     assert!(loss.1.is_some(), "{loss:?}");
 }

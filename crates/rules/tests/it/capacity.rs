@@ -23,7 +23,7 @@ fn file(rules: &str) -> RuleFile {
     RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rules}]}}]")).unwrap()
 }
 
-fn firing(manager: &RuleManager) -> usize {
+fn firing_count(manager: &RuleManager) -> usize {
     manager.read(|rules| rules.count(AlertState::Firing))
 }
 
@@ -61,8 +61,8 @@ impl Fixture {
 
     fn query_value(&self, source: &dyn Source, text: &str) -> Option<f64> {
         let now = self.clock.now().unix.as_millis() as i64;
-        let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
-        let Ok(Answer::Vector(samples)) = answer else { panic!("{answer:?}") };
+        let result = Query::parse(text).unwrap().instant(source, now, &Settings::default());
+        let Ok(Answer::Vector(samples)) = result else { panic!("{result:?}") };
         samples.first().and_then(|sample| sample.value.as_float())
     }
 }
@@ -85,7 +85,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
     let manager = fixture.rules("{alert: Down, expr: z_down == 1}");
     fixture.run(1);
     assert_eq!(
-        (firing(&manager), fixture.query_value(&fixture.history, "count(z_down)")),
+        (firing_count(&manager), fixture.query_value(&fixture.history, "count(z_down)")),
         (1, Some(20.0))
     );
 
@@ -95,13 +95,13 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
     fixture.run(3);
     assert_eq!(fixture.query_value(&fixture.history, "z_requests_total"), Some(1e6));
     assert_eq!(
-        firing(&manager),
+        firing_count(&manager),
         0,
         "events counted while the series was refused are not an increase"
     );
     fixture.registry.metric("z_errors_total", "Test.").label("kind", "io").counter().unwrap().inc();
     fixture.run(1);
-    assert_eq!(firing(&manager), 1);
+    assert_eq!(firing_count(&manager), 1);
     assert!(!reports(&fixture.engine, "cannot fire"));
 }
 
@@ -181,9 +181,9 @@ fn alerts_of_ended_series_resolve_and_new_series_fit() {
     for round in 0..60 {
         (0..10).for_each(|at| down.handle([&format!("{round}/{at}")]).set(1.0));
         fixture.run(1);
-        assert_eq!(firing(&manager), 10, "round {round}");
+        assert_eq!(firing_count(&manager), 10, "round {round}");
         fixture.run(7);
-        assert_eq!(firing(&manager), 0, "round {round}");
+        assert_eq!(firing_count(&manager), 0, "round {round}");
         assert!(fixture.history.bytes() <= 256 << 10);
     }
 }

@@ -126,7 +126,7 @@ fn slow_late_or_resuming_peers_are_not_reported_as_silent() {
     // others.
     let mut asleep = HotStuff::new(4);
     asleep.run(40, |_, _| Some(100));
-    asleep.lab.sleep(60);
+    asleep.lab.suspend(60);
     asleep.run(40, |second, id| (id != 4 || second >= 103).then_some(100));
     assert!(!has_silent_peer(&asleep.lab));
 }

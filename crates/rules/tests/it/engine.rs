@@ -138,9 +138,9 @@ fn a_recorded_series_ends_when_its_rule_stops_returning_it() {
         }
         let run_query = |text: &str| {
             let source = rules.source(&history);
-            let answer =
+            let result =
                 Query::parse(text).unwrap().instant(&source, second * 1_000, &Settings::default());
-            let Answer::Vector(samples) = answer.unwrap() else { panic!("{text}") };
+            let Answer::Vector(samples) = result.unwrap() else { panic!("{text}") };
             samples.first().map(|sample| sample.value.clone())
         };
         let expected = (10..40).contains(&second).then_some(Sample::Float(2.0));
@@ -164,12 +164,12 @@ fn recorded_samples_are_kept_for_the_retention_period() {
         rules.evaluate(second * 1_000, &history);
     }
     let source = rules.source(&history);
-    let answer = Query::parse("count_over_time(r[1h])").unwrap().instant(
+    let result = Query::parse("count_over_time(r[1h])").unwrap().instant(
         &source,
         99_000,
         &Settings::default(),
     );
-    let Answer::Vector(samples) = answer.unwrap() else { panic!("no vector") };
+    let Answer::Vector(samples) = result.unwrap() else { panic!("no vector") };
     // The samples of seconds 69 to 99 remain.
     assert_eq!(samples[0].value, Sample::Float(31.0));
 }

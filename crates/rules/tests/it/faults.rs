@@ -10,9 +10,9 @@ use tachometer::{Counter, Family, Gauge, Histogram, Registry, Unit};
 use test_support::random::Random;
 
 /// The length of a run, in seconds.
-const SECONDS: i64 = 1_800;
+const RUN_SECONDS: i64 = 1_800;
 /// The seconds during which the faults are injected.
-const FAULT: std::ops::Range<i64> = 900..1_500;
+const FAULT_SECONDS: std::ops::Range<i64> = 900..1_500;
 
 const fn minutes(minutes: u64) -> Duration {
     Duration::from_secs(60 * minutes)
@@ -88,7 +88,7 @@ impl Program {
             self.requests.add(requests);
         }
         self.messages.add(if is_faulty { messages / 2 } else { messages });
-        let leaked = if is_faulty { (second - FAULT.start) as f64 * 0.2 } else { 0.0 };
+        let leaked = if is_faulty { (second - FAULT_SECONDS.start) as f64 * 0.2 } else { 0.0 };
         self.heap.set(random_near(&mut self.random, 500) as f64 + leaked);
         let queued = random_near(&mut self.random, 100) as f64;
         self.queue.set(if is_faulty { queued + 60.0 } else { queued });
@@ -112,8 +112,8 @@ fn run(has_faults: bool) -> Lab {
     let mut program = Program::new(&registry);
     let file = RuleFile::of_recipes("faults.yml", "faults", &recipes()).unwrap();
     let mut lab = Lab::new(&registry, file);
-    for second in 0..SECONDS {
-        program.work(second, has_faults && FAULT.contains(&second));
+    for second in 0..RUN_SECONDS {
+        program.work(second, has_faults && FAULT_SECONDS.contains(&second));
         lab.step();
     }
     lab
@@ -135,7 +135,7 @@ fn noise_alone_fires_nothing() {
 fn faults_fire_and_resolve() {
     let lab = run(/* has_faults */ true);
     // The updates of second `n` first appear in the snapshot of second `n + 1`.
-    let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
+    let (begin, end) = (FAULT_SECONDS.start + 1, FAULT_SECONDS.end + 1);
     // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
     let expected = [
         // Slow requests quickly exceed 1% of the window, and `for` adds 30 s. Resolves when the
@@ -164,7 +164,10 @@ fn faults_fire_and_resolve() {
     // The burn-rate alerts with longer windows also fire, but do not resolve before the run ends.
     for pair in ["burn_rate=6,shard=1,window=6h", "burn_rate=3,shard=1,window=1d"] {
         let (fired, resolved) = lab.incident("CallErrors", pair);
-        assert!(FAULT.contains(&fired) && resolved.is_none(), "{pair}: {fired}, {resolved:?}");
+        assert!(
+            FAULT_SECONDS.contains(&fired) && resolved.is_none(),
+            "{pair}: {fired}, {resolved:?}"
+        );
     }
     // The entries of `expected`, the two alerts with longer windows, and the dead man's switch.
     assert_eq!(lab.incidents.len(), 8 + 2 + 1, "{:#?}", lab.incidents);

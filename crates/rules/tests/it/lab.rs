@@ -58,7 +58,7 @@ impl Lab {
     }
 
     /// Advances the clock without snapshots or evaluations, as if the machine were suspended.
-    pub fn sleep(&mut self, seconds: i64) {
+    pub fn suspend(&mut self, seconds: i64) {
         self.clock.advance(Duration::from_secs(seconds as u64));
         self.second += seconds;
     }
@@ -76,8 +76,8 @@ impl Lab {
     }
 
     fn evaluate(&mut self) {
-        let now = START.as_millis() as i64 + self.second * 1_000;
-        let evaluation = self.rules.evaluate(now, &self.history);
+        let now_ms = START.as_millis() as i64 + self.second * 1_000;
+        let evaluation = self.rules.evaluate(now_ms, &self.history);
         assert_eq!(evaluation.failures, 0, "{:?}", self.rules.status().collect::<Vec<_>>());
         for change in evaluation.transitions {
             let mut texts = change.alert.annotations.iter();

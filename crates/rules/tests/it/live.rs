@@ -81,8 +81,8 @@ fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64
     let (status, body) =
         test_support::servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
     assert_eq!(status, 200, "{body}");
-    let answer: Value = serde_json::from_str(&body).unwrap();
-    let series = answer["data"]["result"].as_array().unwrap().iter().map(|series| {
+    let response: Value = serde_json::from_str(&body).unwrap();
+    let series = response["data"]["result"].as_array().unwrap().iter().map(|series| {
         let labels = series["metric"].as_object().unwrap().iter();
         let labels = Labels::new(labels.map(|(name, value)| (name, value.as_str().unwrap())));
         let values = series["values"].as_array().unwrap().iter().map(|pair| {
@@ -96,7 +96,7 @@ fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64
 
 /// The scraped series with their staleness markers. The API omits the markers, so this function
 /// adds one at the first scrape that lacks a series. `up` provides the times of all scrapes.
-fn scraped(prometheus: &Prometheus) -> Memory {
+fn scraped_series(prometheus: &Prometheus) -> Memory {
     let up = samples(prometheus, "up");
     let scrapes: Vec<i64> = up.values().flatten().map(|(time, _)| *time).collect();
     let mut memory = Memory::default();
@@ -117,7 +117,7 @@ fn scraped(prometheus: &Prometheus) -> Memory {
 }
 
 /// Samples as their time, labels and value bits.
-type Recorded = BTreeSet<(i64, Labels, u64)>;
+type SampleSet = BTreeSet<(i64, Labels, u64)>;
 
 #[test]
 #[ignore = "needs Prometheus"]
@@ -139,11 +139,11 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
     // The last evaluation may still be in progress.
     times.pop();
     let theirs: Vec<_> = names.iter().map(|name| samples(&prometheus, name)).collect();
-    let memory = scraped(&prometheus);
+    let memory = scraped_series(&prometheus);
     // During its first two evaluations, Prometheus restores earlier alert state and records no
     // alerts.
     let (first, end) = (times[2], times[times.len() - 1]);
-    let theirs: Recorded = theirs
+    let theirs: SampleSet = theirs
         .into_iter()
         .flatten()
         .flat_map(|(labels, values)| {
@@ -154,7 +154,7 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
 
     let file = RuleFile::parse("rules.yml", RULES).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
-    let (mut ours, mut transitions) = (Recorded::new(), 0);
+    let (mut ours, mut transitions) = (SampleSet::new(), 0);
     for time in times {
         let evaluation = rules.evaluate(time, &memory);
         assert_eq!((evaluation.groups, evaluation.failures), (1, 0));
@@ -167,7 +167,7 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
             }
         }
     }
-    let difference = |a: &Recorded, b: &Recorded| -> Vec<_> {
+    let difference = |a: &SampleSet, b: &SampleSet| -> Vec<_> {
         a.difference(b)
             .take(10)
             .map(|(at, labels, bits)| (at - first, labels.clone(), f64::from_bits(*bits)))

@@ -24,7 +24,7 @@ fn file(text: &str) -> RuleFile {
 }
 
 /// A transition: its time, rule and new state. `TransitionLog` gives the time in seconds since
-/// [`START`], and `Gate` in milliseconds since the Unix epoch.
+/// [`START`], and `GatedObserver` in milliseconds since the Unix epoch.
 type Change = (i64, String, AlertState);
 
 /// An observer that collects all transitions.
@@ -181,8 +181,8 @@ fn recorded_series_are_in_the_source_and_in_the_history() {
     fixture.step(3.0);
     let now = (START as i64 + 1) * 1_000;
     let evaluate = |text: &str, source: &dyn tachometer::query::Source| {
-        let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
-        let Answer::Vector(samples) = answer.unwrap() else { panic!("{text} is no vector") };
+        let result = Query::parse(text).unwrap().instant(source, now, &Settings::default());
+        let Answer::Vector(samples) = result.unwrap() else { panic!("{text} is no vector") };
         samples.iter().map(|sample| sample.value.as_float().unwrap()).sum::<f64>()
     };
     for (text, expected) in [
@@ -203,9 +203,9 @@ fn recorded_series_are_in_the_source_and_in_the_history() {
     assert_eq!(evaluate("level:twice", &*source), 6.0);
 }
 
-struct Panics;
+struct PanickingObserver;
 
-impl RuleObserver for Panics {
+impl RuleObserver for PanickingObserver {
     fn evaluated(&self, _: i64, _: &Evaluation, _: &Rules) {
         panic!("on purpose");
     }
@@ -220,7 +220,7 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}, {record: r, expr: level * on () level}, {record: bad, expr: '\"x\"'}]}]";
     let manager = RuleManager::builder()
         .file(file(rules))
-        .observer(Arc::new(Panics))
+        .observer(Arc::new(PanickingObserver))
         .observer(observed.clone())
         .start(&engine, &history)
         .unwrap();
@@ -237,10 +237,16 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     assert_eq!(counter("tachometer_rule_evaluation_failures_total"), 3);
     assert_eq!(now.histogram("tachometer_rule_evaluation_duration_seconds").unwrap().count(), 3);
     assert_eq!(counter("tachometer_rule_skipped_generations_total"), 0);
-    let page = tachometer::Encoder::to_vec(&mut tachometer::TextEncoder::new(), &now);
-    let page = String::from_utf8(page).unwrap();
-    assert!(page.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 1\n"), "{page}");
-    assert!(page.contains("\ntachometer_rule_alerts{alertstate=\"pending\"} 0\n"), "{page}");
+    let exposition = tachometer::Encoder::to_vec(&mut tachometer::TextEncoder::new(), &now);
+    let exposition = String::from_utf8(exposition).unwrap();
+    assert!(
+        exposition.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 1\n"),
+        "{exposition}"
+    );
+    assert!(
+        exposition.contains("\ntachometer_rule_alerts{alertstate=\"pending\"} 0\n"),
+        "{exposition}"
+    );
     drop(manager);
     engine.refresh();
     assert_eq!(
@@ -277,9 +283,9 @@ fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
     assert_eq!(evaluation_counts, [4, 1, 4]);
     let now = (START as i64 + 4) * 1_000;
     let has_series = |text: &str| {
-        let answer =
+        let result =
             Query::parse(text).unwrap().instant(&*manager.source(), now, &Settings::default());
-        matches!(answer.unwrap(), Answer::Vector(all) if !all.is_empty())
+        matches!(result.unwrap(), Answer::Vector(all) if !all.is_empty())
     };
     assert!(has_series("kept") && !has_series("gone") && !has_series("ALERTS{alertname=\"Gone\"}"));
     assert!(has_series("ALERTS{alertname=\"Kept\"}"));
@@ -297,12 +303,12 @@ fn a_history_of_another_engine_is_refused() {
 
 /// An observer that sends each evaluation's transitions and then, if it has a receiver, blocks
 /// until released.
-struct Gate {
+struct GatedObserver {
     observed: Mutex<Sender<Vec<Change>>>,
     release: Option<Mutex<Receiver<()>>>,
 }
 
-impl RuleObserver for Gate {
+impl RuleObserver for GatedObserver {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, _: &Rules) {
         let changes =
             evaluation.transitions.iter().map(|change| (now_ms, change.rule.clone(), change.to));
@@ -322,7 +328,7 @@ fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
     let history = History::builder().start(&engine).unwrap();
     let (observed, changes) = channel();
     let (unblock, release) = channel();
-    let gate = Gate { observed: Mutex::new(observed), release: Some(Mutex::new(release)) };
+    let gate = GatedObserver { observed: Mutex::new(observed), release: Some(Mutex::new(release)) };
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}]}]";
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
     let manager = manager.start(&engine, &history).unwrap();
@@ -354,7 +360,7 @@ fn a_stale_data_alert_fires_after_the_engine_stops() {
     let history = History::builder().start(&engine).unwrap();
     let (observed, changes) = channel();
     let rules = "groups: [{name: g, interval: 20ms, rules: [{alert: Stale, expr: time() - timestamp(level) > 0.5, for: 100ms}]}]";
-    let gate = Gate { observed: Mutex::new(observed), release: None };
+    let gate = GatedObserver { observed: Mutex::new(observed), release: None };
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
     let manager = manager.start(&engine, &history).unwrap();
     wait_until("a snapshot", || changes.try_recv().is_ok());

@@ -25,7 +25,7 @@ fn notes(rules: &Rules) -> Vec<(&str, &str)> {
 }
 
 /// Series with these names and a constant value of 1.
-fn memory(names: &[&str]) -> Memory {
+fn constant_series(names: &[&str]) -> Memory {
     let ones: Vec<_> = (0..600).map(|second| (second * 1_000, 1.0)).collect();
     names.iter().fold(Memory::default(), |memory, name| memory.with(&[("__name__", name)], &ones))
 }
@@ -57,8 +57,8 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
         ])],
         RuleSettings::default(),
     );
-    let without_late = memory(&["commits_total", "requests_total"]);
-    let with_late = memory(&["commits_total", "requests_total", "late_total"]);
+    let without_late = constant_series(&["commits_total", "requests_total"]);
+    let with_late = constant_series(&["commits_total", "requests_total", "late_total"]);
     for second in 0..10 {
         rules.evaluate(second * 1_000, &without_late);
     }

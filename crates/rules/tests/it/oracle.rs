@@ -140,12 +140,12 @@ pub fn evaluate_and_verify(
         }
         for expression in expressions {
             let source = rules.source(&memory);
-            let answer = Query::parse(expression).unwrap().instant(
+            let result = Query::parse(expression).unwrap().instant(
                 &source,
                 now,
                 &Settings { left_open: false, ..Settings::default() },
             );
-            let Answer::Vector(samples) = answer.unwrap() else {
+            let Answer::Vector(samples) = result.unwrap() else {
                 panic!("{expression} is no vector")
             };
             let samples = samples.iter().map(|sample| {

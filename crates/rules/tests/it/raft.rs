@@ -9,9 +9,9 @@ use test_support::manual_engine;
 use test_support::promql::memory::Memory;
 
 /// The length of a run, in seconds.
-const SECONDS: i64 = 600;
+const RUN_SECONDS: i64 = 600;
 /// The seconds during which the fault is injected.
-const FAULT: std::ops::Range<i64> = 200..300;
+const FAULT_SECONDS: std::ops::Range<i64> = 200..300;
 
 /// A node's values, as functions of the seconds since the start.
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ const HEALTHY: Node = Node {
 };
 
 fn series(node: &Node) -> Memory {
-    let times = || (0..SECONDS).filter(|t| (node.is_sampled)(*t));
+    let times = || (0..RUN_SECONDS).filter(|t| (node.is_sampled)(*t));
     let points =
         |value: fn(i64) -> f64| -> Vec<_> { times().map(|t| (t * 1_000, value(t))).collect() };
     let mut counts: Vec<Bucket> = Vec::new();
@@ -78,7 +78,7 @@ fn incidents(node: &Node) -> Vec<(String, i64, AlertState)> {
         Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
     let mut transitions = Vec::new();
     // Start at second 2, because a rate needs at least two samples.
-    for second in 2..SECONDS {
+    for second in 2..RUN_SECONDS {
         let evaluation = rules.evaluate(second * 1_000, &memory);
         assert_eq!(evaluation.failures, 0, "{:?}", rules.status().collect::<Vec<_>>());
         for change in evaluation.transitions {
@@ -103,13 +103,16 @@ fn faults_fire_and_resolve() {
     let faults: [(&str, Node, i64, i64); 8] = [
         (
             "RaftNoLeader",
-            Node { leader: |t| if FAULT.contains(&t) { -1.0 } else { 1.0 }, ..HEALTHY },
+            Node { leader: |t| if FAULT_SECONDS.contains(&t) { -1.0 } else { 1.0 }, ..HEALTHY },
             205,
             300,
         ),
         (
             "RaftLeaderFlapping",
-            Node { leader_changes: |t| (t.clamp(FAULT.start, FAULT.end) / 10) as f64, ..HEALTHY },
+            Node {
+                leader_changes: |t| (t.clamp(FAULT_SECONDS.start, FAULT_SECONDS.end) / 10) as f64,
+                ..HEALTHY
+            },
             // The leader changes every ten seconds. The alert fires on the fourth change, and
             // resolves as the last changes leave the five-minute window.
             0,
@@ -117,19 +120,22 @@ fn faults_fire_and_resolve() {
         ),
         (
             "RaftFollowerLag",
-            Node { lag_seconds: |t| if FAULT.contains(&t) { 4.0 } else { 0.1 }, ..HEALTHY },
+            Node { lag_seconds: |t| if FAULT_SECONDS.contains(&t) { 4.0 } else { 0.1 }, ..HEALTHY },
             210,
             300,
         ),
         (
             "RaftFollowerLagEntries",
-            Node { lag_entries: |t| if FAULT.contains(&t) { 20_000.0 } else { 5.0 }, ..HEALTHY },
+            Node {
+                lag_entries: |t| if FAULT_SECONDS.contains(&t) { 20_000.0 } else { 5.0 },
+                ..HEALTHY
+            },
             210,
             300,
         ),
         (
             "RaftCommitLatencyHigh",
-            Node { latency: |t| if FAULT.contains(&t) { 0.5 } else { 0.004 }, ..HEALTHY },
+            Node { latency: |t| if FAULT_SECONDS.contains(&t) { 0.5 } else { 0.004 }, ..HEALTHY },
             0,
             0,
         ),
@@ -137,7 +143,8 @@ fn faults_fire_and_resolve() {
             "RaftCommitsStalled",
             Node {
                 commit_index: |t| {
-                    1_000.0 * (if FAULT.contains(&t) { FAULT.start } else { t }) as f64
+                    1_000.0
+                        * (if FAULT_SECONDS.contains(&t) { FAULT_SECONDS.start } else { t }) as f64
                 },
                 ..HEALTHY
             },
@@ -147,11 +154,19 @@ fn faults_fire_and_resolve() {
         ),
         (
             "RaftRpcErrors",
-            Node { errors: |t| 30.0 * t.clamp(FAULT.start, FAULT.end) as f64, ..HEALTHY },
+            Node {
+                errors: |t| 30.0 * t.clamp(FAULT_SECONDS.start, FAULT_SECONDS.end) as f64,
+                ..HEALTHY
+            },
             0,
             0,
         ),
-        ("RaftDataStale", Node { is_sampled: |t| !FAULT.contains(&t), ..HEALTHY }, 210, 300),
+        (
+            "RaftDataStale",
+            Node { is_sampled: |t| !FAULT_SECONDS.contains(&t), ..HEALTHY },
+            210,
+            300,
+        ),
     ];
     for (name, node, fires, resolves) in faults {
         let transitions = incidents(&node);
@@ -164,7 +179,10 @@ fn faults_fire_and_resolve() {
         if fires > 0 {
             assert_eq!((*fired, *resolved), (fires, resolves), "{name}");
         }
-        assert!(FAULT.contains(fired) && *resolved >= FAULT.end, "{name}: {transitions:?}");
+        assert!(
+            FAULT_SECONDS.contains(fired) && *resolved >= FAULT_SECONDS.end,
+            "{name}: {transitions:?}"
+        );
         let others: Vec<_> = transitions.iter().filter(|(rule, ..)| rule != name).collect();
         assert!(others.is_empty(), "the fault for {name} also fired {others:?}");
     }

@@ -7,7 +7,7 @@ use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc, RpcErr
 use tachometer::rules::{RAFT_RULES, RuleFile};
 
 /// The seconds during which the faults are active.
-const FAULT: std::ops::Range<i64> = 120..220;
+const FAULT_SECONDS: std::ops::Range<i64> = 120..220;
 
 struct Replica {
     fault: &'static str,
@@ -24,7 +24,7 @@ impl Replica {
     /// Simulates one second of work, including the replica's fault if it is active.
     fn work(&self, second: i64) {
         let Replica { fault, raft, peer } = self;
-        let has_fault = |name: &str| *fault == name && FAULT.contains(&second);
+        let has_fault = |name: &str| *fault == name && FAULT_SECONDS.contains(&second);
         raft.running.set(1.0);
         raft.current_leader.set(if has_fault("leader") { -1.0 } else { 1.0 });
         if second == 0 || (has_fault("flapping") && second % 10 == 0) {
@@ -35,7 +35,7 @@ impl Replica {
         let log_index = 1_000.0 * second as f64;
         raft.last_log_index.set(log_index + 10.0);
         raft.commit_index.set(if has_fault("stalled") {
-            1_000.0 * FAULT.start as f64
+            1_000.0 * FAULT_SECONDS.start as f64
         } else {
             log_index
         });
@@ -64,14 +64,14 @@ fn each_fault_fires_its_alert_and_no_other() {
         FAULTS.into_iter().chain(["none"]).map(|fault| Replica::new(&registry, fault)).collect();
     let mut lab = Lab::new(&registry, rules());
     for second in 0..520 {
-        if second == FAULT.start {
+        if second == FAULT_SECONDS.start {
             assert_eq!(lab.incidents, [], "nothing is wrong before the faults");
         }
         replicas.iter().for_each(|replica| replica.work(second));
         lab.step();
     }
     // The updates of second `n` first appear in the snapshot of second `n + 1`.
-    let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
+    let (begin, end) = (FAULT_SECONDS.start + 1, FAULT_SECONDS.end + 1);
     // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
     let expected = [
         ("RaftNoLeader", "group=leader", begin + 5..=begin + 5, end..=end),

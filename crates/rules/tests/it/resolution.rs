@@ -78,9 +78,12 @@ fn omitted_alerts_are_counted_in_a_metric() {
         levels.at([i]).set(9.0);
     }
     engine.refresh();
-    let page = render_page(&engine);
-    assert!(page.contains("\ntachometer_rule_left_out_alerts 3\n"), "{page}");
-    assert!(page.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 2\n"), "{page}");
+    let exposition = render_page(&engine);
+    assert!(exposition.contains("\ntachometer_rule_left_out_alerts 3\n"), "{exposition}");
+    assert!(
+        exposition.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 2\n"),
+        "{exposition}"
+    );
 }
 
 #[test]

@@ -56,33 +56,33 @@ impl Process {
 
 /// The intervals in which alerts fired during the last day. Each has the alert's name, and its
 /// first and last time in seconds since [`START`].
-fn fired(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
+fn firing_intervals(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
     let query = Query::parse("max by (alertname) (ALERTS{alertstate='firing'})").unwrap();
     let step = 15;
     let end = (START + now) / step * step;
     let day = ((end - 24 * HOUR) * 1_000, end * 1_000);
-    let answer = query.range(source, day, step * 1_000, &Settings::default()).unwrap();
-    let Answer::Matrix(all) = answer else { panic!("{answer:?}") };
-    let mut out: Vec<(String, i64, i64)> = Vec::new();
-    for series in all {
+    let result = query.range(source, day, step * 1_000, &Settings::default()).unwrap();
+    let Answer::Matrix(matrix) = result else { panic!("{result:?}") };
+    let mut intervals: Vec<(String, i64, i64)> = Vec::new();
+    for series in matrix {
         let name = series.labels.get("alertname").unwrap();
         for (time, value) in series.floats {
             assert_eq!(value, 1.0);
             let at = time / 1_000 - START;
-            match out.last_mut().filter(|last| last.0 == name && last.2 + step == at) {
+            match intervals.last_mut().filter(|last| last.0 == name && last.2 + step == at) {
                 Some(last) => last.2 = at,
-                None => out.push((name.to_owned(), at, at)),
+                None => intervals.push((name.to_owned(), at, at)),
             }
         }
     }
-    out
+    intervals
 }
 
 /// Asserts that the alert names match, and that the start and end times differ by at most 20 s: one
 /// 15-second step plus the 5 seconds between snapshots.
 fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
-    let is_near = |(one, other): (&(String, i64, i64), &(&str, i64, i64))| {
-        one.0 == other.0 && (one.1 - other.1).abs() <= 20 && (one.2 - other.2).abs() <= 20
+    let is_near = |(actual, other): (&(String, i64, i64), &(&str, i64, i64))| {
+        actual.0 == other.0 && (actual.1 - other.1).abs() <= 20 && (actual.2 - other.2).abs() <= 20
     };
     let all_match = found.len() == expected.len() && found.iter().zip(expected).all(is_near);
     assert!(all_match, "{found:?}\n{expected:?}");
@@ -105,10 +105,10 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
         ("High", 6 * HOUR, 6 * HOUR + 10 * MINUTE),
         ("Higher", HOUR + MINUTE, HOUR + 20 * MINUTE),
     ];
-    assert_fired(&fired(&*night.manager.source(), night.now), &expected_intervals);
+    assert_fired(&firing_intervals(&*night.manager.source(), night.now), &expected_intervals);
     night.history.flush(Duration::from_secs(60)).unwrap();
     let opened = History::builder().directory(&dir).open().unwrap();
-    assert_fired(&fired(&opened, night.now), &expected_intervals);
+    assert_fired(&firing_intervals(&opened, night.now), &expected_intervals);
     let restarted = night.now + 2 * MINUTE;
     drop((opened, night));
 
@@ -121,12 +121,12 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     let mut expected = expected_intervals.to_vec();
     expected[2].2 = restarted;
     expected.insert(3, ("High", 8 * HOUR, 8 * HOUR + 30));
-    assert_fired(&fired(&*morning.manager.source(), morning.now), &expected);
+    assert_fired(&firing_intervals(&*morning.manager.source(), morning.now), &expected);
     // The output of recording rules is retained too.
     let query = Query::parse("max_over_time(level:twice[9h])").unwrap();
     let at = (START + morning.now) * 1_000;
-    let answer = query.instant(&*morning.manager.source(), at, &Settings::default()).unwrap();
-    let Answer::Vector(twice) = answer else { panic!("{answer:?}") };
+    let result = query.instant(&*morning.manager.source(), at, &Settings::default()).unwrap();
+    let Answer::Vector(twice) = result else { panic!("{result:?}") };
     assert_eq!(twice[0].value.as_float(), Some(18.0));
 }
 
@@ -147,8 +147,8 @@ fn inactive_alerting_rules_add_nothing_to_the_history() {
 /// The current value of a series in the history.
 fn current_value(process: &Process, series: &str) -> Option<f64> {
     let at = (START + process.now) * 1_000;
-    let answer = Query::parse(series).unwrap().instant(&process.history, at, &Settings::default());
-    let Answer::Vector(samples) = answer.unwrap() else { panic!("{series} is no vector") };
+    let result = Query::parse(series).unwrap().instant(&process.history, at, &Settings::default());
+    let Answer::Vector(samples) = result.unwrap() else { panic!("{series} is no vector") };
     assert!(samples.len() < 2, "{samples:?}");
     samples.first()?.value.as_float()
 }

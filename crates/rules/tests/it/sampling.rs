@@ -9,7 +9,7 @@ use test_support::promql::memory::Memory;
 
 /// Adapts a rule to an interval of `seconds`. Returns its expression, and its `for` and
 /// `keep_firing_for` in seconds.
-fn adapted(rule: &str, seconds: u64) -> (String, u64, u64) {
+fn adapt_rule(rule: &str, seconds: u64) -> (String, u64, u64) {
     let text = format!("groups: [{{name: g, rules: [{{alert: A, {rule}}}]}}]");
     let file = RuleFile::parse("f", &text).unwrap().sampled_every(Duration::from_secs(seconds));
     let rule = &file.groups()[0].rules()[0];
@@ -27,16 +27,16 @@ fn ranges_ages_and_delays_grow_with_the_interval() {
         ("time() - a >= 3600", "time() - a >= 3600"),
         ("timestamp(a) - a > 8", "timestamp(a) - a > 8"),
     ] {
-        assert_eq!(adapted(&format!("expr: '{before}'"), 30), (after.to_owned(), 0, 0));
-        assert_eq!(adapted(&format!("expr: '{before}'"), 1).0, before);
+        assert_eq!(adapt_rule(&format!("expr: '{before}'"), 30), (after.to_owned(), 0, 0));
+        assert_eq!(adapt_rule(&format!("expr: '{before}'"), 1).0, before);
     }
     // At an interval of 30 s, `for` becomes at least 45 s and `keep_firing_for` at least 120 s. A
     // `for` that was longer than an extended range also becomes 120 s.
     let delays = "for: 5s, keep_firing_for: 5s";
-    assert_eq!(adapted(&format!("expr: a, {delays}"), 30), ("a".to_owned(), 45, 120));
-    assert_eq!(adapted(&format!("expr: timestamp(a) - a > 8, {delays}"), 30).1, 5);
-    assert_eq!(adapted("expr: 'rate(a[15s]) > 1', for: 30s", 30).1, 120);
-    assert_eq!(adapted("expr: 'rate(a[15s]) > 1', for: 10s", 30).1, 45);
+    assert_eq!(adapt_rule(&format!("expr: a, {delays}"), 30), ("a".to_owned(), 45, 120));
+    assert_eq!(adapt_rule(&format!("expr: timestamp(a) - a > 8, {delays}"), 30).1, 5);
+    assert_eq!(adapt_rule("expr: 'rate(a[15s]) > 1', for: 30s", 30).1, 120);
+    assert_eq!(adapt_rule("expr: 'rate(a[15s]) > 1', for: 10s", 30).1, 45);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn shipped_rules_stay_valid_and_are_adapted_only_once() {
 
 /// Returns the alerts that fire in ten minutes of a busy Raft node that is sampled every `interval`
 /// seconds until `end`.
-fn fired(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
+fn fired_alerts(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
     let series = |value: &dyn Fn(i64) -> f64| -> Vec<_> {
         (0..=end / interval).map(|nth| (nth * interval * 1_000, value(nth))).collect()
     };
@@ -75,11 +75,15 @@ fn fired(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
 #[test]
 fn a_healthy_node_fires_nothing_at_any_interval_and_a_silent_one_is_stale() {
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    assert!(fired(file.clone(), 30, 600).contains("RaftDataStale"), "without adaptation");
+    assert!(fired_alerts(file.clone(), 30, 600).contains("RaftDataStale"), "without adaptation");
     for interval in [5, 10, 15, 30, 60] {
         let file = file.clone().sampled_every(Duration::from_secs(interval as u64));
-        assert_eq!(fired(file.clone(), interval, 600), BTreeSet::new(), "every {interval} s");
-        assert!(fired(file, interval, 300).contains("RaftDataStale"), "every {interval} s");
+        assert_eq!(
+            fired_alerts(file.clone(), interval, 600),
+            BTreeSet::new(),
+            "every {interval} s"
+        );
+        assert!(fired_alerts(file, interval, 300).contains("RaftDataStale"), "every {interval} s");
     }
 }
 

@@ -17,7 +17,7 @@ use test_support::servers::{http_request, percent_encoded};
 const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
 /// The time of the listener's manual clock, in milliseconds since the Unix epoch.
-const NOW: i64 = START_MS + 3_600_000;
+const NOW_MS: i64 = START_MS + 3_600_000;
 const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// A listener and a Prometheus with the same samples.
@@ -32,7 +32,7 @@ impl ServerPair {
         let series = data::series();
         let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURES]);
         remote::Connection::new(prometheus.address()).write(&series);
-        let clock = ManualClock::at(Duration::from_millis(NOW as u64));
+        let clock = ManualClock::at(Duration::from_millis(NOW_MS as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         // Match the range semantics of the installed Prometheus, which is version 2.
         let settings = Settings { clock: Arc::new(clock), left_open: false, ..Settings::default() };
@@ -135,7 +135,7 @@ fn form(parameters: &[(&str, &str)]) -> String {
 fn query_results_match_prometheus() {
     let servers = ServerPair::new();
     let seconds = |ms: i64| (ms as f64 / 1000.0).to_string();
-    let (start, end, now) = (seconds(START_MS), seconds(START_MS + SPAN_MS), seconds(NOW));
+    let (start, end, now) = (seconds(START_MS), seconds(START_MS + SPAN_MS), seconds(NOW_MS));
     let mut points = 0;
     for query in [
         "1",
@@ -324,7 +324,7 @@ fn promtool(address: SocketAddr, arguments: &[&str], rest: &[&str]) -> (bool, Ve
 fn promtool_output_matches_prometheus() {
     let servers = ServerPair::new();
     let (now, start, end) = (
-        (NOW / 1000).to_string(),
+        (NOW_MS / 1000).to_string(),
         (START_MS / 1000).to_string(),
         (START_MS / 1000 + 600).to_string(),
     );
@@ -367,7 +367,7 @@ fn aggregated_statistics_match_prometheus() {
     };
     // In `query`, `$` stands for the window that ends at the listener's current time.
     let assert_matches_query = |exposition: &str, window: &str, series: &str, query: &str| {
-        let query = query.replace('$', &format!("[{window}] @ {}", NOW / 1000));
+        let query = query.replace('$', &format!("[{window}] @ {}", NOW_MS / 1000));
         let (ours, theirs) =
             (sample_value(exposition, series), servers.prometheus.query(&query).unwrap());
         let is_close = ours == theirs || (ours - theirs).abs() <= 1e-9 * ours.abs();

@@ -10,7 +10,7 @@ use tachometer_engine::runtime::Subscriber;
 use test_support::http::client::{Response, get};
 use test_support::loopback::{wait, wait_until};
 
-/// Blocks the engine's thread (the *aggregator*) at its next snapshot, until this value is dropped.
+/// Blocks the aggregator thread at its next snapshot, until this value is dropped.
 struct Stall {
     _release: Sender<()>,
     _subscriber: Arc<BlockingSubscriber>,

@@ -57,8 +57,8 @@ fn operations_are_selected_by_time_metric_and_labels() {
             "start": START, "duration": 0.5,
             "stages": [{ "name": "queue", "duration": 0 }, { "name": "disk", "duration": 0.5 }],
         });
-        let answer = send_request(&format!("start={START}&limit=1"));
-        assert_eq!(answer, (200, json!({ "status": "success", "data": [first] })));
+        let response = send_request(&format!("start={START}&limit=1"));
+        assert_eq!(response, (200, json!({ "status": "success", "data": [first] })));
         // The default is the 20 slowest operations of the last five minutes.
         assert_eq!(ids(""), Vec::from_iter((12..=31).rev()));
         // The last five minutes begin during write 2, so that write is the oldest one listed.
@@ -70,8 +70,8 @@ fn operations_are_selected_by_time_metric_and_labels() {
         assert_eq!(ids("match[]=read_seconds&match[]=%7Bgroup%3D%22b%22%7D&limit=3"), [31, 29, 27]);
         assert!(ids("metric=other").is_empty());
         for query in ["start=x", "start=2&end=1", "limit=-1", "match[]=1%2B1"] {
-            let (status, answer) = send_request(query);
-            assert_eq!((status, &answer["errorType"]), (400, &json!("bad_data")), "{query}");
+            let (status, response) = send_request(query);
+            assert_eq!((status, &response["errorType"]), (400, &json!("bad_data")), "{query}");
         }
     });
 }

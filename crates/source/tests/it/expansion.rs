@@ -6,15 +6,15 @@ use tachometer::source::{
     SourceError,
 };
 
-/// Polls a command that prints `page`, with a limit of 1,000 series. `name` makes the name of the
+/// Polls a command that prints `body`, with a limit of 1,000 series. `name` makes the name of the
 /// temporary file unique.
 fn poll(
     name: &str,
-    page: &[u8],
+    body: &[u8],
     configure: impl FnOnce(CommandSource) -> CommandSource,
 ) -> Result<Samples, SourceError> {
     let path = format!("{}/expansion-{name}-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
-    std::fs::write(&path, page).unwrap();
+    std::fs::write(&path, body).unwrap();
     let mut limits = PollLimits::default();
     limits.series = 1_000;
     limits.time = std::time::Duration::from_secs(600);
@@ -52,8 +52,8 @@ fn mapping() -> Mapping {
 
 #[test]
 fn repeated_mapping_label_counts_against_the_allowance() {
-    let page = format!(r#"{{"name":"{}","all":[{}0]}}"#, "x".repeat(500_000), "0,".repeat(100_000));
-    assert_exceeds_allowance(poll("label", page.as_bytes(), |source| source.mapping(mapping())));
+    let body = format!(r#"{{"name":"{}","all":[{}0]}}"#, "x".repeat(500_000), "0,".repeat(100_000));
+    assert_exceeds_allowance(poll("label", body.as_bytes(), |source| source.mapping(mapping())));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use test_support::servers::{ODD_LABEL_VALUES, odd_registry};
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf, PageFormat::Json];
 
-fn encoded(format: PageFormat, snapshot: &Snapshot) -> Vec<u8> {
+fn encode(format: PageFormat, snapshot: &Snapshot) -> Vec<u8> {
     match format {
         PageFormat::Text => TextEncoder::new().to_vec(snapshot),
         PageFormat::OpenMetrics => OpenMetricsEncoder::new().to_vec(snapshot),
@@ -36,9 +36,10 @@ fn is_close(left: f64, right: f64) -> bool {
 
 /// Asserts that encoding and parsing `snapshot` yields exactly its series and values.
 fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
-    let page = encoded(format, snapshot);
-    let samples = Samples::parse(format, &page)
-        .unwrap_or_else(|error| panic!("{format:?}: {error}\n{}", String::from_utf8_lossy(&page)));
+    let exposition = encode(format, snapshot);
+    let samples = Samples::parse(format, &exposition).unwrap_or_else(|error| {
+        panic!("{format:?}: {error}\n{}", String::from_utf8_lossy(&exposition))
+    });
     let mut expected_series = 0;
     for series in snapshot.series() {
         let name = &series.definition.name;
@@ -148,18 +149,18 @@ proptest! {
     }
 }
 
-fn parse_text(page: &str) -> Result<Samples, SourceError> {
-    Samples::parse(PageFormat::Text, page.as_bytes())
+fn parse_text(exposition: &str) -> Result<Samples, SourceError> {
+    Samples::parse(PageFormat::Text, exposition.as_bytes())
 }
 
-fn parse_open_metrics(page: &str) -> Result<Samples, SourceError> {
-    Samples::parse(PageFormat::OpenMetrics, page.as_bytes())
+fn parse_open_metrics(exposition: &str) -> Result<Samples, SourceError> {
+    Samples::parse(PageFormat::OpenMetrics, exposition.as_bytes())
 }
 
 #[test]
 fn third_party_output_is_parsed_like_prometheus() {
     // The input has an untyped sample, no help, unordered histogram parts and a missing count.
-    let page = "\
+    let exposition = "\
         # a comment\n#\n# NOTE nothing\n\n\
         requests_total 3\n\
         # TYPE wait histogram\n\
@@ -171,7 +172,7 @@ fn third_party_output_is_parsed_like_prometheus() {
         # TYPE late gauge\n\tlate\t-1e-3\t\n\
         # TYPE plain untyped\nplain{} +Inf\n\
         # TYPE go_info gauge\ngo_info{version=\"1\"} 1";
-    let samples = parse_text(page).unwrap();
+    let samples = parse_text(exposition).unwrap();
     let kinds: Vec<_> = samples.families.iter().map(|f| (f.name.as_str(), f.kind)).collect();
     assert_eq!(
         kinds,
@@ -198,7 +199,7 @@ fn third_party_output_is_parsed_like_prometheus() {
     // four for `rpc`, and one for each of the other four families.
     assert_eq!(samples.weight(), 1 + 5 + 4 + 4);
     // OpenMetrics adds family names without suffixes, `_created` samples and exemplars.
-    let page = "\
+    let exposition = "\
         # TYPE sent counter\n# UNIT sent bytes\n# HELP sent Bytes \\\"sent\\\".\n\
         sent_total{a=\"b\"} 4 1700000000.25 # {trace_id=\"x\"} 1 1700000000\n\
         sent_created{a=\"b\"} 1600000000.5\n\
@@ -206,7 +207,7 @@ fn third_party_output_is_parsed_like_prometheus() {
         # TYPE role stateset\nrole{role=\"leader\"} 1\nrole{role=\"follower\"} 0\n\
         # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
         # EOF\n";
-    let samples = parse_open_metrics(page).unwrap();
+    let samples = parse_open_metrics(exposition).unwrap();
     let sent = &samples.families[0];
     assert_eq!((&*sent.name, &*sent.unit, &*sent.help), ("sent_total", "bytes", "Bytes \"sent\"."));
     assert_eq!(sent.series[0].created, Some(1_600_000_000.5));
@@ -225,9 +226,9 @@ fn third_party_output_is_parsed_like_prometheus() {
 /// The expected families are those that Prometheus stores.
 #[test]
 fn type_lines_may_follow_samples_or_change_the_type() {
-    let page = "a 1\nw_sum 2\nw_count 1\n# TYPE a counter\n# TYPE w histogram\n\
+    let exposition = "a 1\nw_sum 2\nw_count 1\n# TYPE a counter\n# TYPE w histogram\n\
         # TYPE a gauge\na{b=\"c\"} 2.5\n# TYPE \"http requests\" counter\n{\"http requests\"} 3\n";
-    let samples = parse_text(page).unwrap();
+    let samples = parse_text(exposition).unwrap();
     let families = samples.families.iter();
     let families: Vec<_> = families.map(|family| (&*family.name, family.kind)).collect();
     let expected = [
@@ -242,21 +243,21 @@ fn type_lines_may_follow_samples_or_change_the_type() {
 /// Static files can come from editors that use other encodings and line endings.
 #[test]
 fn byte_order_marks_and_line_endings_are_accepted() {
-    let page = "# TYPE a_total counter\r\na_total{city=\"Zürich\"} 1.5\r\n";
-    let units: Vec<u16> = page.encode_utf16().collect();
+    let exposition = "# TYPE a_total counter\r\na_total{city=\"Zürich\"} 1.5\r\n";
+    let units: Vec<u16> = exposition.encode_utf16().collect();
     let bytes = |mark: &[u8], encode: fn(u16) -> [u8; 2]| {
         [mark, &units.iter().copied().flat_map(encode).collect::<Vec<u8>>()].concat()
     };
     for contents in [
-        ["\u{feff}", page].concat().into_bytes(),
+        ["\u{feff}", exposition].concat().into_bytes(),
         bytes(b"\xff\xfe", u16::to_le_bytes),
         bytes(b"\xfe\xff", u16::to_be_bytes),
-        page.replace("\r\n", "\r").into_bytes(),
+        exposition.replace("\r\n", "\r").into_bytes(),
     ] {
-        assert_eq!(Samples::parse(PageFormat::Text, &contents), parse_text(page));
+        assert_eq!(Samples::parse(PageFormat::Text, &contents), parse_text(exposition));
     }
     assert_eq!(
-        parse_text(page).unwrap().get("a_total", &[("city", "Zürich")]).unwrap().as_number(),
+        parse_text(exposition).unwrap().get("a_total", &[("city", "Zürich")]).unwrap().as_number(),
         Some(1.5)
     );
 }
@@ -267,7 +268,7 @@ fn parse_errors_name_the_line() {
         SourceError::Malformed { line: Some(line), reason } => (line, reason),
         other => panic!("{other}"),
     };
-    for (page, expected_line, expected) in [
+    for (exposition, expected_line, expected) in [
         ("a 1\n\nb", 3, "expected a value"),
         ("a 1\n# TYPE a counters\n", 2, "not a metric type"),
         ("a{b=\"c\",} 1\na{b=\"c\" 1\n", 2, "',' or '}'"),
@@ -275,8 +276,11 @@ fn parse_errors_name_the_line() {
         ("# TYPE  \n", 1, "a metric name"),
         ("<html><body>Not found</body></html>", 1, "a metric name"),
     ] {
-        let (line, reason) = error_of(parse_text(page));
-        assert!(line == expected_line && reason.contains(expected), "{page}: {line} {reason}");
+        let (line, reason) = error_of(parse_text(exposition));
+        assert!(
+            line == expected_line && reason.contains(expected),
+            "{exposition}: {line} {reason}"
+        );
     }
     let (line, reason) = error_of(Samples::parse(PageFormat::Text, b"a 1\nb{c=\"\xff\"} 1"));
     assert!(line == 2 && reason.contains("UTF-8"), "{reason}");

@@ -71,9 +71,9 @@ fn exports_the_catalogue_metrics_of_this_machine() {
     // The kernel counts CPU time in hundredths of a second, so the first polls may have no usage.
     test_support::loopback::wait_until("time to pass", || {
         fixture.sources.poll_all();
-        fixture.page().contains("node_cpu_usage{node_id=\"n1\"} ")
+        fixture.exposition().contains("node_cpu_usage{node_id=\"n1\"} ")
     });
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for series in [
         "node_memory_usage{node_id=\"n1\"} 0.",
         "node_disk_usage{node_id=\"n1\"} 0.",
@@ -82,7 +82,7 @@ fn exports_the_catalogue_metrics_of_this_machine() {
         "system_uptime_seconds{node_id=\"n1\"} ",
         "# TYPE node_network_io_bytes_total counter",
     ] {
-        assert!(page.contains(series), "{series}\n{page}");
+        assert!(exposition.contains(series), "{series}\n{exposition}");
     }
 }
 

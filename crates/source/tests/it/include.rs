@@ -13,13 +13,13 @@ use test_support::{manual_engine, render_page};
 /// The name, type, labels and value of a series.
 type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
 
-/// Parses `page` into a sorted list of series that can be compared with another such list.
+/// Parses `exposition` into a sorted list of series that can be compared with another such list.
 ///
 /// Numbers and histogram sums are converted to whole billionths, to hide rounding errors. Info
 /// metrics count as gauges, because `include` turns them into gauges.
-fn series(format: PageFormat, page: &str) -> Vec<Series> {
+fn series(format: PageFormat, exposition: &str) -> Vec<Series> {
     let mut all = Vec::new();
-    for family in Samples::parse(format, page.as_bytes()).unwrap().families {
+    for family in Samples::parse(format, exposition.as_bytes()).unwrap().families {
         for mut sample in family.series {
             match &mut sample.value {
                 SampleValue::Classic(histogram) => {
@@ -43,8 +43,8 @@ fn series(format: PageFormat, page: &str) -> Vec<Series> {
 fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
     let text = Arc::new(Mutex::new(Some("")));
     let shared_text = text.clone();
-    source::include(registry, move |page| {
-        shared_text.lock().unwrap().map(|text| page.push_str(text)).ok_or("on purpose")
+    source::include(registry, move |exposition| {
+        shared_text.lock().unwrap().map(|text| exposition.push_str(text)).ok_or("on purpose")
     });
     (manual_engine(registry), text)
 }
@@ -68,7 +68,9 @@ fn prometheus_keeps_its_types_and_buckets() {
     external.register(Box::new(level.clone())).unwrap();
     let gathered = external.clone();
     let encoder = prometheus::TextEncoder::new;
-    source::include(&registry, move |page| encoder().encode_utf8(&gathered.gather(), page));
+    source::include(&registry, move |exposition| {
+        encoder().encode_utf8(&gathered.gather(), exposition)
+    });
     let engine = manual_engine(&registry);
     let values = [1.0, 1.002, 0.0, 1e-5, 0.3, 61.0, 0.25, 1.0041, 7200.0, 2e-6];
     for (round, value) in values.into_iter().enumerate() {
@@ -87,8 +89,12 @@ fn prometheus_keeps_its_types_and_buckets() {
             _ => {}
         }
         let expected = encoder().encode_to_string(&external.gather()).unwrap();
-        let page = render_page(&engine);
-        assert_eq!(series(PageFormat::Text, &page), series(PageFormat::Text, &expected), "{page}");
+        let exposition = render_page(&engine);
+        assert_eq!(
+            series(PageFormat::Text, &exposition),
+            series(PageFormat::Text, &expected),
+            "{exposition}"
+        );
     }
     // The counter was incremented twice after its reset in round 7.
     assert_eq!(engine.refresh().counter("jobs"), Ok(2));
@@ -106,7 +112,7 @@ fn prometheus_client_keeps_its_types_and_buckets() {
     external.register("build", "Build", Info::new(vec![("version", "1.2")]));
     let (external, registry) = (Arc::new(external), Registry::new());
     let encoded = external.clone();
-    source::include(&registry, move |page| encode(page, &encoded));
+    source::include(&registry, move |exposition| encode(exposition, &encoded));
     let engine = manual_engine(&registry);
     for value in [0.75, 1.002, 0.0, 9.0] {
         votes.get_or_create(&vec![("step", "prevote"), ("from", "a")]).inc();
@@ -146,8 +152,8 @@ fn negative_and_large_values_keep_their_types() {
 fn conflict_or_failure_drops_only_the_affected_series() {
     let registry = Registry::new();
     registry.counter("own_total", "Ours.").unwrap().add(5);
-    source::include(&registry.scope([("shard", "1")]).unwrap(), |page| {
-        page.push_str("other 1\n");
+    source::include(&registry.scope([("shard", "1")]).unwrap(), |exposition| {
+        exposition.push_str("other 1\n");
         Ok::<_, Infallible>(())
     });
     let (engine, text) = engine_with_include(&registry);
@@ -167,12 +173,12 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
         (Some("broken{ 1\n"), "series of an included registry are left out"),
         (Some("own_total 9\n"), "a series is omitted from snapshots"),
     ];
-    for (page, expected) in cases {
+    for (exposition, expected) in cases {
         let registry = Registry::new();
         registry.counter("own_total", "Ours.").unwrap();
         let (engine, text) = engine_with_include(&registry);
-        let is_reported = |page| {
-            *text.lock().unwrap() = page;
+        let is_reported = |exposition| {
+            *text.lock().unwrap() = exposition;
             engine.refresh();
             engine
                 .handle()
@@ -181,6 +187,10 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
                 .any(|degradation| degradation.what.starts_with(expected))
         };
         // The problem is reported only while it lasts.
-        assert_eq!([Some(""), page, Some("")].map(is_reported), [false, true, false], "{page:?}");
+        assert_eq!(
+            [Some(""), exposition, Some("")].map(is_reported),
+            [false, true, false],
+            "{exposition:?}"
+        );
     }
 }

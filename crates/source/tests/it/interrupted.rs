@@ -12,7 +12,7 @@ use tachometer::{
 use tachometer_engine::columns::{Outgoing, RemovedSeries};
 
 /// Returns a text response with a counter and a histogram that have both reached `count`.
-fn page(count: u64) -> String {
+fn text_response(count: u64) -> String {
     format!(
         "# TYPE n_total counter\nn_total {count}\n# TYPE h histogram\n\
          h_bucket{{le=\"1\"}} {count}\nh_bucket{{le=\"+Inf\"}} {count}\nh_sum {}\nh_count {count}\n",
@@ -20,8 +20,8 @@ fn page(count: u64) -> String {
     )
 }
 
-/// Like [`page`], but returns samples from another engine, so the histogram is not split into
-/// bucket series. Each of the histogram's values is 7.
+/// Like [`text_response`], but returns samples from another engine, so the histogram is not
+/// split into bucket series. Each of the histogram's values is 7.
 fn samples(count: u64) -> Samples {
     let peer = Fixture::new();
     peer.registry.counter("n_total", "Events.").unwrap().add(count);
@@ -56,7 +56,11 @@ fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snap
     let next = Arc::new(Mutex::new(None));
     let current = next.clone();
     source::include(&fixture.registry, move |text| {
-        current.lock().unwrap().map(|count| text.push_str(&page(count))).ok_or("on purpose")
+        current
+            .lock()
+            .unwrap()
+            .map(|count| text.push_str(&text_response(count)))
+            .ok_or("on purpose")
     });
     let snapshot_with = |count: &Option<u64>| {
         *next.lock().unwrap() = *count;
@@ -162,8 +166,8 @@ fn resumed_included_counter_has_no_increase() {
     let now_ms =
         included_snapshots(&fixture, &counts).pop().unwrap().unix_time().as_millis() as i64;
     for query in ["increase(n_total[10s])", "histogram_count(increase(h[10s]))"] {
-        let answer = Query::parse(query).unwrap().instant(&history, now_ms, &Settings::default());
-        let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
+        let result = Query::parse(query).unwrap().instant(&history, now_ms, &Settings::default());
+        let Answer::Vector(samples) = result.unwrap() else { panic!("{query} is not a vector") };
         assert_eq!(samples[0].value.as_float(), Some(0.0), "{query}");
     }
 }

@@ -8,10 +8,10 @@ mod expansion;
 mod formats;
 mod host;
 mod hostile;
+mod http;
 mod include;
 mod interrupted;
 mod mapping;
-mod pages;
 mod real;
 mod scraped;
 mod set;
@@ -66,7 +66,7 @@ impl Fixture {
     }
 
     /// Returns a fresh snapshot in the Prometheus text format.
-    fn page(&self) -> String {
+    fn exposition(&self) -> String {
         test_support::render_page(&self.engine)
     }
 }

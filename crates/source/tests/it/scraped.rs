@@ -24,8 +24,9 @@ impl FakeTarget {
         FakeTarget(next)
     }
 
-    fn serve(&self, page: &str) {
-        *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
+    fn serve(&self, exposition: &str) {
+        *self.0.lock().unwrap() =
+            Some(Samples::parse(PageFormat::Text, exposition.as_bytes()).unwrap());
     }
 
     fn serve_count(&self, value: impl std::fmt::Display) {
@@ -34,8 +35,8 @@ impl FakeTarget {
 
     /// Serves a snapshot of `other` in the JSON format.
     fn relay(&self, other: &Fixture) {
-        let page = JsonEncoder::new().to_vec(&other.engine.refresh());
-        *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Json, &page).unwrap());
+        let exposition = JsonEncoder::new().to_vec(&other.engine.refresh());
+        *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Json, &exposition).unwrap());
     }
 
     fn fail(&self) {
@@ -58,8 +59,8 @@ fn run_one_second(fixture: &Fixture) {
 /// Evaluates `query` at `seconds` after the start.
 fn query_at(history: &dyn Source, seconds: f64, query: &str) -> Option<f64> {
     let time_ms = ((START + seconds) * 1e3).round() as i64;
-    let answer = Query::parse(query).unwrap().instant(history, time_ms, &Settings::default());
-    let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
+    let result = Query::parse(query).unwrap().instant(history, time_ms, &Settings::default());
+    let Answer::Vector(samples) = result.unwrap() else { panic!("{query} is not a vector") };
     assert!(samples.len() <= 1, "{query}: {samples:?}");
     samples.first().map(|sample| sample.value.as_float().unwrap())
 }
@@ -238,16 +239,16 @@ fn a_counter_stays_a_counter_whatever_its_values() {
             a.serve_count(value_a);
             b.serve_count(value_b);
             fixture.advance(1);
-            let (page, now) = (fixture.page(), fixture.engine.refresh());
+            let (exposition, now) = (fixture.exposition(), fixture.engine.refresh());
             let lines = format!(
                 "# TYPE n_total counter\nn_total{{source=\"a\"}} {value_a}\nn_total{{source=\"b\"}} {value_b}\n"
             );
-            assert!(page.contains(&lines), "{lines}\n{page}");
-            for (format, page) in [
+            assert!(exposition.contains(&lines), "{lines}\n{exposition}");
+            for (format, exposition) in [
                 (PageFormat::OpenMetrics, OpenMetricsEncoder::new().to_vec(&now)),
                 (PageFormat::Protobuf, ProtobufEncoder::new().to_vec(&now)),
             ] {
-                let read = Samples::parse(format, &page).unwrap();
+                let read = Samples::parse(format, &exposition).unwrap();
                 // OpenMetrics forbids these values in a counter.
                 let is_untyped =
                     format == PageFormat::OpenMetrics && ["NaN", "-1"].contains(value_a);
@@ -311,12 +312,12 @@ fn histograms_keep_the_bounds_of_all_targets() {
         metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap().record(500_000_000);
         FakeTarget::new(&fixture, name, every(60)).relay(&peer);
         fixture.advance(1);
-        assert_eq!(fixture.page().matches("slo_seconds_bucket").count(), buckets);
+        assert_eq!(fixture.exposition().matches("slo_seconds_bucket").count(), buckets);
     }
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for (source, le, count) in [("a", 0.3, 0), ("a", 0.7, 1), ("b", 0.7, 1)] {
         let series = format!("slo_seconds_bucket{{source=\"{source}\",le=\"{le}\"}}");
-        assert!(page.contains(&format!("{series} {count}\n")), "{series}\n{page}");
+        assert!(exposition.contains(&format!("{series} {count}\n")), "{series}\n{exposition}");
         assert_eq!(query_at(&history, 3.0, &series), Some(f64::from(count)));
     }
 }
@@ -326,11 +327,12 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
     let warnings = test_support::process::stderr_of(|| {
         let peer = Fixture::new();
         peer.registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.5])).histogram().unwrap();
-        let page = String::from_utf8(JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap();
+        let exposition =
+            String::from_utf8(JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap();
         let limit = tachometer::limits::MAX_RECEIVED_BUCKET_LISTS;
         let samples = |bound: usize| {
-            let page = page.replace("[0.5]", &format!("[{bound}]"));
-            Samples::parse(PageFormat::Json, page.as_bytes()).unwrap()
+            let exposition = exposition.replace("[0.5]", &format!("[{bound}]"));
+            Samples::parse(PageFormat::Json, exposition.as_bytes()).unwrap()
         };
         for bound in 0..limit {
             samples(bound);
@@ -341,7 +343,7 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
             let fixture = Fixture::new();
             *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
             fixture.advance(0);
-            assert_eq!(fixture.page().matches("size_bucket").count(), expected + 1);
+            assert_eq!(fixture.exposition().matches("size_bucket").count(), expected + 1);
         }
     });
     assert!(warnings.is_none_or(|text| text.contains("bucket bounds")));
@@ -349,7 +351,7 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
 
 #[test]
 fn samples_keep_their_names() {
-    let page = "\
+    let exposition = "\
         # TYPE jobs_total counter\njobs_total_total 1\n\
         # TYPE bare counter\nbare 2\n\
         # TYPE both counter\nboth_total 3\nboth 4\n\
@@ -358,11 +360,11 @@ fn samples_keep_their_names() {
         # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
         # EOF\n";
     let fixture = Fixture::new();
-    let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes()).unwrap();
+    let samples = Samples::parse(PageFormat::OpenMetrics, exposition.as_bytes()).unwrap();
     *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples);
     fixture.advance(0);
     let now = fixture.engine.refresh();
-    let lines = page.lines().filter(|line| !line.starts_with('#'));
+    let lines = exposition.lines().filter(|line| !line.starts_with('#'));
     let mut names: Vec<_> = lines.map(|line| line.split([' ', '{']).next().unwrap()).collect();
     names.sort_unstable();
     assert_eq!(

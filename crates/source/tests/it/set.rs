@@ -103,7 +103,7 @@ fn each_sample_kind_is_exported_as_documented() {
     fixture.add(source);
     *next.lock().unwrap() = Some(samples_of_each_kind(4.0));
     fixture.advance(0);
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for line in [
         "# TYPE sent_total counter",
         "sent_total{k=\"v\",source=\"s\"} 4",
@@ -118,7 +118,7 @@ fn each_sample_kind_is_exported_as_documented() {
         "rpc_seconds_count{k=\"v\",source=\"s\"} 4",
         "build_info{k=\"v\",source=\"s\"} 1",
     ] {
-        assert!(page.lines().any(|found| found == line), "{line}\n{page}");
+        assert!(exposition.lines().any(|found| found == line), "{line}\n{exposition}");
     }
 }
 
@@ -170,7 +170,9 @@ fn hdr_histograms_from_another_engine_are_preserved() {
     let first = fixture.engine.refresh();
     assert_eq!(first.histogram("wait_seconds").unwrap(), original);
     // The value `i * i` µs is at most 0.1 s for `i` up to 316.
-    assert!(fixture.page().contains("wait_seconds_bucket{k=\"v\",source=\"s\",le=\"0.1\"} 316"));
+    assert!(
+        fixture.exposition().contains("wait_seconds_bucket{k=\"v\",source=\"s\",le=\"0.1\"} 316")
+    );
     wait.record_n(5, 20);
     let updated = peer.engine.refresh().histogram("wait_seconds").unwrap();
     *next.lock().unwrap() = Some(samples_of(&updated));
@@ -215,13 +217,13 @@ fn rejected_series_are_counted_and_reported() {
     *next.lock().unwrap() = Some(samples);
     fixture.advance(0);
     assert_eq!(fixture.engine.refresh().gauge("good"), Ok(1.0));
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for (reason, count) in [("conflict", 2), ("invalid", 2), ("twice", 1)] {
         let line =
             format!("tachometer_source_left_out_total{{reason=\"{reason}\",source=\"s\"}} {count}");
-        assert!(page.contains(&line), "{line}\n{page}");
+        assert!(exposition.contains(&line), "{line}\n{exposition}");
     }
-    assert!(page.contains("tachometer_source_series{source=\"s\"} 1\n"), "{page}");
+    assert!(exposition.contains("tachometer_source_series{source=\"s\"} 1\n"), "{exposition}");
     let status = fixture.sources.status().remove(0);
     assert_eq!((status.up, status.series, status.left_out.len()), (true, 1, 3), "{status:?}");
     assert!(
@@ -244,32 +246,33 @@ fn counters_have_the_values_that_prometheus_stores() {
     let fixture = Fixture::new();
     let (next, source) = settable_source("s");
     fixture.sources.add(source, PollSettings::new().source_label(false)).unwrap();
-    // Makes the source return `page`, and returns what the engine then exports.
-    let scrape = |page: &str| {
-        *next.lock().unwrap() = Some(Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
+    // Makes the source return `exposition`, and returns what the engine then exports.
+    let scrape = |exposition: &str| {
+        *next.lock().unwrap() =
+            Some(Samples::parse(PageFormat::Text, exposition.as_bytes()).unwrap());
         fixture.advance(15);
-        fixture.page()
+        fixture.exposition()
     };
-    let assert_lines = |page: &str, lines: &[&str]| {
+    let assert_lines = |exposition: &str, lines: &[&str]| {
         for line in lines {
-            assert!(page.lines().any(|found| found == *line), "{line}\n{page}");
+            assert!(exposition.lines().any(|found| found == *line), "{line}\n{exposition}");
         }
     };
-    let page = scrape(
+    let exposition = scrape(
         "# TYPE cost_total counter\ncost_total{for=\"a\"} 12\ncost_total{for=\"b\"} 3\n\
          # TYPE busy_seconds_total counter\nbusy_seconds_total 0.25\n\
          # TYPE odd_total counter\nodd_total{of=\"below\"} -1\nodd_total{of=\"nan\"} NaN\n\
          odd_total{of=\"inf\"} +Inf\nodd_total{of=\"big\"} 1e20\n\
          # TYPE \"http.requests\" counter\n{\"http.requests\",\"a.b\"=\"c\"} 4\n",
     );
-    assert_lines(&page, &["# TYPE cost_total counter", "cost_total{for=\"a\"} 12"]);
-    assert_lines(&page, &["# TYPE busy_seconds_total counter", "busy_seconds_total 0.25"]);
-    assert_lines(&page, &["odd_total{of=\"below\"} -1", "odd_total{of=\"nan\"} NaN"]);
+    assert_lines(&exposition, &["# TYPE cost_total counter", "cost_total{for=\"a\"} 12"]);
+    assert_lines(&exposition, &["# TYPE busy_seconds_total counter", "busy_seconds_total 0.25"]);
+    assert_lines(&exposition, &["odd_total{of=\"below\"} -1", "odd_total{of=\"nan\"} NaN"]);
     assert_lines(
-        &page,
+        &exposition,
         &["odd_total{of=\"inf\"} +Inf", "odd_total{of=\"big\"} 100000000000000000000"],
     );
-    assert_lines(&page, &["http_requests{a_b=\"c\"} 4"]);
+    assert_lines(&exposition, &["http_requests{a_b=\"c\"} 4"]);
     // One series becomes fractional.
     let cost = "# TYPE cost_total counter\ncost_total{for=\"b\"} 3\ncost_total{for=\"a\"} ";
     assert_lines(
@@ -291,7 +294,7 @@ fn sources_have_self_monitoring_metrics() {
     *next.lock().unwrap() = Some(level(1.0));
     fixture.advance(0);
     fixture.clock.advance(Duration::from_secs(4));
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for line in [
         "tachometer_source_up{source=\"s\"} 1",
         "tachometer_source_age_seconds{source=\"s\"} 4",
@@ -299,13 +302,13 @@ fn sources_have_self_monitoring_metrics() {
         "tachometer_source_poll_duration_seconds_count{source=\"s\"} 1",
         "tachometer_source_failures_total{reason=\"failed\",source=\"s\"} 0",
     ] {
-        assert!(page.lines().any(|found| found == line), "{line}\n{page}");
+        assert!(exposition.lines().any(|found| found == line), "{line}\n{exposition}");
     }
     *next.lock().unwrap() = None;
     fixture.advance(11);
     fixture.add(from_fn("faulty", |_| panic!("faulty")));
     fixture.advance(0);
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for line in [
         "tachometer_source_up{source=\"s\"} 0",
         "tachometer_source_age_seconds{source=\"s\"} 15",
@@ -313,7 +316,7 @@ fn sources_have_self_monitoring_metrics() {
         "tachometer_source_failures_total{reason=\"panicked\",source=\"faulty\"} 1",
         "tachometer_source_age_seconds{source=\"faulty\"} NaN",
     ] {
-        assert!(page.lines().any(|found| found == line), "{line}\n{page}");
+        assert!(exposition.lines().any(|found| found == line), "{line}\n{exposition}");
     }
     // After a source is removed, its metrics expire once they have been idle for 60 s.
     fixture.sources.remove("faulty");
@@ -321,8 +324,8 @@ fn sources_have_self_monitoring_metrics() {
         fixture.clock.advance(Duration::from_secs(61));
         fixture.engine.refresh();
     }
-    assert!(!fixture.page().contains("source=\"faulty\""));
-    assert!(fixture.page().contains("tachometer_source_up{source=\"s\"} 0"));
+    assert!(!fixture.exposition().contains("source=\"faulty\""));
+    assert!(fixture.exposition().contains("tachometer_source_up{source=\"s\"} 0"));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Pushes the line protocol to InfluxDB 1.x.
 
-use super::{Folder, query_json};
+use super::{TempDir, query_json};
 use tachometer::Target;
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
@@ -10,7 +10,7 @@ use test_support::servers;
 #[test]
 #[ignore = "needs InfluxDB"]
 fn influxdb_stores_the_recorded_values() {
-    let (folder, address) = (Folder::new("influxdb"), free_address());
+    let (folder, address) = (TempDir::new("influxdb"), free_address());
     // Use private addresses and directories, and disable usage reporting. Other settings are
     // defaults.
     let config = format!(
@@ -33,8 +33,8 @@ fn influxdb_stores_the_recorded_values() {
     let query_field = |field: &str, name: &str, peer: &str| -> Samples {
         let of_peer = if peer.is_empty() { String::new() } else { format!(" WHERE peer='{peer}'") };
         let query = format!("SELECT {field} FROM {name}{of_peer}");
-        let answer = query_json(address, "/query?db=a%26b&epoch=ms&q", &query);
-        let rows = answer["results"][0]["series"][0]["values"].as_array();
+        let response = query_json(address, "/query?db=a%26b&epoch=ms&q", &query);
+        let rows = response["results"][0]["series"][0]["values"].as_array();
         let row = |row: &serde_json::Value| (row[1].as_f64().unwrap(), row[0].as_u64().unwrap());
         rows.into_iter().flatten().map(row).collect()
     };

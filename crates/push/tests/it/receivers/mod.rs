@@ -14,15 +14,15 @@ use test_support::push::real::get;
 use test_support::servers;
 
 /// A directory for a receiver's data. It is removed on drop, unless the test fails.
-struct Folder(PathBuf);
+struct TempDir(PathBuf);
 
-impl Folder {
-    fn new(name: &str) -> Folder {
+impl TempDir {
+    fn new(name: &str) -> TempDir {
         let name = format!("receivers-{name}-{}", std::process::id());
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = std::fs::remove_dir_all(&folder);
         std::fs::create_dir_all(&folder).unwrap();
-        Folder(folder)
+        TempDir(folder)
     }
 
     /// Returns the path of `name` in the directory.
@@ -31,7 +31,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDir {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             let _ = std::fs::remove_dir_all(&self.0);
@@ -48,6 +48,6 @@ fn query_json(address: SocketAddr, path: &str, query: &str) -> serde_json::Value
 /// Evaluates a PromQL query at the Unix time `time_ms`. Returns `None` if the result is empty.
 fn promql(address: SocketAddr, query: &str, time_ms: u64) -> Option<f64> {
     let path = format!("/api/v1/query?time={}&query", time_ms as f64 / 1000.0);
-    let answer = query_json(address, &path, query);
-    answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
+    let response = query_json(address, &path, query);
+    response["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }

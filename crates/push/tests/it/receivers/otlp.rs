@@ -3,7 +3,7 @@
 //! The data comes from a [`Load`]. Before snapshot `n`, it counts one commit, records the latencies
 //! 1 ms to 100 ms, and adds `n` to a short-lived series of `peers_total` for the peer `n % PEERS`.
 
-use super::Folder;
+use super::TempDir;
 use std::net::SocketAddr;
 use tachometer::{Target, Temporality};
 use test_support::loopback::{free_addresses, wait, wait_until};
@@ -125,7 +125,7 @@ fn assert_median(points: &[Point]) {
 
 /// A collector whose output file is appended to across restarts.
 struct Collector {
-    folder: Folder,
+    folder: TempDir,
     http: SocketAddr,
     grpc: SocketAddr,
 }
@@ -147,7 +147,7 @@ struct Bucket {
 impl Collector {
     fn new(variant: &str) -> Collector {
         let addresses = free_addresses(2);
-        let folder = Folder::new(&format!("rotel-{variant}"));
+        let folder = TempDir::new(&format!("rotel-{variant}"));
         Collector { folder, http: addresses[0], grpc: addresses[1] }
     }
 

@@ -1,6 +1,6 @@
 //! Pushes to Prometheus with remote write.
 
-use super::{Folder, promql, query_json};
+use super::{TempDir, promql, query_json};
 use tachometer::{RemoteWriteVersion, Target};
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
@@ -19,7 +19,7 @@ fn default_prometheus_gets_classic_histograms() {
 }
 
 fn assert_prometheus_stores_all(features: &[&str]) {
-    let folder = Folder::new(&format!("prometheus-{}", features.len()));
+    let folder = TempDir::new(&format!("prometheus-{}", features.len()));
     let address = free_address();
     std::fs::write(folder.path("prometheus.yml"), "global: {}\n").unwrap();
     let arguments = [
@@ -43,9 +43,9 @@ fn assert_prometheus_stores_all(features: &[&str]) {
             (None, "") => format!("{name}[1h]"),
             _ => format!("{name}{{peer=\"{peer}\"}}[1h]"),
         };
-        let answer = query_json(address, "/api/v1/query?query", &query);
-        let series = answer["data"]["result"].as_array().unwrap();
-        assert!(series.len() <= 1, "{answer}");
+        let response = query_json(address, "/api/v1/query?query", &query);
+        let series = response["data"]["result"].as_array().unwrap();
+        assert!(series.len() <= 1, "{response}");
         let Some(series) = series.first() else { return Samples::new() };
         let pairs = &series[if part.is_some() { "histograms" } else { "values" }];
         let pair = |pair: &serde_json::Value| {

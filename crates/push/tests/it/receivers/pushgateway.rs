@@ -3,7 +3,7 @@
 //! The data comes from a [`Load`]. Before snapshot `n`, it counts one commit, records the latencies
 //! 1 ms to 100 ms, and adds `n` to a short-lived series of `peers_total` for the peer `n % PEERS`.
 
-use super::Folder;
+use super::TempDir;
 use std::net::SocketAddr;
 use tachometer::Target;
 use test_support::loopback::{free_address, wait, wait_until};
@@ -18,7 +18,7 @@ const INSTANCE: &str = "a/b c \u{e9}";
 #[test]
 #[ignore = "needs Pushgateway"]
 fn pushgateway_holds_the_latest_snapshot() {
-    let (folder, address) = (Folder::new("pushgateway"), free_address());
+    let (folder, address) = (TempDir::new("pushgateway"), free_address());
     let listen = format!("--web.listen-address={address}");
     // Debian's build defaults to a shared persistence file.
     let file = format!("--persistence.file={}", folder.path("data"));
@@ -85,11 +85,11 @@ fn series_that_end_during_an_outage_reach_the_pushgateway() {
 /// expired since the previous delivery. `first_new` is the number of the first snapshot after that
 /// delivery. The error describes a mismatch.
 fn check_gateway(address: SocketAddr, snapshot: u64, first_new: u64) -> Result<(), String> {
-    let page = get(address, "/metrics");
+    let exposition = get(address, "/metrics");
     let group = format!("{{instance=\"{INSTANCE}\",job=\"batch\"");
     let value = |name: &str, labels: &str| -> Option<f64> {
         let series = format!("{name}{group}{labels}}} ");
-        page.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok())
+        exposition.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok())
     };
     let count = (100 * snapshot) as f64;
     for (name, expected) in [
@@ -112,14 +112,16 @@ fn check_gateway(address: SocketAddr, snapshot: u64, first_new: u64) -> Result<(
         return Err(format!("{count_up_to_50_ms:?} of {count} are at most 50 ms"));
     }
     // The gateway must have only the recent peers, each with its final value.
-    let peers = page.lines().filter(|line| line.starts_with("peers_total{")).count();
+    let peers = exposition.lines().filter(|line| line.starts_with("peers_total{")).count();
     let has_final_value =
         |&n: &u64| value("peers_total", &format!(",peer=\"{}\"", n % PEERS)) == Some(n as f64);
     // A removed peer can remain in `REMOVAL_DELAY_SNAPSHOTS` further snapshots.
     let oldest = first_new.saturating_sub(REMOVAL_DELAY_SNAPSHOTS + 1).max(1);
     let matching_peers = (oldest..=snapshot).rev().take_while(has_final_value).count();
     if matching_peers == 0 || matching_peers != peers {
-        return Err(format!("{matching_peers} of {peers} peers match snapshot {snapshot}: {page}"));
+        return Err(format!(
+            "{matching_peers} of {peers} peers match snapshot {snapshot}: {exposition}"
+        ));
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Pushes to VictoriaMetrics through each of its ingestion APIs.
 
-use super::{Folder, promql};
+use super::{TempDir, promql};
 use std::net::SocketAddr;
 use tachometer::Target;
 use test_support::push::fake::free_address;
@@ -60,7 +60,7 @@ fn assert_victoria_metrics_stores_all(
     stored_name: impl Fn(&str) -> String,
     median: (&str, f64),
 ) {
-    let (folder, address) = (Folder::new(&format!("victoria-{variant}")), free_address());
+    let (folder, address) = (TempDir::new(&format!("victoria-{variant}")), free_address());
     let data = format!("-storageDataPath={}", folder.path("data"));
     let listen = format!("-httpListenAddr={address}");
     let start = || RealServer::start("victoria-metrics", &[&listen, &data], address, "/health");
@@ -80,7 +80,7 @@ fn samples(address: SocketAddr, name: &str, peer: &str) -> Samples {
     // Flush, because samples otherwise become visible only after a delay.
     get(address, "/internal/force_flush");
     let series = servers::percent_encoded(&format!("{name}{{peer=\"{peer}\"}}"));
-    let page = get(address, &format!("/api/v1/export?match[]={series}&start=0&reduce_mem_usage=1"));
+    let body = get(address, &format!("/api/v1/export?match[]={series}&start=0&reduce_mem_usage=1"));
     let parse_line = |line: &str| {
         // Some staleness markers are exported as `NaN`, which is not valid JSON.
         let line: serde_json::Value = serde_json::from_str(&line.replace("NaN", "null")).unwrap();
@@ -92,7 +92,7 @@ fn samples(address: SocketAddr, name: &str, peer: &str) -> Samples {
         let pairs = list("values").into_iter().zip(list("timestamps"));
         pairs.filter_map(number).collect::<Samples>()
     };
-    let mut samples: Samples = page.lines().flat_map(parse_line).collect();
+    let mut samples: Samples = body.lines().flat_map(parse_line).collect();
     samples.sort_unstable_by_key(|sample| sample.1);
     samples
 }

@@ -112,11 +112,11 @@ fn random_expressions_match_the_general_evaluator() {
                 let has_read = Cell::new(false);
                 let on_read = |has_data| has_read.set(has_read.get() || has_data);
                 let inputs = Inputs { source: history, bind: history, on_read: &on_read };
-                let answer = bindings.instant(query, inputs, now_ms, &settings);
+                let result = bindings.instant(query, inputs, now_ms, &settings);
                 let expected = general(query);
                 assert!(
-                    is_identical(&answer, &expected),
-                    "{query:?} at {second}: {answer:?}, {expected:?}"
+                    is_identical(&result, &expected),
+                    "{query:?} at {second}: {result:?}, {expected:?}"
                 );
                 evaluations += 1;
                 bound += usize::from(has_read.get());

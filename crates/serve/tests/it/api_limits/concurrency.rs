@@ -13,7 +13,7 @@ use test_support::loopback::{wait_for, wait_until};
 
 /// A source whose `select` blocks until the gate is opened.
 #[derive(Clone, Default)]
-struct Gate(Arc<GateState>);
+struct GatedSource(Arc<GateState>);
 
 #[derive(Default)]
 struct GateState {
@@ -23,7 +23,7 @@ struct GateState {
     waiting: AtomicUsize,
 }
 
-impl Gate {
+impl GatedSource {
     fn open(&self) {
         *self.0.is_open.lock().unwrap() = true;
         self.0.opened.notify_all();
@@ -34,7 +34,7 @@ impl Gate {
     }
 }
 
-impl Source for Gate {
+impl Source for GatedSource {
     fn select(&self, _: &[Matcher], _: i64, _: i64) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         self.0.waiting.fetch_add(1, Ordering::SeqCst);
         let open = self.0.is_open.lock().unwrap();
@@ -46,7 +46,7 @@ impl Source for Gate {
 
 #[test]
 fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
-    let gate = Gate::default();
+    let gate = GatedSource::default();
     let (_engine, listener, address) = serve(gate.clone(), Settings::default());
     let send_request = |client: &mut Client| {
         client.send("GET /api/v1/query?query=a HTTP/1.1\r\nHost: test\r\n\r\n");
@@ -74,8 +74,8 @@ fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
     });
     assert_ne!(refused, "0");
     gate.open();
-    let answered = clients.iter_mut().map(|client| client.answer());
-    assert!(answered.map(|response| response.status).all(|status| status == 200));
+    let responses = clients.iter_mut().map(|client| client.answer());
+    assert!(responses.map(|response| response.status).all(|status| status == 200));
     let mut last = extra_clients.pop().unwrap();
     let response = last.answer();
     assert_eq!(error_kind(&response), (503, "unavailable".to_owned()), "{response:?}");
@@ -87,7 +87,7 @@ fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
 
 #[test]
 fn a_listener_stops_while_a_query_hangs() {
-    let gate = Gate::default();
+    let gate = GatedSource::default();
     let (_engine, listener, address) = serve(gate.clone(), Settings::default());
     let mut client = Client::connect(address);
     client.send("GET /api/v1/series?match[]=a HTTP/1.1\r\nHost: test\r\n\r\n");

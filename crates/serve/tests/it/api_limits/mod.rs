@@ -57,7 +57,7 @@ fn post_request(extra_headers: &str, body: &str) -> String {
     )
 }
 
-/// Returns query settings with a time limit that no test reaches.
+/// Returns query settings with a timeout that no test reaches.
 fn long_timeout() -> Settings {
     Settings { time_limit: Duration::from_secs(36_000), ..Settings::default() }
 }

@@ -1,4 +1,4 @@
-//! A listener forwards queries to a *backend* server. If the backend is down, slow or not a
+//! A listener forwards queries to a backend server. If the backend is down, slow or not a
 //! Prometheus API, the client gets a clear error. The failure is counted, and blocks nothing else.
 
 use crate::backend::Proxy;

@@ -1,10 +1,10 @@
-//! A listener that forwards queries to another server, its *backend*.
+//! A listener that forwards queries to a backend server.
 //!
 //! The backends in these tests are real Prometheus and VictoriaMetrics servers that are fed by
 //! remote write, other listeners over TLS or a Unix socket, and misbehaving servers.
 
+mod client;
 mod hostile;
-mod other;
 mod real;
 mod rules;
 

@@ -295,13 +295,13 @@ fn serves_the_backends_rules_if_there_are_no_local_ones() {
     assert_eq!(proxy.get("/api/v1/rules?type=x").0, 400);
     assert_eq!(proxy.get("/api/v1/events").0, 404, "only local rules have an event stream");
     {
-        let tick = first_tick(proxy.address());
+        let tick = first_update(proxy.address());
         assert_eq!(tick["data"]["alerts"][0]["labels"]["alertname"], "Always", "{tick}");
         drop(prometheus);
         // The alerts of an unreachable backend are `null`, not an empty list. Wait for that,
         // because the listener caches the last list for a few seconds.
         servers::wait_for("a tick whose alerts are null", || {
-            first_tick(proxy.address())["data"]["alerts"].is_null().then_some(())
+            first_update(proxy.address())["data"]["alerts"].is_null().then_some(())
         });
     }
 }
@@ -320,8 +320,8 @@ impl Source for SamplesOnly<'_> {
     }
 }
 
-/// Returns the first tick (update) of a dashboard stream.
-fn first_tick(address: SocketAddr) -> Value {
+/// Returns the first update of a dashboard stream.
+fn first_update(address: SocketAddr) -> Value {
     serde_json::from_str(&servers::first_event(address, "/api/v1/live?query=1")).unwrap()
 }
 

@@ -68,7 +68,7 @@ fn alerts_keep_firing_on_a_partial_result() {
     let down = result(r#"{"metric":{"job":"a"},"value":[1,"0"]}"#);
     let none = result("");
     // Each response, then the expected totals of failures and firing alerts.
-    let answers = [
+    let cases = [
         (down.clone(), 0, 1),
         (format!(r#"{none},"warnings":["receive series from 10.0.0.1: Unavailable"]"#), 1, 1),
         (format!(r#"{none},"isPartial":true"#), 2, 1),
@@ -85,7 +85,7 @@ fn alerts_keep_firing_on_a_partial_result() {
     let backend = Backend::new(format!("http://{}", fake.address)).unwrap();
     let text = "groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]";
     let mut rules = Rules::new([RuleFile::parse("a.yml", text).unwrap()], RuleSettings::default());
-    for (second, (response, failed, firing)) in (1..).zip(answers) {
+    for (second, (response, failed, firing)) in (1..).zip(cases) {
         current_response.lock().unwrap().clone_from(&response);
         rules.evaluate(second * 1_000, &backend);
         assert_eq!(

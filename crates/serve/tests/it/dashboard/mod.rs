@@ -1,7 +1,7 @@
 //! The dashboard's HTTP endpoints: its files, bundle declarations, heat maps and the stream of
-//! updates (*ticks*). `tacho/tests/browser` tests the dashboard itself in a real browser.
+//! updates. `tacho/tests/browser` tests the dashboard itself in a real browser.
 
-mod ticks;
+mod updates;
 
 use serde_json::{Value, json};
 use std::net::SocketAddr;

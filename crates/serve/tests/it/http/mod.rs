@@ -2,9 +2,9 @@
 //!
 //! Long timeouts and the request limit are tested without sockets, in `src/tests.rs`.
 
-mod crowds;
 mod fixture;
 mod lifecycle;
+mod overload;
 
 mod requests;
 mod scrapes;

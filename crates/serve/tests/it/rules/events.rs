@@ -94,7 +94,7 @@ impl<R: Read> Events<R> {
     }
 
     /// Returns the next event of type `kind`.
-    pub fn next_of(&mut self, kind: &str) -> Event {
+    pub fn next_of_kind(&mut self, kind: &str) -> Event {
         loop {
             let event = self.next();
             if event.kind == kind {
@@ -247,13 +247,13 @@ fn stalled_client_is_disconnected_without_blocking_others() {
     wait_until("the slow client is disconnected", || {
         level = 7.0 - level;
         fixture.step(level);
-        reading_client.next_of("generation");
+        reading_client.next_of_kind("generation");
         // Scrapes are still served.
         let scrape = get(listener.local_addr(), "/metrics?refresh=0").body;
         scrape.contains("tachometer_http_connections_closed_total{limit=\"slow\"} 1\n")
     });
     fixture.step(7.0 - level);
-    assert_eq!(reading_client.next_of("alert").kind, "alert");
+    assert_eq!(reading_client.next_of_kind("alert").kind, "alert");
 }
 
 #[test]

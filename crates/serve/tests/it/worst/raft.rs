@@ -13,7 +13,7 @@ use test_support::http::tools::folder;
 /// The time between scrapes, in seconds.
 const INTERVAL: u64 = 5;
 /// The duration of the simulation, in seconds.
-const SECONDS: u64 = 180;
+const RUN_SECONDS: u64 = 180;
 /// The second at which the faults begin.
 const FAULT_SECOND: u64 = 60;
 const GROUPS: u64 = 12;
@@ -40,7 +40,7 @@ fn simulate_scrapes(worst: Worst) -> Vec<Scrape> {
     let register = |group| RaftMetrics::register(&process.group(group)).unwrap();
     let all: Vec<_> = (0..GROUPS).map(register).map(|raft| (raft.peer("2"), raft)).collect();
     let mut scrapes = Vec::new();
-    for second in 0..=SECONDS {
+    for second in 0..=RUN_SECONDS {
         for (group, (peer, raft)) in (0..).zip(&all) {
             let has_leader = group != STOPPED && (group != LEADERLESS || second < FAULT_SECOND);
             raft.running.set(f64::from(group != STOPPED));
@@ -79,7 +79,7 @@ fn simulate_scrapes(worst: Worst) -> Vec<Scrape> {
 }
 
 /// Returns the groups that have their own series in `scrape`.
-fn selected(scrape: &Scrape) -> Vec<u64> {
+fn selected_groups(scrape: &Scrape) -> Vec<u64> {
     groups(scrape, "raft_running").iter().map(|group| group.parse().unwrap()).collect()
 }
 
@@ -88,7 +88,10 @@ fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
     let scrapes = simulate_scrapes(Worst::new("group", 3));
     let before_faults = &scrapes[(FAULT_SECOND / INTERVAL) as usize - 1];
     let last = scrapes.last().unwrap();
-    assert_eq!([selected(before_faults), selected(last)], [[0, 1, 2], [0, LEADERLESS, SLOW]]);
+    assert_eq!(
+        [selected_groups(before_faults), selected_groups(last)],
+        [[0, 1, 2], [0, LEADERLESS, SLOW]]
+    );
     // The remainder has the sum of the other nine groups' log sizes, and their largest lag, which
     // is that of group 10.
     assert_eq!(last[&format!("raft_log_bytes{REMAINDER}")], 900.0);
@@ -96,7 +99,7 @@ fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
     assert_eq!(last[&remainder_lag], 0.25 + 10.0 / 64.0);
 
     let scrapes = simulate_scrapes(Worst::new("group", 3).alerts_first(false));
-    assert_eq!(selected(scrapes.last().unwrap()), [0, 1, SLOW]);
+    assert_eq!(selected_groups(scrapes.last().unwrap()), [0, 1, SLOW]);
 }
 
 #[test]
@@ -121,7 +124,7 @@ fn resolved_alerts_do_not_hide_a_group_that_is_failing() {
         }
         scrape = process.scrape_after(1);
     }
-    assert_eq!(selected(&scrape), [0, 3]);
+    assert_eq!(selected_groups(&scrape), [0, 3]);
 }
 
 #[test]
@@ -140,13 +143,13 @@ fn prometheus_fires_the_shipped_alerts_for_the_failing_groups_only() {
     test += &format!(
         r#"  promql_expr_test:
   - expr: count by (alertname, group) (max_over_time(ALERTS{{alertstate="firing"}}[1h]))
-    eval_time: {SECONDS}s
+    eval_time: {RUN_SECONDS}s
     exp_samples:
     - {{labels: '{{alertname="RaftNoLeader", group="{LEADERLESS}"}}', value: 1}}
     - {{labels: '{{alertname="RaftCommitsStalled", group="{LEADERLESS}"}}', value: 1}}
     - {{labels: '{{alertname="RaftCommitLatencyHigh", group="{SLOW}"}}', value: 1}}
   - expr: sum(raft:leader_changes:increase5m{{remainder="true"}}) > bool 3.5
-    eval_time: {SECONDS}s
+    eval_time: {RUN_SECONDS}s
     exp_samples: [{{labels: '{{}}', value: 1}}]
 "#
     );

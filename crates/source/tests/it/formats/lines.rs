@@ -4,8 +4,8 @@ use tachometer::source::{PageFormat, Sample, Samples};
 
 /// Parses a single OpenMetrics line into its metric name and sample.
 fn try_parse(text: &str) -> Result<(String, Sample), String> {
-    let page = format!("{text}\n# EOF\n");
-    let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes());
+    let exposition = format!("{text}\n# EOF\n");
+    let samples = Samples::parse(PageFormat::OpenMetrics, exposition.as_bytes());
     let mut families = samples.map_err(|error| error.to_string())?.families;
     let mut family = families.pop().expect("a family");
     Ok((family.name, family.series.pop().expect("a sample")))

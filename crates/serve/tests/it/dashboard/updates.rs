@@ -1,4 +1,4 @@
-//! `/api/v1/live`: the stream of dashboard updates (*ticks*).
+//! `/api/v1/live`: the stream of dashboard updates.
 
 use super::{Fixture, START};
 use serde_json::{Value, json};
@@ -47,41 +47,41 @@ impl Viewer {
         line.trim_end().to_owned()
     }
 
-    /// Reads the next tick.
-    fn tick(&mut self) -> Value {
+    /// Reads the next update.
+    fn next_update(&mut self) -> Value {
         loop {
             if let Some(text) = self.line().strip_prefix("data: ") {
-                let mut tick: Value = serde_json::from_str(text).unwrap();
-                assert_eq!(tick["status"], "success", "{tick}");
-                return tick["data"].take();
+                let mut update: Value = serde_json::from_str(text).unwrap();
+                assert_eq!(update["status"], "success", "{update}");
+                return update["data"].take();
             }
         }
     }
 
-    /// Reads ticks until one meets `condition`.
-    fn tick_until(&mut self, condition: impl Fn(&Value) -> bool) -> Value {
+    /// Reads updates until one meets `condition`.
+    fn wait_for_update(&mut self, condition: impl Fn(&Value) -> bool) -> Value {
         loop {
-            let tick = self.tick();
-            if condition(&tick) {
-                return tick;
+            let update = self.next_update();
+            if condition(&update) {
+                return update;
             }
         }
     }
 }
 
 #[test]
-fn each_snapshot_produces_a_tick_with_current_values() {
+fn each_snapshot_produces_an_update_with_current_values() {
     let fixture = Fixture::new();
     fixture.step(1.0);
     let listener = fixture.listener();
     let form =
         "query=level&query=level%20%2B&query=1%2B1&heatmap=increase(wait_seconds[3s])&quantile=0.5";
     let mut viewer = Viewer::open(listener.local_addr(), form).unwrap();
-    let first = viewer.tick();
+    let first = viewer.next_update();
     assert_eq!((&first["time"], &first["interval"]), (&json!(START + 1), &json!(1)));
     assert_eq!(first["health"]["status"], "healthy");
     assert_eq!(first["alerts"], json!([]));
-    let value = |tick: &Value| tick["values"][0]["result"][0]["value"][1].clone();
+    let value = |update: &Value| update["values"][0]["result"][0]["value"][1].clone();
     assert_eq!(value(&first), "1");
     assert!(
         first["values"][1]["error"].as_str().is_some_and(|error| error.contains("invalid query")),
@@ -91,7 +91,7 @@ fn each_snapshot_produces_a_tick_with_current_values() {
 
     fixture.wait.record(1_000_000);
     fixture.step(9.0);
-    let fired = viewer.tick_until(|tick| tick["time"] == json!(START + 2));
+    let fired = viewer.wait_for_update(|update| update["time"] == json!(START + 2));
     assert_eq!(value(&fired), "9");
     assert_eq!(
         (&fired["alerts"][0]["labels"]["alertname"], &fired["alerts"][0]["state"]),
@@ -100,7 +100,7 @@ fn each_snapshot_produces_a_tick_with_current_values() {
     assert_eq!(fired["run"], first["run"]);
     assert!(fired["generation"].as_u64() > first["generation"].as_u64());
     fixture.step(2.0);
-    let resolved = viewer.tick_until(|tick| tick["time"] == json!(START + 3));
+    let resolved = viewer.wait_for_update(|update| update["time"] == json!(START + 3));
     assert_eq!((value(&resolved), &resolved["alerts"]), (json!("2"), &json!([])));
     assert_eq!(
         resolved["heatmaps"][0]["columns"][0]["counts"].as_array().map(Vec::len),
@@ -110,7 +110,7 @@ fn each_snapshot_produces_a_tick_with_current_values() {
 
     // The stream continues after the engine stops, and reports that state.
     fixture.engine.stop();
-    let ended = viewer.tick_until(|tick| tick["health"]["status"] == "failing");
+    let ended = viewer.wait_for_update(|update| update["health"]["status"] == "failing");
     assert_eq!(ended["health"]["state"], "stopped", "{ended}");
 }
 
@@ -126,14 +126,14 @@ fn viewers_are_limited_and_a_disconnect_makes_room() {
     let open = || Viewer::open(address, "query=level");
     let mut viewers: Vec<Viewer> = (0..MAX_HTTP_LIVE_STREAMS).map(|_| open().unwrap()).collect();
     for viewer in &mut viewers {
-        drop(viewer.tick());
+        drop(viewer.next_update());
     }
     assert_eq!(open().err(), Some(503));
     // Other requests are still served.
     assert_eq!(get(address, "/api/v1/query?query=level").status, 200);
     drop(viewers.pop());
     wait_until("a free slot", || {
-        // The listener notices a disconnect only when it sends the next tick.
+        // The listener notices a disconnect only when it sends the next update.
         fixture.step(1.0);
         open().is_ok()
     });
@@ -157,10 +157,10 @@ fn stalled_viewer_blocks_neither_other_viewers_nor_stopping() {
     // This viewer never reads, unlike the first.
     let stalled =
         Viewer::open(listener.local_addr(), &"query=rate(level[1m])&".repeat(100)).unwrap();
-    viewer.tick();
+    viewer.next_update();
     for time in 2..5 {
         fixture.step(time as f64);
-        viewer.tick_until(|tick| tick["time"] == json!(START + time));
+        viewer.wait_for_update(|update| update["time"] == json!(START + time));
     }
     drop(stalled);
     listener.stop();
@@ -169,15 +169,15 @@ fn stalled_viewer_blocks_neither_other_viewers_nor_stopping() {
 }
 
 #[test]
-fn responder_returns_a_single_tick() {
+fn responder_returns_a_single_update() {
     let fixture = Fixture::new();
     fixture.step(3.0);
     let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
     let headers = [("Content-Type", &b"application/x-www-form-urlencoded"[..])];
-    let tick = responder.respond_with("POST", "/api/v1/live", headers, b"query=level".to_vec());
-    assert_eq!(tick.status(), 200);
-    let tick: Value = serde_json::from_slice(tick.body()).unwrap();
-    assert_eq!(tick["data"]["values"][0]["result"][0]["value"][1], "3");
+    let update = responder.respond_with("POST", "/api/v1/live", headers, b"query=level".to_vec());
+    assert_eq!(update.status(), 200);
+    let update: Value = serde_json::from_slice(update.body()).unwrap();
+    assert_eq!(update["data"]["values"][0]["result"][0]["value"][1], "3");
     let script = responder.respond("GET", "/page/app.js", []);
     assert!(script.status() == 200 && script.body().starts_with(b"//"));
 }
@@ -203,7 +203,7 @@ fn rule_with_a_missing_metric_has_unknown_health_and_a_note() {
 
 /// A *cause* is the node that is at fault. Here, follower 3 lags in all 50 groups.
 #[test]
-fn tick_groups_alerts_by_cause_and_lists_the_worst() {
+fn update_groups_alerts_by_cause_and_lists_the_worst() {
     let fixture = Fixture::new();
     let rules = "groups: [{name: g, rules: [{alert: Lag, expr: lag > 0, labels: {severity: critical}}, \
                  {alert: Room, expr: 100 - lag < 100, for: 1h}]}]";
@@ -217,16 +217,16 @@ fn tick_groups_alerts_by_cause_and_lists_the_worst() {
     let _gauges: Vec<Gauge> = (1..=50).map(lag).collect();
     fixture.step(0.0);
     let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
-    let tick = |form: &str| {
+    let update = |form: &str| {
         let response = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
         serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
     };
-    let listed_groups = |tick: &Value| -> Vec<Value> {
-        let alerts = tick["alerts"].as_array().unwrap().iter();
+    let listed_groups = |update: &Value| -> Vec<Value> {
+        let alerts = update["alerts"].as_array().unwrap().iter();
         alerts.map(|alert| alert["labels"]["group"].clone()).collect()
     };
     // The limit applies to each of the two rules.
-    let worst = tick("limit=2");
+    let worst = update("limit=2");
     assert_eq!(listed_groups(&worst), ["50", "49", "50", "49"]);
     let expected = json!([{
         "node": "node 3", "state": "firing", "severity": "critical", "groups": 50,
@@ -234,8 +234,8 @@ fn tick_groups_alerts_by_cause_and_lists_the_worst() {
         "rules": [{"name": "Lag", "firing": 50, "pending": 0}, {"name": "Room", "firing": 0, "pending": 50}],
     }]);
     assert_eq!(worst["causes"], expected);
-    assert_eq!(listed_groups(&tick("")).len(), 100);
-    let filtered = tick("limit=2&group=7");
+    assert_eq!(listed_groups(&update("")).len(), 100);
+    let filtered = update("limit=2&group=7");
     assert_eq!(
         (listed_groups(&filtered), &filtered["causes"][0]["groups"]),
         (vec![json!("7"); 2], &json!(50))

@@ -83,8 +83,8 @@ fn scraping_another_engine_preserves_series_and_histograms() {
     let labels = [("peer", "a"), ("source", "node"), ("zone", "b")];
     assert_eq!(local.counter_with("sent_total", &labels), Ok(7));
     // Apart from the added labels, the output matches that of the scraped engine.
-    let page = fixture.page();
-    assert!(page.contains("# TYPE wait_seconds histogram\n"), "{page}");
+    let exposition = fixture.exposition();
+    assert!(exposition.contains("# TYPE wait_seconds histogram\n"), "{exposition}");
     let Node { listener, .. } = node;
     drop(listener);
     fixture.advance(15);
@@ -175,14 +175,14 @@ fn json_source_applies_its_mapping() {
     fixture.add(source);
     fixture.advance(0);
     assert_eq!(fixture.sources.status()[0].error, None);
-    let page = fixture.page();
+    let exposition = fixture.exposition();
     for line in [
         "betanet_packets_processed_total{source=\"mixnet\"} 1200",
         "betanet_packets_dropped_total{source=\"mixnet\"} 3",
         "betanet_latency_seconds_bucket{le=\"0.1\",source=\"mixnet\"} 1",
         "betanet_connections{peer=\"1\",source=\"mixnet\"} 2",
     ] {
-        assert!(page.lines().any(|found| found == line), "{line}\n{page}");
+        assert!(exposition.lines().any(|found| found == line), "{line}\n{exposition}");
     }
     let request = fake.requests().remove(0);
     assert_eq!(request.header("authorization"), Some("Bearer hunter3"));
@@ -210,8 +210,8 @@ fn invalid_http_settings_are_rejected() {
 
 #[test]
 fn invalid_line_drops_its_family_and_is_reported() {
-    let page = Arc::new(Mutex::new(""));
-    let served = page.clone();
+    let exposition = Arc::new(Mutex::new(""));
+    let served = exposition.clone();
     let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
         send_text(stream, &response("text/plain", *served.lock().unwrap()))
     });
@@ -219,19 +219,19 @@ fn invalid_line_drops_its_family_and_is_reported() {
     fixture.add(PageSource::new("node", format!("http://{}/", fake.address)).unwrap());
     // Scrapes `text`, and returns what the scraping engine then exports.
     let scrape = |text| {
-        *page.lock().unwrap() = text;
+        *exposition.lock().unwrap() = text;
         fixture.advance(60);
         // The series for an earlier problem disappears only two snapshots after its removal.
         for _ in 0..3 {
             fixture.engine.refresh();
         }
-        fixture.page()
+        fixture.exposition()
     };
     let exported = scrape(
         "# TYPE requests_total counter\nrequests_total 5\nbackup{of=\"a\"} 3\nbackup age 5\nqueue 7\n\
          # TYPE wait histogram\nwait_sum 1\nwait_bucket{le=\"x\"} 2\n",
     );
-    // The families `backup` and `wait` each have an invalid line. Only the first error is shown.
+    // The families `backup` and `wait` each have an invalid line. Only the first error is reported.
     let problem = "line 4: expected a number, found \\\"age\\\"";
     for line in [
         "requests_total{source=\"node\"} 5",
