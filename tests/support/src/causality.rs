@@ -47,13 +47,13 @@ struct TokenMetrics {
     sizes: Histogram,
 }
 
-/// Passes tokens between two threads for `time`, and checks snapshots meanwhile.
+/// Passes tokens between two threads for `duration`, and checks snapshots meanwhile.
 ///
 /// # Panics
 ///
 /// Panics if a complete snapshot is not a causal cut, a count decreases, or the last snapshot
 /// misses an update.
-pub fn run_token_workload(engine: &Engine, registry: &Registry, time: Duration) -> CheckCounts {
+pub fn run_token_workload(engine: &Engine, registry: &Registry, duration: Duration) -> CheckCounts {
     let metrics = TokenMetrics {
         started: registry.counter("started_total", "Tokens handed over.").unwrap(),
         finished: registry.counter("finished_total", "Tokens taken.").unwrap(),
@@ -69,7 +69,7 @@ pub fn run_token_workload(engine: &Engine, registry: &Registry, time: Duration) 
         let giver = scope.spawn(|| give_tokens(&metrics, &given, &taken, &stop));
         scope.spawn(|| take_tokens(&metrics, &given, &taken, &is_giver_done));
         let signal_stop = SetOnDrop(&stop);
-        checked = watch_snapshots(engine, time, check_tokens);
+        checked = watch_snapshots(engine, duration, check_tokens);
         drop(signal_stop);
         giver.join().expect("the thread does not panic");
         drop(signal_giver_done);
@@ -166,18 +166,20 @@ pub fn check_histogram(histogram: &HistogramSnapshot) {
     }
 }
 
-/// Takes snapshots for `time`, and calls `check` with each. Asserts that the counts that `check`
-/// returns never decrease.
+/// Takes snapshots for `duration`, and calls `check` with each. Asserts that the counts that
+/// `check` returns never decrease.
 fn watch_snapshots<const N: usize>(
     engine: &Engine,
-    time: Duration,
+    duration: Duration,
     check: impl Fn(&Snapshot) -> [u64; N],
 ) -> CheckCounts {
     let (mut checked, mut previous_counts) = (CheckCounts::default(), [0; N]);
     let mut generation = engine.snapshot().generation();
-    let began = Instant::now();
+    let started_at = Instant::now();
     // On an overloaded machine, continue until at least one snapshot is complete.
-    while began.elapsed() < time || checked.complete == 0 && began.elapsed() < 20 * time {
+    while started_at.elapsed() < duration
+        || checked.complete == 0 && started_at.elapsed() < 20 * duration
+    {
         let snapshot: Arc<Snapshot> = engine.refresh();
         assert!(snapshot.generation() > generation, "each refresh takes a new snapshot");
         generation = snapshot.generation();
@@ -204,7 +206,7 @@ struct GroupMetrics {
     values: Histogram,
 }
 
-/// Records groups on `threads` threads for `time`, and checks snapshots meanwhile.
+/// Records groups on `threads` threads for `duration`, and checks snapshots meanwhile.
 ///
 /// # Panics
 ///
@@ -214,7 +216,7 @@ pub fn run_group_workload(
     engine: &Engine,
     registry: &Registry,
     threads: usize,
-    time: Duration,
+    duration: Duration,
 ) -> CheckCounts {
     let metrics = GroupMetrics {
         ones: registry.counter("ones_total", "One a group.").unwrap(),
@@ -242,7 +244,7 @@ pub fn run_group_workload(
                 total_groups.fetch_add(group_count, Ordering::Relaxed);
             });
         }
-        checked = watch_snapshots(engine, time, check_groups);
+        checked = watch_snapshots(engine, duration, check_groups);
     });
     checked.finished = total_groups.load(Ordering::Relaxed);
     assert!(checked.complete > 0, "{checked:?}");
@@ -253,11 +255,11 @@ pub fn run_group_workload(
     checked
 }
 
-fn record_group(metrics: &GroupMetrics, nested: bool) {
+fn record_group(metrics: &GroupMetrics, is_nested: bool) {
     let outer = group();
     outer.add_signed(&metrics.balance, 5);
     outer.add(&metrics.ones, 1);
-    if nested {
+    if is_nested {
         let inner = group();
         inner.add(&metrics.sevens, 7);
         metrics.plain.inc();

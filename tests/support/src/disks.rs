@@ -12,7 +12,8 @@ pub fn with_disks(body: impl FnOnce(&dyn Fn(&[&str]))) -> Option<String> {
         let output = Command::new("mount").args(arguments).output().expect("there is `mount`");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     };
-    let (test, mut unshare) = (this_test(), Command::new("unshare"));
+    let test = this_test();
+    let mut unshare = Command::new("unshare");
     // `-U` and `-m` create the namespaces. `-r` makes the user root there, as `mount` requires.
     unshare.arg("-Urm").arg(test.get_program()).args(test.get_args());
     run_in(unshare, || body(&mount))

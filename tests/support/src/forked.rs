@@ -14,7 +14,7 @@ pub enum End {
     /// `body` panicked. The message is on standard error.
     Panicked,
     /// The child was killed by a signal, or ended in another way. Holds the status from `waitpid`.
-    Otherwise(i32),
+    Other(i32),
     /// The child timed out and was killed.
     Hung,
 }
@@ -50,7 +50,7 @@ fn wait_for_child(pid: libc::pid_t) -> End {
             }
             _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 0 => return End::Returned,
             _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 1 => return End::Panicked,
-            _ => return End::Otherwise(status),
+            _ => return End::Other(status),
         }
     }
 }

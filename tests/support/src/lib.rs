@@ -70,7 +70,7 @@ pub fn manual_engine_with_own_metrics(registry: &Registry) -> Engine {
 
 /// Takes a snapshot and encodes it in the Prometheus text format.
 pub fn render_page(engine: &Engine) -> String {
-    let mut page = Vec::new();
-    tachometer::TextEncoder::new().encode(&engine.refresh(), &mut page);
-    String::from_utf8(page).expect("a page is UTF-8")
+    let mut body = Vec::new();
+    tachometer::TextEncoder::new().encode(&engine.refresh(), &mut body);
+    String::from_utf8(body).expect("the text format is UTF-8")
 }

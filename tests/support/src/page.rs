@@ -12,13 +12,13 @@ pub type Samples = BTreeMap<(String, Vec<(String, String)>), String>;
 /// Panics on an invalid line, a sample before its `TYPE`, a family whose samples are not
 /// consecutive, or a duplicate series. Also panics on a histogram whose cumulative bucket counts
 /// decrease or do not end at its count.
-pub fn parse(page: &str) -> Samples {
-    assert!(page.is_empty() || page.ends_with('\n'), "the last line is not ended");
+pub fn parse(body: &str) -> Samples {
+    assert!(body.is_empty() || body.ends_with('\n'), "the last line is not ended");
     let (mut samples, mut declared) = (Samples::new(), BTreeSet::new());
     // The name and type of the family that is being read.
     let mut family: Option<(String, String)> = None;
     let mut help_name: Option<String> = None;
-    for line in page.lines() {
+    for line in body.lines() {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             let (name, text) = rest.split_once(' ').unwrap_or((rest, ""));
             check_escapes(text, "\\n");
@@ -39,7 +39,7 @@ pub fn parse(page: &str) -> Samples {
                 _ => assert_eq!(suffix, "", "{line}"),
             }
             let duplicate = samples.insert((name, labels), value);
-            assert!(duplicate.is_none(), "twice on the page: {line}");
+            assert!(duplicate.is_none(), "duplicate series: {line}");
         }
     }
     check_histograms(&samples);
@@ -60,10 +60,10 @@ pub fn value<'a>(samples: &'a Samples, name: &str, labels: &[(&str, &str)]) -> O
 /// Asserts that each backslash in `text` is followed by one of the characters in `allowed`.
 fn check_escapes(text: &str, allowed: &str) {
     let mut rest = text;
-    while let Some(at) = rest.find('\\') {
-        let escaped = rest[at + 1..].chars().next().expect("a character after the backslash");
+    while let Some(offset) = rest.find('\\') {
+        let escaped = rest[offset + 1..].chars().next().expect("a character after the backslash");
         assert!(allowed.contains(escaped), "\\{escaped} in {text:?}");
-        rest = &rest[at + 1 + escaped.len_utf8()..];
+        rest = &rest[offset + 1 + escaped.len_utf8()..];
     }
 }
 
@@ -99,9 +99,9 @@ fn parse_sample(line: &str) -> (String, Vec<(String, String)>, String) {
 fn parse_label_value<'a>(text: &'a str, line: &str) -> (String, &'a str) {
     let mut value = String::new();
     let mut chars = text.char_indices();
-    while let Some((at, c)) = chars.next() {
+    while let Some((offset, c)) = chars.next() {
         match c {
-            '"' => return (value, &text[at + 1..]),
+            '"' => return (value, &text[offset + 1..]),
             '\\' => value.push(match chars.next() {
                 Some((_, 'n')) => '\n',
                 Some((_, c @ ('\\' | '"'))) => c,

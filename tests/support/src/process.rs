@@ -82,9 +82,9 @@ pub fn signal(child: &Child, signal: libc::c_int) {
     assert_eq!(result, 0, "kill: {}", std::io::Error::last_os_error());
 }
 
-fn read_text(from: &mut impl std::io::Read) -> String {
+fn read_text(reader: &mut impl std::io::Read) -> String {
     let mut bytes = Vec::new();
-    let _ = from.read_to_end(&mut bytes);
+    let _ = reader.read_to_end(&mut bytes);
     String::from_utf8_lossy(&bytes).into_owned()
 }
 

@@ -3,7 +3,7 @@
 
 pub use crate::loopback::{WAIT_TIMEOUT, wait_for};
 
-use crate::loopback::{free_addresses, wait};
+use crate::loopback::{free_addresses, wait, wait_until};
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -50,7 +50,7 @@ impl Running {
         if !self.has_ended() {
             crate::process::signal(&self.0, libc::SIGTERM);
         }
-        wait(|| self.has_ended().then_some(()).ok_or_else(|| "still running".to_owned()));
+        wait_until("the server to exit", || self.has_ended());
     }
 
     fn has_ended(&mut self) -> bool {
@@ -171,11 +171,12 @@ pub fn http_request(
         body.len()
     )?;
     stream.write_all(body)?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let parts = answer.split_once("\r\n\r\n");
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    let parts = response.split_once("\r\n\r\n");
     let parts = parts.and_then(|(head, body)| Some((head.split(' ').nth(1)?.parse().ok()?, body)));
-    let (status, body) = parts.ok_or_else(|| io::Error::other(format!("no answer: {answer}")))?;
+    let (status, body) =
+        parts.ok_or_else(|| io::Error::other(format!("no response: {response}")))?;
     Ok((status, body.to_owned()))
 }
 

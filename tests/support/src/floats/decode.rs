@@ -16,8 +16,8 @@ pub(super) enum Point {
 
 type Points = Vec<(SampleId, Point)>;
 
-fn lines(page: &[u8]) -> std::str::Lines<'_> {
-    std::str::from_utf8(page).unwrap().lines()
+fn lines(encoded: &[u8]) -> std::str::Lines<'_> {
+    std::str::from_utf8(encoded).unwrap().lines()
 }
 
 /// Parses a number, ignoring the `i` suffix of an InfluxDB integer.
@@ -83,8 +83,9 @@ fn summary((metric, key, _): &SampleId, quantiles: &[(f64, f64)], count: u64, su
     quantiles.chain(totals).map(|(name, value)| (name, Point::Value(value))).collect()
 }
 
-pub(super) fn text(page: &[u8]) -> Points {
-    let samples = lines(page).filter(|line| !line.starts_with('#') && !line.contains("_created"));
+pub(super) fn text(encoded: &[u8]) -> Points {
+    let samples =
+        lines(encoded).filter(|line| !line.starts_with('#') && !line.contains("_created"));
     let sample = |line: &str| {
         let (metric, rest) = line.split_once('{').unwrap();
         let (labels, number) = rest.split_once("} ").unwrap();
@@ -93,9 +94,9 @@ pub(super) fn text(page: &[u8]) -> Points {
     samples.map(sample).collect()
 }
 
-pub(super) fn protobuf(page: &[u8]) -> Points {
+pub(super) fn protobuf(encoded: &[u8]) -> Points {
     let mut points = Points::new();
-    for family in protobuf::families(page).unwrap() {
+    for family in protobuf::families(encoded).unwrap() {
         for metric in family.metrics {
             let series = id_from_labels(&family.name, borrowed(&metric.labels));
             // The metric types are 0 for a counter, 2 for a summary and 4 for a histogram.
@@ -198,7 +199,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
 }
 
 /// Decodes the counters and ignores all other types.
-pub(super) fn statsd(page: &[u8]) -> Points {
+pub(super) fn statsd(encoded: &[u8]) -> Points {
     let counter = |line: &str| {
         let (path, rest) = line.split_once(':').unwrap();
         let (number, tags) = rest.split_once("|c")?;
@@ -214,10 +215,10 @@ pub(super) fn statsd(page: &[u8]) -> Points {
         };
         Some((series, parse_point(number)))
     };
-    lines(page).filter_map(counter).collect()
+    lines(encoded).filter_map(counter).collect()
 }
 
-pub(super) fn graphite(page: &[u8]) -> Points {
+pub(super) fn graphite(encoded: &[u8]) -> Points {
     let line = |line: &str| {
         let [path, number, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
         let (metric, tags) = path.split_once(';').unwrap();
@@ -230,10 +231,10 @@ pub(super) fn graphite(page: &[u8]) -> Points {
             _ => statistic_points((metric, key, bound), part, parse_point(number)),
         }
     };
-    lines(page).flat_map(line).collect()
+    lines(encoded).flat_map(line).collect()
 }
 
-pub(super) fn influx(page: &[u8]) -> Points {
+pub(super) fn influx(encoded: &[u8]) -> Points {
     let line = |line: &str| {
         let [series, fields, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
         let (metric, tags) = series.split_once(',').unwrap();
@@ -243,10 +244,10 @@ pub(super) fn influx(page: &[u8]) -> Points {
         let field = |(field, number)| statistic_points(series.clone(), field, parse_point(number));
         Vec::from_iter(pairs(fields, ',', '=').flat_map(field))
     };
-    lines(page).flat_map(line).collect()
+    lines(encoded).flat_map(line).collect()
 }
 
-pub(super) fn csv(page: &[u8]) -> Points {
+pub(super) fn csv(encoded: &[u8]) -> Points {
     let row = |row: &str| {
         let (head, rest) = row.split_once(",\"").unwrap();
         let (labels, rest) = rest.rsplit_once("\",").unwrap();
@@ -254,12 +255,12 @@ pub(super) fn csv(page: &[u8]) -> Points {
         let series = id_from_labels(head.split(',').nth(1).unwrap(), pairs(labels, ',', '='));
         statistic_points(series, part, parse_point(number))
     };
-    lines(page).skip(1).flat_map(row).collect()
+    lines(encoded).skip(1).flat_map(row).collect()
 }
 
-pub(super) fn json(page: &[u8]) -> Points {
+pub(super) fn json(encoded: &[u8]) -> Points {
     let mut points = Points::new();
-    for family in JsonSnapshot::parse(page).unwrap().families {
+    for family in JsonSnapshot::parse(encoded).unwrap().families {
         for entry in family.series {
             let series = id_from_labels(&family.name, borrowed(&entry.labels));
             match entry.value {

@@ -79,8 +79,9 @@ fn remote_write(version: RemoteWriteVersion) -> Transport {
         // Do not encode a request that is lost. The encoder marks the end of a series only once,
         // and there is no pusher here to resend a lost marker.
         if is_delivered {
-            encoder
-                .encode_messages(snapshot, |it| points.extend(decode::remote_write(version, it)));
+            encoder.encode_messages(snapshot, |message| {
+                points.extend(decode::remote_write(version, message))
+            });
         }
         points
     })
@@ -127,9 +128,9 @@ impl Receiver {
         let is_extreme = |name: &SampleId| ["size_min", "size_max"].contains(&name.0.as_str());
         // A scrape replaces all samples. Extremes always come from the latest request only.
         self.samples.retain(|name, _| storage != Storage::Scrape && !is_extreme(name));
-        let mut seen = std::collections::BTreeSet::new();
+        let mut received_names = std::collections::BTreeSet::new();
         for (name, point) in points {
-            assert!(seen.insert(name.clone()), "{format} has {name:?} twice");
+            assert!(received_names.insert(name.clone()), "{format} has {name:?} twice");
             match point {
                 _ if storage == Storage::Deltas && name.0.starts_with("wait") => {}
                 Point::Value(value) if storage == Storage::Deltas => {

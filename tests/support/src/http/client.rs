@@ -30,7 +30,7 @@ impl Response {
 
     /// The sequence number of the snapshot in this scrape response.
     pub fn generation(&self) -> u64 {
-        self.header("X-Tachometer-Generation").expect("a page").parse().unwrap()
+        self.header("X-Tachometer-Generation").expect("a scrape response").parse().unwrap()
     }
 
     /// Returns the value of a series, given its name and labels exactly as they appear in the body.
@@ -65,36 +65,38 @@ impl Client {
     /// Sends a GET request and reads until the connection closes, for servers that send no length.
     pub fn get_once(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.0\r\nHost: test\r\n\r\n"));
-        let mut answer = self.read_head();
+        let mut response = self.read_head();
         while self.read_more() {}
-        answer.body = String::from_utf8(std::mem::take(&mut self.unread)).unwrap();
-        answer
+        response.body = String::from_utf8(std::mem::take(&mut self.unread)).unwrap();
+        response
     }
 
     /// Reads the next response.
     pub fn answer(&mut self) -> Response {
-        self.answer_if_whole().expect("the connection ended within the answer")
+        self.answer_if_whole().expect("the connection ended within the response")
     }
 
     /// Reads the next response. Returns `None` if the connection closes before the response ends.
     pub fn answer_if_whole(&mut self) -> Option<Response> {
-        let mut answer = self.next_head()?;
-        let len = answer.header("Content-Length").expect("a length").parse().unwrap();
+        let mut response = self.next_head()?;
+        let len = response.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
-            self.read_more().then_some(())?;
+            if !self.read_more() {
+                return None;
+            }
         }
-        answer.body = String::from_utf8(self.take_unread(len)).unwrap();
-        Some(answer)
+        response.body = String::from_utf8(self.take_unread(len)).unwrap();
+        Some(response)
     }
 
     /// Reads the next response, whose body may be binary.
     pub fn answer_bytes(&mut self) -> (Response, Vec<u8>) {
-        let answer = self.read_head();
-        let len = answer.header("Content-Length").expect("a length").parse().unwrap();
+        let response = self.read_head();
+        let len = response.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
             assert!(self.read_more(), "the connection ended within the body");
         }
-        (answer, self.take_unread(len))
+        (response, self.take_unread(len))
     }
 
     /// Reads the next response without a body, as for a `HEAD` request.
@@ -105,9 +107,11 @@ impl Client {
     /// Reads the status line and the headers, or returns `None` if the connection closes first.
     fn next_head(&mut self) -> Option<Response> {
         let end = loop {
-            match self.unread.windows(4).position(|w| w == b"\r\n\r\n") {
-                Some(at) => break at + 4,
-                None => self.read_more().then_some(())?,
+            if let Some(offset) = self.unread.windows(4).position(|w| w == b"\r\n\r\n") {
+                break offset + 4;
+            }
+            if !self.read_more() {
+                return None;
             }
         };
         let head = String::from_utf8(self.unread.drain(..end).collect()).unwrap();

@@ -45,14 +45,14 @@ pub struct Receiver {
 /// The receiver's state of one series.
 #[derive(Clone, Debug)]
 struct SeriesState {
-    value: Stored,
+    value: StoredValue,
     is_delta: bool,
     created: Duration,
 }
 
 /// The accumulated value of a series.
 #[derive(Clone, Debug)]
-enum Stored {
+enum StoredValue {
     Int(i128),
     Double(f64),
     Histogram(Histogram),
@@ -128,16 +128,16 @@ fn take_non_finite(json: &mut serde_json::Value, non_finite: &mut Vec<Option<f64
         }
         serde_json::Value::Object(fields) => {
             if let Some(value) = fields.get_mut("asDouble") {
-                let named = value.as_str().map(|text| match text {
+                let original = value.as_str().map(|text| match text {
                     "NaN" => f64::NAN,
                     "Infinity" => f64::INFINITY,
                     "-Infinity" => f64::NEG_INFINITY,
                     other => panic!("{other} is not a float"),
                 });
-                if named.is_some() {
+                if original.is_some() {
                     *value = 0.into();
                 }
-                non_finite.push(named);
+                non_finite.push(original);
             }
             // The order in which the fields are visited does not matter, because a metric has its
             // float points in only one field: either `sum` or `gauge`.
@@ -194,14 +194,17 @@ impl Receiver {
             Point::Number(point, sum) => {
                 assert_eq!((point.time_unix_nano, point.value), (time, None), "{key:?}");
                 let is_delta = sum.is_some_and(|(temporality, _)| temporality == DELTA);
-                assert!(!is_delta && !matches!(previous, Stored::Histogram(_)), "{key:?} ended");
+                assert!(
+                    !is_delta && !matches!(previous, StoredValue::Histogram(_)),
+                    "{key:?} ended"
+                );
                 let has_start_time = point.start_time_unix_nano > 0;
                 assert_eq!(has_start_time, sum.is_some(), "{key:?} began");
                 assert!(point.start_time_unix_nano <= time && point.exemplars.is_empty());
             }
             Point::Histogram(point, temporality) => {
                 assert_eq!((point.time_unix_nano, *temporality), (time, CUMULATIVE), "{key:?}");
-                assert!(matches!(previous, Stored::Histogram(_)), "{key:?} was {previous:?}");
+                assert!(matches!(previous, StoredValue::Histogram(_)), "{key:?} was {previous:?}");
                 assert_eq!((point.count, point.sum, point.zero_count), (0, None, 0));
                 assert!((1..=time).contains(&point.start_time_unix_nano));
             }
@@ -283,17 +286,18 @@ impl Receiver {
         assert_eq!(attributes, series.labels, "{}", metric.name);
 
         let key = (metric.name.clone(), attributes);
-        let temporality_wanted = match self.temporality {
+        let expected_temporality = match self.temporality {
             Temporality::Delta if matches!(definition.kind, Kind::Counter | Kind::Histogram) => {
                 DELTA
             }
             _ => CUMULATIVE,
         };
         // A series that was removed and added again has the same key, but restarts from zero.
-        let known = self.series.get(&key).filter(|known| known.created == series.created);
+        let state = self.series.get(&key).filter(|state| state.created == series.created);
         // The value to which a delta is added. A delta starts at the previous request, and any
         // other point starts when its series was created.
-        let base = known.filter(|_| temporality_wanted == DELTA).map(|known| known.value.clone());
+        let is_delta = expected_temporality == DELTA;
+        let base = if is_delta { state.map(|state| state.value.clone()) } else { None };
         let created = nanoseconds(series.created).min(time);
         let start = match (&base, self.last_time) {
             (Some(_), Some(last)) => last.min(time),
@@ -302,50 +306,55 @@ impl Receiver {
         let value = match point {
             Point::Number(point, sum) => {
                 assert_eq!((point.time_unix_nano, point.flags), (time, 0));
-                let sum_wanted = match definition.kind {
-                    Kind::Counter => Some((temporality_wanted, true)),
-                    Kind::UpDownCounter => Some((temporality_wanted, false)),
+                let expected_sum = match definition.kind {
+                    Kind::Counter => Some((expected_temporality, true)),
+                    Kind::UpDownCounter => Some((expected_temporality, false)),
                     _ => None,
                 };
-                assert_eq!(*sum, sum_wanted, "{}", metric.name);
-                let start = if sum_wanted.is_some() { start } else { 0 };
+                assert_eq!(*sum, expected_sum, "{}", metric.name);
+                let start = if expected_sum.is_some() { start } else { 0 };
                 assert_eq!(point.start_time_unix_nano, start, "{}", metric.name);
-                Stored::of_number(point).added_to(base)
+                StoredValue::from_point(point).added_to(base)
             }
             Point::Histogram(point, temporality) => {
-                assert_eq!(*temporality, temporality_wanted, "{}", metric.name);
+                assert_eq!(*temporality, expected_temporality, "{}", metric.name);
                 assert_eq!((point.time_unix_nano, point.start_time_unix_nano), (time, start));
                 let precision = definition.precision;
-                let histogram = Histogram::of_point(point, precision, self.max_buckets);
+                let histogram = Histogram::from_point(point, precision, self.max_buckets);
                 let after = base.is_some().then_some(start);
                 check_exemplars(&point.exemplars, series, after);
-                Stored::Histogram(histogram).added_to(base)
+                StoredValue::Histogram(histogram).added_to(base)
             }
         };
         value.check(series);
-        let (is_delta, created) = (temporality_wanted == DELTA, series.created);
-        self.series.insert(key, SeriesState { value, is_delta, created });
+        self.series.insert(key, SeriesState { value, is_delta, created: series.created });
     }
 }
 
-impl Stored {
-    fn of_number(point: &NumberDataPoint) -> Stored {
+impl StoredValue {
+    fn from_point(point: &NumberDataPoint) -> StoredValue {
         match point.value.expect("a value") {
-            Number::AsInt(value) => Stored::Int(value.into()),
-            Number::AsDouble(value) => Stored::Double(value),
+            Number::AsInt(value) => StoredValue::Int(value.into()),
+            Number::AsDouble(value) => StoredValue::Double(value),
         }
     }
 
     /// Returns `base + self`, or `self` if there is no `base`.
-    fn added_to(self, base: Option<Stored>) -> Stored {
+    fn added_to(self, base: Option<StoredValue>) -> StoredValue {
         match (base, self) {
             (None, value) => value,
-            (Some(Stored::Int(a)), Stored::Int(b)) => Stored::Int(a + b),
-            (Some(Stored::Double(a)), Stored::Double(b)) => Stored::Double(a + b),
+            (Some(StoredValue::Int(a)), StoredValue::Int(b)) => StoredValue::Int(a + b),
+            (Some(StoredValue::Double(a)), StoredValue::Double(b)) => StoredValue::Double(a + b),
             // Counts beyond `i64::MAX` are sent as doubles.
-            (Some(Stored::Int(a)), Stored::Double(b)) => Stored::Double(a as f64 + b),
-            (Some(Stored::Double(a)), Stored::Int(b)) => Stored::Double(a + b as f64),
-            (Some(Stored::Histogram(a)), Stored::Histogram(b)) => Stored::Histogram(a.plus(b)),
+            (Some(StoredValue::Int(a)), StoredValue::Double(b)) => {
+                StoredValue::Double(a as f64 + b)
+            }
+            (Some(StoredValue::Double(a)), StoredValue::Int(b)) => {
+                StoredValue::Double(a + b as f64)
+            }
+            (Some(StoredValue::Histogram(a)), StoredValue::Histogram(b)) => {
+                StoredValue::Histogram(a.plus(b))
+            }
             (base, value) => panic!("{value:?} after {base:?}"),
         }
     }
@@ -359,35 +368,35 @@ impl Stored {
             assert!(same || (a - b).abs() <= 1e-9 * b.abs(), "{name} is {a}, not {b}");
         };
         match (self, series.value) {
-            (Stored::Int(actual), Value::Counter(wanted)) => {
-                assert_eq!(*actual, i128::from(wanted));
+            (StoredValue::Int(actual), Value::Counter(expected)) => {
+                assert_eq!(*actual, i128::from(expected));
             }
-            (Stored::Int(actual), Value::UpDownCounter(wanted)) => {
-                assert_eq!(*actual, i128::from(wanted));
+            (StoredValue::Int(actual), Value::UpDownCounter(expected)) => {
+                assert_eq!(*actual, i128::from(expected));
             }
-            (Stored::Double(actual), Value::Counter(wanted)) => {
-                assert!(unit == Unit::Nanoseconds || wanted > i64::MAX as u64, "{name}");
-                assert_near(*actual, wanted as f64 / divisor);
+            (StoredValue::Double(actual), Value::Counter(expected)) => {
+                assert!(unit == Unit::Nanoseconds || expected > i64::MAX as u64, "{name}");
+                assert_near(*actual, expected as f64 / divisor);
             }
-            (Stored::Double(actual), Value::UpDownCounter(wanted)) => {
+            (StoredValue::Double(actual), Value::UpDownCounter(expected)) => {
                 assert_eq!(unit, Unit::Nanoseconds, "{name}");
-                assert_near(*actual, wanted as f64 / divisor);
+                assert_near(*actual, expected as f64 / divisor);
             }
-            (Stored::Double(actual), Value::Gauge(wanted)) => {
-                assert_near(*actual, wanted / divisor);
+            (StoredValue::Double(actual), Value::Gauge(expected)) => {
+                assert_near(*actual, expected / divisor);
             }
-            (Stored::Histogram(actual), Value::Histogram(wanted)) => {
-                assert_eq!(actual.count, wanted.count(), "{name}");
-                assert_near(actual.sum, wanted.sum() as f64 / divisor);
-                let extremes = wanted.min().zip(wanted.max());
+            (StoredValue::Histogram(actual), Value::Histogram(expected)) => {
+                assert_eq!(actual.count, expected.count(), "{name}");
+                assert_near(actual.sum, expected.sum() as f64 / divisor);
+                let extremes = expected.min().zip(expected.max());
                 let extremes =
                     extremes.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
                 assert_eq!(actual.extremes, extremes, "{name}");
-                let zeros = wanted.buckets().find(|bucket| bucket.0 == 0).map_or(0, |b| b.2);
+                let zeros = expected.buckets().find(|bucket| bucket.0 == 0).map_or(0, |b| b.2);
                 assert_eq!(actual.zeros, zeros, "{name}");
-                assert_eq!(actual.buckets, expected_buckets(wanted, actual.scale), "{name}");
+                assert_eq!(actual.buckets, expected_buckets(expected, actual.scale), "{name}");
             }
-            (actual, wanted) => panic!("{name} is {actual:?}, not {wanted:?}"),
+            (actual, expected) => panic!("{name} is {actual:?}, not {expected:?}"),
         }
     }
 }

@@ -24,19 +24,19 @@ pub fn queries(dashboard: &Value, window: &str) -> Vec<String> {
 pub fn get_json(address: SocketAddr, path: &str) -> Option<Value> {
     let mut stream = TcpStream::connect(address).ok()?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    serde_json::from_str(response.split_once("\r\n\r\n")?.1).ok()
 }
 
 /// Returns the series of an instant query.
 pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
-    let encoded: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
-    let mut answer =
-        get_json(address, &format!("/api/v1/query?query={encoded}")).ok_or("no answer")?;
-    match answer["data"]["result"].take() {
+    let encoded = crate::servers::percent_encoded(query);
+    let mut response =
+        get_json(address, &format!("/api/v1/query?query={encoded}")).ok_or("no response")?;
+    match response["data"]["result"].take() {
         Value::Array(series) => Ok(series),
-        _ => Err(answer.to_string()),
+        _ => Err(response.to_string()),
     }
 }
 
@@ -46,7 +46,9 @@ pub struct PendingQueries(BTreeSet<String>);
 impl PendingQueries {
     /// Collects all queries of `dashboards`, with rates over `window`.
     pub fn of<'a>(dashboards: impl IntoIterator<Item = &'a Value>, window: &str) -> PendingQueries {
-        PendingQueries(dashboards.into_iter().flat_map(|one| queries(one, window)).collect())
+        PendingQueries(
+            dashboards.into_iter().flat_map(|dashboard| queries(dashboard, window)).collect(),
+        )
     }
 
     /// Returns the number of remaining queries.
@@ -65,7 +67,7 @@ impl PendingQueries {
     pub fn poll(&mut self, address: SocketAddr) -> &BTreeSet<String> {
         self.0.retain(|query| match results(address, query) {
             Ok(series) => series.is_empty(),
-            Err(error) if error == "no answer" => true,
+            Err(error) if error == "no response" => true,
             Err(error) => panic!("{query}: {error}"),
         });
         &self.0

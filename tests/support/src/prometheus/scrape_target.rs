@@ -31,7 +31,7 @@ impl ScrapeTarget {
                     return;
                 }
                 // A scraper that disconnects is not a test failure.
-                let _ = stream.and_then(|stream| answer(stream, &mut encoder, &mut next_snapshot));
+                let _ = stream.and_then(|stream| respond(stream, &mut encoder, &mut next_snapshot));
             }
         });
         ScrapeTarget { address, stop, thread: Some(thread) }
@@ -49,7 +49,7 @@ impl Drop for ScrapeTarget {
     }
 }
 
-fn answer(
+fn respond(
     mut stream: TcpStream,
     encoder: &mut impl Encoder,
     next_snapshot: &mut impl FnMut() -> Arc<Snapshot>,
@@ -61,12 +61,12 @@ fn answer(
             read => request.extend_from_slice(&buffer[..read]),
         }
     }
-    let page = encoder.to_vec(&next_snapshot());
+    let body = encoder.to_vec(&next_snapshot());
     let kind = encoder.content_type();
-    let length = page.len();
+    let length = body.len();
     write!(
         stream,
         "HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
     )?;
-    stream.write_all(&page)
+    stream.write_all(&body)
 }

@@ -100,11 +100,11 @@ impl Prometheus {
         query(self.address(), expression)
     }
 
-    /// Waits until a query returns `wanted`.
-    pub fn wait_for(&self, query: &str, wanted: f64) {
+    /// Waits until a query returns `expected`.
+    pub fn wait_for(&self, query: &str, expected: f64) {
         wait(|| match self.query(query) {
-            value if value == Some(wanted) => Ok(()),
-            value => Err(format!("{query} is {value:?}, not {wanted}")),
+            value if value == Some(expected) => Ok(()),
+            value => Err(format!("{query} is {value:?}, not {expected}")),
         });
     }
 }

@@ -158,15 +158,14 @@ impl Builder {
             let samples = times().map(|time| (time, value)).collect();
             self.add_floats(&[("__name__", "constant"), ("kind", kind)], samples);
         }
-        for (index, version) in ["1.0", "1.1", "2.0"].iter().enumerate() {
-            let job = ["api", "db", "api"][index];
+        let builds = [("api", "a", "1.0"), ("db", "a", "1.1"), ("api", "b", "2.0")];
+        for (job, instance, version) in builds {
             let samples = times().map(|time| (time, 1.0)).collect();
-            let instance = ["a", "a", "b"][index];
             let labels = [
                 ("__name__", "build_info"),
                 ("job", job),
                 ("instance", instance),
-                ("version", *version),
+                ("version", version),
             ];
             self.add_floats(&labels, samples);
         }
@@ -178,16 +177,16 @@ impl Builder {
     /// Series that end and restart, or have sparse or irregular samples.
     fn add_irregular_series(&mut self) {
         for pod in ["p1", "p2", "p3"] {
-            let (mut samples, mut alive, mut value) = (Vec::new(), true, 0.0);
+            let (mut samples, mut is_alive, mut value) = (Vec::new(), true, 0.0);
             for time in times() {
                 value += self.random.below(10) as f64;
                 if self.random.below(25) == 0 {
-                    if alive {
+                    if is_alive {
                         samples.push((time, STALE));
                     }
-                    alive = !alive;
+                    is_alive = !is_alive;
                     value = 0.0;
-                } else if alive {
+                } else if is_alive {
                     samples.push((time, value));
                 }
             }
@@ -213,8 +212,9 @@ impl Builder {
         let bounds = ["0.1", "0.25", "0.5", "1", "2.5", "+Inf"];
         for (job, path) in [("api", "/"), ("api", "/x"), ("db", "/")] {
             let mut counts = [0u64; 6];
-            // `rows` has the samples of each bucket, and `sums` the samples of the sum.
-            let (mut sum, mut rows, mut sums) = (0.0, vec![Vec::new(); 6], Vec::new());
+            let mut sum = 0.0;
+            let mut samples_by_bucket = vec![Vec::new(); 6];
+            let mut sum_samples = Vec::new();
             for time in times() {
                 for _ in 0..self.random.below(30) {
                     let bucket = self.random.below(6) as usize;
@@ -223,14 +223,14 @@ impl Builder {
                     }
                     sum += self.random_fraction() * 3.0;
                 }
-                for (row, count) in rows.iter_mut().zip(counts) {
+                for (samples, count) in samples_by_bucket.iter_mut().zip(counts) {
                     if path != "/x" || self.random.below(20) > 0 {
-                        row.push((time, count as f64));
+                        samples.push((time, count as f64));
                     }
                 }
-                sums.push((time, sum));
+                sum_samples.push((time, sum));
             }
-            for (bound, row) in bounds.iter().zip(rows) {
+            for (bound, samples) in bounds.iter().zip(samples_by_bucket) {
                 let labels = [
                     ("__name__", "latency_seconds_bucket"),
                     ("job", job),
@@ -241,12 +241,12 @@ impl Builder {
                     // `_count` has the samples of the `+Inf` bucket, without the label `le`.
                     let mut labels = labels;
                     labels[0].1 = "latency_seconds_count";
-                    self.add_floats(&labels[..3], row.clone());
+                    self.add_floats(&labels[..3], samples.clone());
                 }
-                self.add_floats(&labels, row);
+                self.add_floats(&labels, samples);
             }
             let labels = [("__name__", "latency_seconds_sum"), ("job", job), ("path", path)];
-            self.add_floats(&labels, sums);
+            self.add_floats(&labels, sum_samples);
         }
         for (bound, count) in [("-1", 3.0), ("1", 5.0), ("oops", 1.0), ("Inf", 9.0)] {
             let samples = times().map(|time| (time, count)).collect();

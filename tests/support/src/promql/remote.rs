@@ -29,7 +29,7 @@ impl Connection {
         request.extend_from_slice(body);
         self.stream.get_mut().write_all(&request).unwrap();
         let status = self.next_line().split(' ').nth(1).unwrap().parse().unwrap();
-        let (mut length, mut chunked) = (0, false);
+        let (mut length, mut is_chunked) = (0, false);
         loop {
             let line = self.next_line().to_ascii_lowercase();
             if line.is_empty() {
@@ -38,14 +38,14 @@ impl Connection {
             if let Some(value) = line.strip_prefix("content-length:") {
                 length = value.trim().parse().unwrap();
             }
-            chunked |= line == "transfer-encoding: chunked";
+            is_chunked |= line == "transfer-encoding: chunked";
         }
         let mut body = Vec::new();
-        if !chunked {
+        if !is_chunked {
             body.resize(length, 0);
             self.stream.read_exact(&mut body).unwrap();
         }
-        let mut has_more_chunks = chunked;
+        let mut has_more_chunks = is_chunked;
         // A chunked body ends with an empty chunk.
         while has_more_chunks {
             let size = usize::from_str_radix(&self.next_line(), 16).unwrap();
@@ -72,10 +72,10 @@ impl Connection {
         let body = parameters.iter().map(pair).collect::<Vec<_>>().join("&");
         let form = "Content-Type: application/x-www-form-urlencoded\r\n";
         let (_, body) = self.post(path, form, body.as_bytes());
-        let answer: Value = serde_json::from_str(&body).unwrap();
-        match answer["status"].as_str() {
-            Some("success") => Ok(answer["data"].clone()),
-            _ => Err(format!("{}: {}", answer["errorType"], answer["error"])),
+        let response: Value = serde_json::from_str(&body).unwrap();
+        match response["status"].as_str() {
+            Some("success") => Ok(response["data"].clone()),
+            _ => Err(format!("{}: {}", response["errorType"], response["error"])),
         }
     }
 

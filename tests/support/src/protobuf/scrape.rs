@@ -38,11 +38,11 @@ pub struct Family {
 }
 
 /// Decodes length-prefixed `io.prometheus.client.MetricFamily` messages.
-pub fn families(mut page: &[u8]) -> Result<Vec<Family>> {
+pub fn families(mut body: &[u8]) -> Result<Vec<Family>> {
     let mut families = Vec::new();
-    while !page.is_empty() {
-        let len = varint(&mut page)?;
-        families.push(family(take(&mut page, len)?)?);
+    while !body.is_empty() {
+        let len = varint(&mut body)?;
+        families.push(family(take(&mut body, len)?)?);
     }
     Ok(families)
 }

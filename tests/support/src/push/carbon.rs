@@ -27,9 +27,7 @@ impl Carbon {
 
     /// Creates an installation whose `storage-schemas.conf` contains `schemas`.
     fn with_schemas(name: &str, schemas: &str) -> Carbon {
-        let folder = crate::folders::scratch();
-        let folder = folder.join(format!("{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&folder);
+        let folder = crate::http::tools::folder(name);
         std::fs::create_dir_all(folder.join("whisper")).unwrap();
         let addresses = free_addresses(3);
         let root = folder.display();
@@ -71,13 +69,13 @@ impl Carbon {
         let file = self.folder.join("whisper").join(file);
         let mut fetch = Command::new("whisper-fetch");
         let output = fetch.arg(format!("--from={from}")).arg(file).output().unwrap();
-        let page = String::from_utf8(output.stdout).unwrap();
+        let stdout = String::from_utf8(output.stdout).unwrap();
         let sample = |line: &str| {
             let (time, value) = line.split_once('\t')?;
             // Empty slots are printed as `None`, and are skipped here.
             Some((value.trim().parse().ok()?, time.parse().ok()?))
         };
-        page.lines().filter_map(sample).collect()
+        stdout.lines().filter_map(sample).collect()
     }
 }
 

@@ -35,9 +35,6 @@ impl Request {
     }
 }
 
-/// The type of `on_connect` in [`FakeServer::start`].
-type ConnectionHook = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
-
 /// A fake server, which stops and releases its port on drop.
 pub struct FakeServer {
     pub address: SocketAddr,
@@ -47,12 +44,12 @@ pub struct FakeServer {
 }
 
 impl FakeServer {
-    /// Starts a server that reads each request and calls `answer` with its zero-based number.
+    /// Starts a server that reads each request and calls `respond` with its zero-based number.
     pub fn answering(
         address: &str,
-        answer: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
+        respond: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
     ) -> FakeServer {
-        FakeServer::start(address, |_, _| true, answer)
+        FakeServer::start(address, |_, _| true, respond)
     }
 
     /// Starts a server that responds to every request with 200.
@@ -65,22 +62,23 @@ impl FakeServer {
     pub fn start(
         address: &str,
         on_connect: impl Fn(usize, &mut TcpStream) -> bool + Send + Sync + 'static,
-        answer: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
+        respond: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
     ) -> FakeServer {
         let listener = TcpListener::bind(address).unwrap();
         let address = listener.local_addr().unwrap();
         let requests: Arc<Mutex<Vec<Request>>> = Arc::default();
         let is_stopping = Arc::new(AtomicBool::new(false));
         let (recorded_requests, should_stop) = (requests.clone(), is_stopping.clone());
-        let on_connect: Arc<ConnectionHook> = Arc::new(on_connect);
-        let answer = Arc::new(answer);
+        let on_connect = Arc::new(on_connect);
+        let respond = Arc::new(respond);
         let thread = std::thread::spawn(move || {
             for (number, stream) in listener.incoming().enumerate() {
                 if should_stop.load(Ordering::SeqCst) {
                     return;
                 }
-                let (recorded_requests, on_connect, answer) =
-                    (recorded_requests.clone(), on_connect.clone(), answer.clone());
+                let recorded_requests = recorded_requests.clone();
+                let on_connect = on_connect.clone();
+                let respond = respond.clone();
                 std::thread::spawn(move || {
                     let mut stream = stream.unwrap();
                     if !on_connect(number, &mut stream) {
@@ -92,7 +90,7 @@ impl FakeServer {
                             recorded_requests.push(request);
                             recorded_requests.len() - 1
                         };
-                        answer(number, &mut stream);
+                        respond(number, &mut stream);
                     }
                 });
             }

@@ -21,7 +21,7 @@ pub type Samples = Vec<(f64, u64)>;
 type ExpectedValue = fn(u64) -> f64;
 
 /// The metrics of the load: a counter, a histogram of 1 ms to 100 ms, a gauge that falls below
-/// zero, and a counter for each peer. `steps` has the first two.
+/// zero, and a counter for each peer. The first two metrics are fields of [`Steps`].
 pub struct Load {
     pub steps: Steps,
     balance: Gauge,
@@ -33,9 +33,9 @@ impl Load {
         Load::from_steps(Steps::new())
     }
 
-    /// Creates a load with one snapshot per `every`.
-    pub fn every(every: Duration) -> Load {
-        Load::from_steps(Steps::every(every))
+    /// Creates a load with one snapshot per `interval`.
+    pub fn every(interval: Duration) -> Load {
+        Load::from_steps(Steps::every(interval))
     }
 
     fn from_steps(steps: Steps) -> Load {
@@ -110,17 +110,17 @@ impl Load {
             ("raft_commit_latency_seconds_sum", sum),
         ];
         for (name, value) in value_of {
-            let found = samples(name, "");
-            let is_same = |(&(found, time), number): (&(f64, u64), u64)| {
-                is_near(found, value(number)) && time == self.steps.time(number)
+            let actual = samples(name, "");
+            let is_same = |(&(actual, time), number): (&(f64, u64), u64)| {
+                is_near(actual, value(number)) && time == self.steps.time(number)
             };
-            if found.len() as u64 != count || !found.iter().zip(1..).all(is_same) {
-                return Err(format!("{name} after {count} snapshots is {found:?}"));
+            if actual.len() as u64 != count || !actual.iter().zip(1..).all(is_same) {
+                return Err(format!("{name} after {count} snapshots is {actual:?}"));
             }
         }
         for peer in 0..PEERS {
-            let found = samples("peers_total", &peer.to_string());
-            let mut rest = found.iter().copied().peekable();
+            let actual = samples("peers_total", &peer.to_string());
+            let mut rest = actual.iter().copied().peekable();
             // A peer's counter restarts from zero each time it is added. Expect one sample for each
             // addition, and skip repeats of that sample until the series has been removed.
             let additions = (1..=count).filter(|number| number % PEERS == peer);
@@ -132,7 +132,7 @@ impl Load {
                 was_added
             });
             if !is_same || rest.next().is_some() {
-                return Err(format!("peer {peer} after {count} snapshots has {found:?}"));
+                return Err(format!("peer {peer} after {count} snapshots has {actual:?}"));
             }
         }
         Ok(())
@@ -151,6 +151,6 @@ pub fn sum(number: u64) -> f64 {
 }
 
 /// Compares two floats, allowing for decimal rounding.
-pub fn is_near(found: f64, wanted: f64) -> bool {
-    (found - wanted).abs() <= 1e-9 * wanted.abs()
+pub fn is_near(actual: f64, expected: f64) -> bool {
+    (actual - expected).abs() <= 1e-9 * expected.abs()
 }

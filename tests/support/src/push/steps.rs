@@ -16,25 +16,25 @@ pub struct Steps {
     /// The Unix time at which the engine started.
     pub began: Duration,
     /// The interval between snapshots.
-    every: Duration,
+    interval: Duration,
 }
 
 impl Steps {
     pub fn new() -> Steps {
-        Steps::with(false, Duration::from_secs(1))
+        Steps::start_with(false, Duration::from_secs(1))
     }
 
     /// Like `new`, but enables the self-monitoring metrics of the engine and the pusher.
     pub fn with_own_metrics() -> Steps {
-        Steps::with(true, Duration::from_secs(1))
+        Steps::start_with(true, Duration::from_secs(1))
     }
 
-    /// Aligns snapshots to multiples of `every`, for receivers with that resolution.
-    pub fn every(every: Duration) -> Steps {
-        Steps::with(false, every)
+    /// Aligns snapshots to multiples of `interval`, for receivers with that resolution.
+    pub fn every(interval: Duration) -> Steps {
+        Steps::start_with(false, interval)
     }
 
-    fn with(own_metrics: bool, every: Duration) -> Steps {
+    fn start_with(own_metrics: bool, interval: Duration) -> Steps {
         let registry = Registry::new();
         let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
         let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
@@ -42,18 +42,18 @@ impl Steps {
         // Start 600 intervals in the past, so that tests notice if a sample gets the time of
         // sending instead of the time of its snapshot.
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-        let began = every * ((now.as_secs() / every.as_secs()) as u32 - 600);
+        let began = interval * ((now.as_secs() / interval.as_secs()) as u32 - 600);
         let clock = ManualClock::at(began);
         let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(own_metrics);
         let engine = engine.cut_timeout(WAIT_TIMEOUT).start().unwrap();
-        Steps { registry, clock, engine, commits, latency, began, every }
+        Steps { registry, clock, engine, commits, latency, began, interval }
     }
 
     /// Records one commit with a latency of 1 ms, and advances the clock to the next snapshot.
     pub fn record_and_advance(&self) {
         self.commits.inc();
         self.latency.record(1_000_000);
-        self.clock.advance(self.every);
+        self.clock.advance(self.interval);
     }
 
     /// Records one commit, takes a snapshot, and waits until `pusher` has created a payload from it
@@ -80,7 +80,7 @@ impl Steps {
 
     /// Returns the time of snapshot `number`, which counts from 1, in Unix milliseconds.
     pub fn time(&self, number: u64) -> u64 {
-        (self.began + self.every * number as u32).as_millis() as u64
+        (self.began + self.interval * number as u32).as_millis() as u64
     }
 
     /// Starts a pusher that sends this engine's snapshots to `target`.

@@ -21,17 +21,17 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    /// Validates and converts a data point, which may have at most `limit` buckets.
-    pub fn of_point(
+    /// Validates and converts a data point, which may have at most `max_buckets` buckets.
+    pub fn from_point(
         point: &ExponentialHistogramDataPoint,
         precision: Precision,
-        limit: usize,
+        max_buckets: usize,
     ) -> Histogram {
         assert_eq!((point.flags, point.zero_threshold), (0, 0.0));
         assert!(point.negative.is_none());
         let positive = point.positive.clone().unwrap_or_default();
         let counts = &positive.bucket_counts;
-        assert!(counts.len() <= limit, "{} buckets", counts.len());
+        assert!(counts.len() <= max_buckets, "{} buckets", counts.len());
         let counted: u64 = counts.iter().sum::<u64>() + point.zero_count;
         assert_eq!(counted, point.count, "every value is in a bucket");
         if let (Some(first), Some(last)) = (counts.first(), counts.last()) {
@@ -44,17 +44,18 @@ impl Histogram {
             Precision::Three => 8,
         };
         assert!(point.scale <= finest);
-        // The scale must be the finest that fits in `limit`. The next finer scale needs about twice
-        // as many buckets, so a coarser scale is valid only if it uses at least half of `limit`.
+        // The scale must be the finest that fits in `max_buckets`. The next finer scale needs
+        // about twice as many buckets, so a coarser scale is valid only if it uses at least half of
+        // `max_buckets`.
         if point.scale < finest {
-            assert!(counts.len() * 2 >= limit, "{} of {limit} buckets", counts.len());
+            assert!(counts.len() * 2 >= max_buckets, "{} of {max_buckets} buckets", counts.len());
         }
         assert_eq!(point.count == 0, point.min.is_none());
         let buckets = counts.iter().enumerate().filter(|(_, count)| **count > 0);
         Histogram {
             scale: point.scale,
             zeros: point.zero_count,
-            buckets: buckets.map(|(at, &n)| (positive.offset + at as i32, n)).collect(),
+            buckets: buckets.map(|(position, &n)| (positive.offset + position as i32, n)).collect(),
             count: point.count,
             sum: point.sum.expect("a sum"),
             extremes: point.min.zip(point.max),
@@ -92,23 +93,25 @@ impl Histogram {
 /// nanoseconds, and only later exemplars are expected.
 pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option<u64>) {
     let unit = series.definition.unit;
-    let is_new = |one: &&tachometer::Exemplar| after.is_none_or(|t| nanoseconds(one.unix_time) > t);
-    let wanted: Vec<_> = series.exemplars().iter().filter(is_new).collect();
-    assert_eq!(sent.len(), wanted.len(), "exemplars of {}", series.definition.name);
-    for (sent, wanted) in sent.iter().zip(wanted) {
+    let is_new = |candidate: &&tachometer::Exemplar| {
+        after.is_none_or(|t| nanoseconds(candidate.unix_time) > t)
+    };
+    let expected: Vec<_> = series.exemplars().iter().filter(is_new).collect();
+    assert_eq!(sent.len(), expected.len(), "exemplars of {}", series.definition.name);
+    for (sent, expected) in sent.iter().zip(expected) {
         assert!(sent.filtered_attributes.is_empty());
-        assert_eq!(sent.time_unix_nano, nanoseconds(wanted.unix_time));
-        assert_eq!(sent.trace_id, wanted.trace_id);
-        let span = if wanted.span_id == [0; 8] { &[][..] } else { &wanted.span_id };
+        assert_eq!(sent.time_unix_nano, nanoseconds(expected.unix_time));
+        assert_eq!(sent.trace_id, expected.trace_id);
+        let span = if expected.span_id == [0; 8] { &[][..] } else { &expected.span_id };
         assert_eq!(sent.span_id, span);
         match sent.value.expect("a value") {
             exemplar::Value::AsInt(value) => {
-                assert_eq!((value as u64, value >= 0), (wanted.value, true));
+                assert_eq!((value as u64, value >= 0), (expected.value, true));
                 assert_ne!(unit, Unit::Nanoseconds);
             }
             exemplar::Value::AsDouble(value) => {
-                assert!(unit == Unit::Nanoseconds || wanted.value > i64::MAX as u64);
-                assert_eq!(value, wanted.value as f64 / unit.divisor() as f64);
+                assert!(unit == Unit::Nanoseconds || expected.value > i64::MAX as u64);
+                assert_eq!(value, expected.value as f64 / unit.divisor() as f64);
             }
         }
     }
