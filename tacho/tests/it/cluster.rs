@@ -37,9 +37,11 @@ struct Progress(Arc<AtomicU64>);
 
 impl Progress {
     async fn wait_for_more(&self, writes: u64) {
-        let wanted = self.0.load(Ordering::Relaxed) + writes;
-        until("more writes are acknowledged", async || self.0.load(Ordering::Relaxed) >= wanted)
-            .await;
+        let target_count = self.0.load(Ordering::Relaxed) + writes;
+        until("more writes are acknowledged", async || {
+            self.0.load(Ordering::Relaxed) >= target_count
+        })
+        .await;
     }
 }
 
@@ -297,8 +299,12 @@ async fn only_the_node_after_the_leader_is_a_slow_follower() {
         let vote = Vote::new_committed(1, node);
         let request =
             AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit: None };
-        let began = tokio::time::Instant::now();
+        let started_at = tokio::time::Instant::now();
         let response = link.append_entries(request, RPCOption::new(delay * 2)).await;
-        assert_eq!((response.is_err(), began.elapsed()), (true, expected), "no node is running");
+        assert_eq!(
+            (response.is_err(), started_at.elapsed()),
+            (true, expected),
+            "no node is running"
+        );
     }
 }

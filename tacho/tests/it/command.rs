@@ -46,13 +46,13 @@ fn estimate_writes(progress: &str) -> u64 {
 #[test]
 fn a_measured_run_has_figures_in_its_summary() {
     let line = "--clients 8 --log memory --for 90s --listen off --json";
-    let began = std::time::Instant::now();
+    let started_at = std::time::Instant::now();
     // Use a long timeout, so that a stalled machine does not cause an incomplete snapshot.
     let (output, out, err) =
         output_until(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
             err.contains("commit p99") && estimate_writes(err) >= 3_000
         });
-    let run_time = began.elapsed();
+    let run_time = started_at.elapsed();
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let rows = summary["distributions"].as_array().expect("rows");
@@ -113,8 +113,8 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let events = summary["events"].as_array().expect("events");
     // Returns the index of the first matching event at or after `from`. Panics if there is none.
-    let find_event = |from: usize, wanted: &dyn Fn(&serde_json::Value) -> bool| {
-        let found = events.iter().skip(from).position(wanted);
+    let find_event = |from: usize, predicate: &dyn Fn(&serde_json::Value) -> bool| {
+        let found = events.iter().skip(from).position(predicate);
         from + found.unwrap_or_else(|| panic!("{out}"))
     };
     let isolated = find_event(0, &|event| event["event"] == "follower_isolated");

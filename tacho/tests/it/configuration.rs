@@ -87,7 +87,7 @@ fn check_validates_referenced_secrets_and_files() {
     let token = ("TACHO_TEST_STORE_TOKEN", "hunter2-store");
     let (output, printed) = check(&[token]);
     assert!(output.status.success(), "{printed}");
-    let wanted = [
+    let expected_parts = [
         "tacho.toml is valid",
         "engine: a snapshot every 2s, node=\"n1\"",
         "recording: 2 significant figures, 1 for raft_*; 1000 series per family; sampled metrics record one event in 16",
@@ -96,8 +96,8 @@ fn check_validates_referenced_secrets_and_files() {
         "push: the last flush takes at most 5s",
         "target store: victoria-metrics at http://store:8428?********, every 10s, token in the variable TACHO_TEST_STORE_TOKEN",
     ];
-    for wanted in wanted {
-        assert!(printed.contains(wanted), "{wanted} in {printed}");
+    for expected in expected_parts {
+        assert!(printed.contains(expected), "{expected} in {printed}");
     }
     let (_, printed) = check(&[token, ("TACHOMETER_ENGINE_INTERVAL", "3s")]);
     assert!(printed.contains("a snapshot every 3s"), "{printed}");
@@ -106,10 +106,10 @@ fn check_validates_referenced_secrets_and_files() {
         "{printed}"
     );
 
-    let assert_fails = |environment: &[(&str, &str)], wanted: &str| {
+    let assert_fails = |environment: &[(&str, &str)], expected: &str| {
         let (output, printed) = check(environment);
         assert_eq!(output.status.code(), Some(1), "{printed}");
-        assert!(printed.contains(wanted), "{wanted} in {printed}");
+        assert!(printed.contains(expected), "{expected} in {printed}");
         assert!(!printed.contains("is valid") && !printed.contains("panicked"), "{printed}");
     };
     assert_fails(

@@ -33,8 +33,8 @@ fn the_requested_files_are_written() {
     };
     let (succeeded, log) = generate("grafana --bundle raft", &out.join("grafana"));
     assert!(succeeded, "{log}");
-    let wanted = ["consensus.json", "fleet.json", "network.json", "storage.json"];
-    assert_eq!(files(&out.join("grafana")), wanted.map(str::to_owned).into());
+    let expected = ["consensus.json", "fleet.json", "network.json", "storage.json"];
+    assert_eq!(files(&out.join("grafana")), expected.map(str::to_owned).into());
     let (succeeded, log) = generate("grafana --bundle fleet", &out.join("fleet"));
     assert!(succeeded, "{log}");
     assert_eq!(files(&out.join("fleet")), ["fleet.json".to_owned()].into());

@@ -42,9 +42,9 @@ const DERIVED: [&str; 8] = [
 ];
 
 async fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let began = Instant::now();
+    let started_at = Instant::now();
     while !condition() {
-        assert!(began.elapsed() < TIMEOUT, "timed out waiting until {what}");
+        assert!(started_at.elapsed() < TIMEOUT, "timed out waiting until {what}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -111,11 +111,11 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
 
     cluster.stop(LIGHTEST_REPLICA).await.expect("the replica stops");
     let height_at_stop = height(&cluster, LIGHTEST_REPLICA);
-    let by_timeout = |scraped: &ScrapeResponse| {
+    let timed_out_views = |scraped: &ScrapeResponse| {
         scraped.sum_where("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
     };
-    let timeouts = by_timeout(&scrape());
-    until("views fail without the replica", || by_timeout(&scrape()) >= timeouts + 3.0).await;
+    let timeouts = timed_out_views(&scrape());
+    until("views fail without the replica", || timed_out_views(&scrape()) >= timeouts + 3.0).await;
     until("the other replicas keep committing", || height(&cluster, 1) > height_at_stop + 5).await;
     let scraped = scrape();
     // Each of the three running replicas has two active peers.
@@ -155,9 +155,9 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
 fn has_all_derived_metrics(address: SocketAddr) -> bool {
     DERIVED.iter().all(|name| {
         let path = format!("/api/v1/query?query=hotstuff_{name}");
-        let (_, answer) = get(address, &path).expect("the listener is running");
-        assert!(answer.contains("\"status\":\"success\""), "{answer}");
-        answer.contains("\"replica\":\"1\"")
+        let (_, response) = get(address, &path).expect("the listener is running");
+        assert!(response.contains("\"status\":\"success\""), "{response}");
+        response.contains("\"replica\":\"1\"")
     })
 }
 
@@ -214,8 +214,8 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
     );
     let events = summary["events"].as_array().expect("events");
     // Returns the index of the first matching event at or after `from`. Panics if there is none.
-    let find_event = |from: usize, wanted: &dyn Fn(&serde_json::Value) -> bool| {
-        let found = events.iter().skip(from).position(wanted);
+    let find_event = |from: usize, predicate: &dyn Fn(&serde_json::Value) -> bool| {
+        let found = events.iter().skip(from).position(predicate);
         from + found.unwrap_or_else(|| panic!("{out}\n{err}"))
     };
     let alert = |event: &serde_json::Value, name: &str, state: &str| {
@@ -229,8 +229,8 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
     let rows = summary["distributions"].as_array().expect("rows");
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let acknowledged = summary["acknowledged"].as_u64().expect("a number");
-    let answered = row("client, end to end")["count"].as_u64().expect("a number");
-    assert!(acknowledged <= answered, "{acknowledged} acknowledged, {answered} answered");
+    let responses = row("client, end to end")["count"].as_u64().expect("a number");
+    assert!(acknowledged <= responses, "{acknowledged} acknowledged, {responses} responses");
     assert!(
         err.contains("transactions/s  view ") && err.contains("alert firing: PeerGone{"),
         "{err}"

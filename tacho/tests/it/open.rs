@@ -61,13 +61,13 @@ fn start_open(arguments: &[&str]) -> (Process, String, String) {
 }
 
 fn get(url: &str) -> Value {
-    let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
+    let text = ureq::get(url).call().expect("a response").body_mut().read_to_string();
     serde_json::from_str(&text.expect("text")).expect("JSON")
 }
 
 fn health(url: &str) -> Value {
     let request = ureq::get(format!("{url}/health")).config().http_status_as_error(false).build();
-    let text = request.call().expect("an answer").body_mut().read_to_string().expect("text");
+    let text = request.call().expect("a response").body_mut().read_to_string().expect("text");
     serde_json::from_str(&text).expect("JSON")
 }
 

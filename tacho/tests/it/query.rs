@@ -99,12 +99,12 @@ fn series_are_shown_in_rows() {
     };
     // Query two and a half seconds after the last snapshot.
     let out = run_query("commits_total", &format!("{}.5", NOW + 2));
-    let wanted = "SERIES                        VALUE     AGE\n\
+    let expected = "SERIES                        VALUE     AGE\n\
                   commits_total{node=\"n1\"}        600  2.50 s\n\
                   commits_total{node=\"node 2\"}    600  2.50 s\n";
     let mut lines: Vec<_> = out.lines().collect();
     lines[1..].sort_unstable();
-    assert_eq!(lines.join("\n") + "\n", wanted);
+    assert_eq!(lines.join("\n") + "\n", expected);
     let now = NOW.to_string();
     let out = run_query("sum(rate(commits_total[1m]))", &now);
     assert_eq!(out, "SERIES  VALUE\n{}          6\n");

@@ -56,7 +56,7 @@ fn assert_accepted(list: &str) {
     describe(&command, "tacho", &mut current);
     let is_missing = |line: &&str| match line.strip_prefix("$ ") {
         Some(line) => Cli::try_parse_from(line.split_whitespace()).is_err(),
-        None => !current.iter().any(|known| known == line),
+        None => !current.iter().any(|current_line| current_line == line),
     };
     let missing: Vec<&str> = list.lines().filter(is_missing).collect();
     assert!(missing.is_empty(), "{missing:#?} are missing from:\n{}", current.join("\n"));
@@ -78,9 +78,9 @@ fn commands_of_7362652c_are_accepted() {
 }
 
 /// A child process that is killed on drop.
-struct Running(Child);
+struct KillOnDrop(Child);
 
-impl Drop for Running {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         // An error means that the child has already exited.
         let _ = self.0.kill();
@@ -103,7 +103,7 @@ fn an_archive_packed_by_7362652c_opens() {
 fn assert_archive_opens(release: &str) {
     let mut command = tacho("open --listen 127.0.0.1:0 --rules off");
     command.arg(format!("{RELEASED}/{release}/data/history.tar.gz"));
-    let mut open = Running(command.stderr(Stdio::piped()).spawn().expect("tacho starts"));
+    let mut open = KillOnDrop(command.stderr(Stdio::piped()).spawn().expect("tacho starts"));
     let mut lines = BufReader::new(open.0.stderr.take().expect("a pipe")).lines();
     let mut log = String::new();
     let url = loop {

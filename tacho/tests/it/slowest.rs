@@ -13,9 +13,9 @@ use crate::common::process::Process;
 /// Returns the slowest writes of the process at `url`.
 fn slowest(url: &str) -> Vec<Value> {
     let url = format!("{url}/api/v1/slowest?metric=raft_write_duration_seconds&limit=0");
-    let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
-    let answer: Value = serde_json::from_str(&text.expect("text")).expect("JSON");
-    answer["data"].as_array().expect("a list").clone()
+    let text = ureq::get(url).call().expect("a response").body_mut().read_to_string();
+    let response: Value = serde_json::from_str(&text.expect("text")).expect("JSON");
+    response["data"].as_array().expect("a list").clone()
 }
 
 /// Returns the duration of a write or of one of its stages, in seconds.

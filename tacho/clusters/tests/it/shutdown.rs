@@ -28,9 +28,9 @@ async fn start_and_shut_down() {
     let config = ClusterConfig::new(LogKind::Disk);
     let cluster = Cluster::start(config).await.expect("the cluster starts");
     let folder = cluster.node_folder(1).expect("the log is on disk");
-    let run_folder = folder.parent().expect("all nodes' folder").to_path_buf();
+    let run_dir = folder.parent().expect("all nodes' folder").to_path_buf();
     let load = Load::start(&cluster, 4);
-    assert!(load.totals().failed == 0 && run_folder.is_dir());
+    assert!(load.totals().failed == 0 && run_dir.is_dir());
     // Poll the count, because it lags: a thread names itself only after it starts, and is still
     // listed for a moment after it is joined.
     wait_until("one thread per node", || log_threads() == NODES as usize);
@@ -39,5 +39,5 @@ async fn start_and_shut_down() {
     load.stop().await;
     cluster.shutdown().await.expect("the cluster stops");
     wait_until("no thread", || log_threads() == 0);
-    assert!(!run_folder.exists());
+    assert!(!run_dir.exists());
 }

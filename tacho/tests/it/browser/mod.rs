@@ -7,10 +7,10 @@ mod backend;
 mod controls;
 mod driver;
 mod groups;
-mod happened;
-mod past;
+mod history;
 mod service;
 mod slowest;
+mod timeline;
 
 use std::path::PathBuf;
 use std::time::Duration;

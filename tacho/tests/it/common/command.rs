@@ -44,13 +44,11 @@ pub fn output_until(
 /// Returns whether `text` contains `parts` in this order.
 pub fn has_in_order(text: &str, parts: &[&str]) -> bool {
     let mut rest = text;
-    parts.iter().all(|part| {
-        let found = rest.split_once(part);
-        found.is_some_and(|(_, after)| {
-            rest = after;
-            true
-        })
-    })
+    for part in parts {
+        let Some((_, after)) = rest.split_once(part) else { return false };
+        rest = after;
+    }
+    true
 }
 
 /// Returns the progress output of `--compare` that follows the last announcement of a repeated

@@ -111,8 +111,10 @@ pub async fn agreed_state(cluster: &Cluster) -> State {
         }
         let is_agreed =
             states.len() == NODES as usize && states.windows(2).all(|pair| pair[0] == pair[1]);
-        agreed = states.pop().filter(|_| is_agreed);
-        agreed.is_some()
+        if is_agreed {
+            agreed = states.pop();
+        }
+        is_agreed
     })
     .await;
     agreed.expect("the wait has ended")

@@ -1,17 +1,11 @@
 //! Scrapes a listener's `/metrics`, and parses the Prometheus text format.
 
-use std::io::{self, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::io;
+use std::net::SocketAddr;
 
 /// Sends a GET request and returns the status and body of the response.
 pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
-    let mut stream = TcpStream::connect(address)?;
-    write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
-    let response = io::read_to_string(stream)?;
-    let parts = response.split_once("\r\n\r\n");
-    let parts = parts.and_then(|(head, body)| Some((head.split(' ').nth(1)?.parse().ok()?, body)));
-    let (status, body) = parts.ok_or_else(|| io::Error::other(format!("no answer: {response}")))?;
-    Ok((status, body.to_owned()))
+    test_support::servers::http_request(address, "GET", path, "", b"")
 }
 
 /// The samples of one scrape response.

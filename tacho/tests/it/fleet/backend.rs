@@ -78,10 +78,10 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     let now = fleet_time(fleet);
     let span = format!("start={}&end={now}&step=5", now - 60.0);
     let ranges = format!("/api/v1/query_range?query={}&{span}", encoded("count(up)"));
-    let (status, answer) = get_json(fleet, &ranges);
-    assert_eq!(status, 200, "{answer}");
-    let values = answer["data"]["result"][0]["values"].as_array().expect("values").clone();
-    assert!(values.iter().any(|point| point[1] == "2"), "{answer}");
+    let (status, response) = get_json(fleet, &ranges);
+    assert_eq!(status, 200, "{response}");
+    let values = response["data"]["result"][0]["values"].as_array().expect("values").clone();
+    assert!(values.iter().any(|point| point[1] == "2"), "{response}");
     let histogram = if native {
         "increase(allsource_ingestion_duration_seconds[30s])"
     } else {
@@ -93,9 +93,9 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
         columns.filter_map(|column| column["count"].as_f64()).sum::<f64>()
     };
     wait_until("a heat map", || {
-        let (status, answer) = get_json(fleet, &heatmap_path);
-        assert_eq!(status, 200, "{answer}");
-        total_count(&answer["data"]["columns"]) > 0.0
+        let (status, response) = get_json(fleet, &heatmap_path);
+        assert_eq!(status, 200, "{response}");
+        total_count(&response["data"]["columns"]) > 0.0
     });
     let (status, names) = get_json(fleet, "/api/v1/label/__name__/values");
     assert!(status == 200 && names.to_string().contains("\"scrape_duration_seconds\""), "{names}");
@@ -170,10 +170,10 @@ fn check_fleet(native: bool, server: Server, fleet: Fleet) {
     assert!(get_text(&fleet, "/metrics").1.contains("\nfleet_targets 2"));
     // Without Prometheus, queries fail but the fleet still reports its own health.
     drop(server);
-    let (status, answer) = get_json(&fleet, "/api/v1/query?query=up");
-    assert!(status == 503 && answer["status"] == "error", "{status} {answer}");
-    let (status, answer) = get_json(&fleet, "/api/v1/dashboard/overview");
-    assert!(status >= 500 && answer["status"] == "error", "{status} {answer}");
+    let (status, response) = get_json(&fleet, "/api/v1/query?query=up");
+    assert!(status == 503 && response["status"] == "error", "{status} {response}");
+    let (status, response) = get_json(&fleet, "/api/v1/dashboard/overview");
+    assert!(status >= 500 && response["status"] == "error", "{status} {response}");
     wait_until("the fleet's own health", || {
         get_text(&fleet, "/health").1.contains("\"status\":\"healthy\"")
     });

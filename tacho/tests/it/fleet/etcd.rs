@@ -88,8 +88,8 @@ impl Api {
         let path = format!("/api/v1/{endpoint}?query={}&{times}", percent_encoded(query));
         let (status, body) = http_request(self.0, "GET", &path, "", b"").expect("a response");
         assert_eq!(status, 200, "{query}: {body}");
-        let answer: Value = serde_json::from_str(&body).expect("JSON");
-        answer["data"]["result"].as_array().expect("a list").clone()
+        let response: Value = serde_json::from_str(&body).expect("JSON");
+        response["data"]["result"].as_array().expect("a list").clone()
     }
 
     fn instant(self, query: &str, time: f64) -> Vec<Value> {

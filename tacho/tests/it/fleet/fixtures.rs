@@ -74,7 +74,7 @@ pub fn get_text(fleet: &impl Listening, path: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(fleet.listen_address()).expect("the fleet listens");
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("the request is sent");
     let mut response = String::new();
-    stream.read_to_string(&mut response).expect("the answer is text");
+    stream.read_to_string(&mut response).expect("the response is text");
     let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
     let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
     (status, body.to_owned())

@@ -78,12 +78,12 @@ fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
     args.interval = test_support::loopback::NEVER;
     let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_until("its alert fires", || {
-        let (_, answer) = get_json(&fleet, "/api/v1/alerts");
-        let alerts = answer["data"]["alerts"].as_array().expect("a list").clone();
+        let (_, response) = get_json(&fleet, "/api/v1/alerts");
+        let alerts = response["data"]["alerts"].as_array().expect("a list").clone();
         let mut firing = alerts.iter().filter(|alert| alert["state"] == "firing");
         assert!(
             firing.clone().all(|alert| !alert["labels"].to_string().contains("n1")),
-            "{answer}"
+            "{response}"
         );
         firing.any(|alert| alert["labels"]["alertname"] == "FleetTargetDown")
     });
@@ -252,9 +252,9 @@ fn the_dashboards_numbers_add_up() {
         ("top_entities?by=colour", 400, "event_type"),
         ("top_entities?limit=0", 400, "1 to 100"),
     ] {
-        let (status, answer) = get_json(&fleet, &format!("/api/v1/dashboard/{path}"));
-        assert_eq!(status, code, "{path}: {answer}");
-        let reason = answer["error"].as_str().expect("an error");
+        let (status, response) = get_json(&fleet, &format!("/api/v1/dashboard/{path}"));
+        assert_eq!(status, code, "{path}: {response}");
+        let reason = response["error"].as_str().expect("an error");
         assert!(reason.contains(word), "{path}: {reason}");
     }
     // The fleet counts the requests to these endpoints. Five of those above had status 400.

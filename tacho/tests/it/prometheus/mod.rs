@@ -28,9 +28,9 @@ type Exceptions = &'static [(&'static str, &'static str)];
 /// Polls `probe` until it returns `Ok`. An `Err` describes the current state, for the message of a
 /// timeout.
 async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {
-    let began = Instant::now();
+    let started_at = Instant::now();
     while let Err(state) = probe().await {
-        assert!(began.elapsed() < TIMEOUT, "timed out waiting until {what}: {state}");
+        assert!(started_at.elapsed() < TIMEOUT, "timed out waiting until {what}: {state}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
@@ -47,7 +47,7 @@ fn fired(server: SocketAddr) -> BTreeSet<String> {
 
 /// Waits until all of `alerts` have fired.
 async fn wait_for_alerts(server: SocketAddr, alerts: &[&str]) {
-    let began = Instant::now();
+    let started_at = Instant::now();
     until(&format!("{alerts:?} fire"), async || {
         let fired = fired(server);
         if alerts.iter().all(|alert| fired.contains(*alert)) {
@@ -58,7 +58,7 @@ async fn wait_for_alerts(server: SocketAddr, alerts: &[&str]) {
     })
     .await;
     // This shows where the time went if the test fails or runs with `--nocapture`.
-    println!("{alerts:?} fired after {:.1} s", began.elapsed().as_secs_f64());
+    println!("{alerts:?} fired after {:.1} s", started_at.elapsed().as_secs_f64());
 }
 
 /// Waits until an alert about absent data is firing now. An earlier firing would prove nothing,

@@ -87,7 +87,7 @@ fn accelerate(rules: &str) -> String {
 #[test]
 fn only_durations_are_accelerated() {
     let rules = "expr: 'rate(a[1m]) > 60 unless a{b=\"5m\"} offset 5m'\n  for: 30s\n  keep_firing_for: 15m\n  text: for 5m";
-    let wanted = "expr: 'rate(a[10000ms]) > 60 unless a{b=\"5m\"} offset 50000ms'\n  for: 5000ms\n  \
+    let expected = "expr: 'rate(a[10000ms]) > 60 unless a{b=\"5m\"} offset 50000ms'\n  for: 5000ms\n  \
                   keep_firing_for: 150000ms\n  text: for 5m";
-    assert_eq!(accelerate(rules), wanted);
+    assert_eq!(accelerate(rules), expected);
 }

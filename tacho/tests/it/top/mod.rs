@@ -34,9 +34,10 @@ fn generation(screen: &Screen) -> Option<u64> {
 /// Returns the first line below the title of a panel, without the panels beside it.
 fn line_of(screen: &Screen, title: &str) -> Option<String> {
     let rows = rows(screen);
-    let wanted = format!("╭ {title} ");
-    let (title_index, row) = rows.iter().enumerate().find(|(_, row)| row.contains(&wanted))?;
-    let left_edge = row.split(&wanted).next()?.chars().count();
+    let title_border = format!("╭ {title} ");
+    let (title_index, row) =
+        rows.iter().enumerate().find(|(_, row)| row.contains(&title_border))?;
+    let left_edge = row.split(&title_border).next()?.chars().count();
     let width = row.chars().skip(left_edge).position(|corner| corner == '╮')? + 1;
     Some(rows.get(title_index + 1)?.chars().skip(left_edge).take(width).collect())
 }

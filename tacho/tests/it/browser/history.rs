@@ -1,4 +1,4 @@
-//! The dashboard's view of the past: a process that has run for a day, and a history that has
+//! The dashboard's view of old data: a process that has run for a day, and a history that has
 //! ended. Every time range has data, although older data is stored at a coarser resolution.
 
 use std::sync::Arc;

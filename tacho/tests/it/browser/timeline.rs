@@ -12,7 +12,7 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, History, Listener, ManualClock, Registry};
 
 use crate::browser::driver::Browser;
-use crate::browser::past::StopOnDrop;
+use crate::browser::history::StopOnDrop;
 use crate::browser::{pixels, save_screenshot, wait_for_state};
 
 const RULES: &str = "groups: [{name: g, rules: [{alert: QueueLong, expr: queue > 5, labels: {severity: critical}}, \
@@ -83,14 +83,14 @@ fn listed_events(browser: &Browser) -> Vec<(u64, String)> {
 fn past_alerts_and_restarts_appear_on_the_timeline() {
     let folder = tempfile::tempdir().expect("a folder");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-    let began = (now - 20 * HOUR) / STEP * STEP;
-    let old = Service::start(folder.path(), "1.4.1", began);
+    let started_at = (now - 20 * HOUR) / STEP * STEP;
+    let old = Service::start(folder.path(), "1.4.1", started_at);
     old.run_for(1.0, 2 * HOUR);
     old.run_for(60.0, 20 * MINUTE);
     old.run_for(1.0, 5 * HOUR);
     old.run_for(7.0, STEP);
     old.run_for(1.0, 5 * HOUR);
-    let ended = began + 12 * HOUR + 20 * MINUTE + STEP;
+    let ended = started_at + 12 * HOUR + 20 * MINUTE + STEP;
     old.history.flush(Duration::from_secs(60)).expect("a disk");
     drop(old);
     let new = Service::start(folder.path(), "1.4.2", ended + MINUTE);
@@ -115,9 +115,9 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
         wait_for_state(&browser, "live");
         let expected = [
             (ended + MINUTE, "process started · orders version 1.4.1 → 1.4.2"),
-            (began + 7 * HOUR + 20 * MINUTE, "QueueLong fired"),
-            (began + 2 * HOUR, "QueueVeryLong fired"),
-            (began + 2 * HOUR, "QueueLong fired"),
+            (started_at + 7 * HOUR + 20 * MINUTE, "QueueLong fired"),
+            (started_at + 2 * HOUR, "QueueVeryLong fired"),
+            (started_at + 2 * HOUR, "QueueLong fired"),
         ];
         let events = browser.wait("the past events", |browser| {
             Some(listed_events(browser)).filter(|events| events.len() == expected.len())
