@@ -32,8 +32,8 @@ fn memory_mib(field: &str) -> u64 {
 /// Calls `read` repeatedly for three seconds, and returns the median and the longest time of a call
 /// in nanoseconds. The times include reading the clock.
 fn read_times(read: impl Fn() -> u64) -> (u128, u128) {
-    let (began, mut times) = (Instant::now(), Vec::new());
-    while began.elapsed() < Duration::from_secs(3) {
+    let (started_at, mut times) = (Instant::now(), Vec::new());
+    while started_at.elapsed() < Duration::from_secs(3) {
         for _ in 0..20 {
             let start = Instant::now();
             black_box(read());
@@ -86,10 +86,10 @@ macro_rules! run {
                 }
             });
         }
-        let began = Instant::now();
+        let started_at = Instant::now();
         let initial_cpu_time = cpu_time("self");
         std::thread::sleep(Duration::from_secs($seconds));
-        let cores_used = (cpu_time("self") - initial_cpu_time) / began.elapsed().as_secs_f64();
+        let cores_used = (cpu_time("self") - initial_cpu_time) / started_at.elapsed().as_secs_f64();
         println!(
             "  without scrapes: {} MiB, {:.1} % of a core",
             memory_mib("VmRSS:"),

@@ -65,9 +65,9 @@ fn updates_from_several_crates_are_exported() {
     assert_eq!(sample("store_write_seconds_sum", &[]).parse::<f64>().unwrap(), 1e-6);
     assert_eq!(sample("store_value_bytes_sum", &[]), "4096");
     assert_eq!(sample("batch_sum", &[]), "12.4");
-    ["conflict", "limit", "value"]
-        .iter()
-        .for_each(|reason| assert_eq!(refused(&samples, reason), 0));
+    for reason in ["conflict", "limit", "value"] {
+        assert_eq!(refused(&samples, reason), 0);
+    }
 }
 
 /// Fractional values are not rounded to integers, as in other exporters for the `metrics` crate.

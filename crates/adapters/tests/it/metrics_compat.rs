@@ -11,8 +11,9 @@ use test_support::{manual_engine, manual_engine_with_clock, render_page};
 
 /// Parses a scrape response into its `# TYPE` lines and its values by series. Labels are sorted and
 /// `le` bounds are reformatted, so that the output of both exporters can be compared.
-fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
-    let lines = page.lines().filter(|line| !line.is_empty() && !line.contains("tachometer_"));
+fn parse(scrape_text: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
+    let lines =
+        scrape_text.lines().filter(|line| !line.is_empty() && !line.contains("tachometer_"));
     let (comments, samples): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with('#'));
     let sample = |line: &str| {
         let (series, value) = line.rsplit_once(' ').unwrap();
@@ -247,11 +248,11 @@ fn both_modes_obey_the_settings_of_the_registry() {
                 histogram!("step_duration").record(value);
             }
         });
-        let page = render_page(&manual_engine(&registry));
-        assert_eq!(page.matches("lag{partition").count(), 1_100);
+        let scrape_text = render_page(&manual_engine(&registry));
+        assert_eq!(scrape_text.matches("lag{partition").count(), 1_100);
         let buckets =
             "step_duration_bucket{le=\"5e-05\"} 1\nstep_duration_bucket{le=\"0.0005\"} 2\n";
-        assert!(page.contains(buckets), "{page}");
+        assert!(scrape_text.contains(buckets), "{scrape_text}");
     }
 }
 
@@ -269,8 +270,8 @@ fn recorder(registry: &Registry, mode: Option<PrometheusCompat>) -> Recorder {
 /// The values of `query` at the latest snapshot.
 fn evaluate(engine: &Engine, history: &History, query: &str) -> Vec<f64> {
     let now_ms = engine.snapshot().unix_time().as_millis() as i64;
-    let answer = Query::parse(query).unwrap().instant(history, now_ms, &Settings::default());
-    let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
+    let result = Query::parse(query).unwrap().instant(history, now_ms, &Settings::default());
+    let Answer::Vector(samples) = result.unwrap() else { panic!("{query} is not a vector") };
     samples.iter().map(|sample| sample.value.as_float().unwrap()).collect()
 }
 
@@ -281,9 +282,9 @@ fn a_histogram_with_buckets_has_precise_quantiles() {
     let engine = manual_engine(&registry);
     with_local_recorder(&recorder, || {
         describe_histogram!("job_seconds", "Jobs.");
-        [0.25, 0.3, 0.49, f64::NAN]
-            .into_iter()
-            .for_each(|value| histogram!("job_seconds").record(value));
+        for value in [0.25, 0.3, 0.49, f64::NAN] {
+            histogram!("job_seconds").record(value);
+        }
     });
     let now = engine.refresh();
     let jobs = now.histogram("job_seconds").unwrap();
@@ -345,18 +346,21 @@ fn a_label_of_the_metric_overrides_a_label_of_the_scope() {
                 histogram!("wait", labels).record(1.0);
             }
         });
-        let page = render_page(&engine);
+        let scrape_text = render_page(&engine);
         for name in ["calls_total", "queue_length", "wait_count"] {
             // An update without a `service` label also goes to `shop`, the scope's value.
             for (service, value) in [("billing", 1), ("shop", 2)] {
                 let line = format!("\n{name}{{service=\"{service}\",zone=\"a\"}} {value}\n");
-                assert!(page.contains(&line), "{line}{page}");
+                assert!(scrape_text.contains(&line), "{line}{scrape_text}");
             }
         }
         assert_eq!(engine.snapshot().counter("tachometer_facade_refused_total"), Ok(0));
         run_seconds(&engine, 20);
-        let page = render_page(&engine);
-        assert!(!page.contains("calls_total") && !page.contains("wait"), "{page}");
+        let scrape_text = render_page(&engine);
+        assert!(
+            !scrape_text.contains("calls_total") && !scrape_text.contains("wait"),
+            "{scrape_text}"
+        );
     }
 }
 

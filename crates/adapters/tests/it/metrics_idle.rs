@@ -158,9 +158,9 @@ fn expired_series_no_longer_count_towards_the_limit() {
     let recorder = Recorder::new(&test.registry).unwrap().idle_timeout(IDLE_TIMEOUT).limit(10);
     for round in 0..30 {
         with_local_recorder(&recorder, || {
-            (0..10).for_each(|i| {
-                counter!("logins", "user" => (10 * round + i).to_string()).increment(1)
-            });
+            for i in 0..10 {
+                counter!("logins", "user" => (10 * round + i).to_string()).increment(1);
+            }
         });
         let snapshot = test.snapshot_after(SECOND);
         assert_eq!(

@@ -34,9 +34,9 @@ fn both_versions_give_the_same_series() {
                 recorder = recorder.prometheus_compat(compat.clone()).unwrap();
             }
             record(&recorder);
-            let page = render_page(&manual_engine(&registry));
+            let scrape_text = render_page(&manual_engine(&registry));
             Vec::from_iter(
-                page.lines().filter(|line| !line.contains("_created")).map(str::to_owned),
+                scrape_text.lines().filter(|line| !line.contains("_created")).map(str::to_owned),
             )
         };
         let v24 = |recorder: &Recorder| metrics::with_local_recorder(recorder, || record!(metrics));

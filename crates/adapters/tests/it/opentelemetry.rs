@@ -37,12 +37,12 @@ fn every_kind_of_instrument_is_exported() {
     millis.record(250, std::slice::from_ref(&b));
     meter.u64_histogram("body.size").with_unit("By").build().record(4096, &[]);
 
-    let page = render_page(&manual_engine(&registry));
-    let samples = parse(&page);
+    let scrape_text = render_page(&manual_engine(&registry));
+    let samples = parse(&scrape_text);
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
     assert_eq!(sample("orders_placed", &[("a_b", "x"), ("n", "7")]), "3", "in either order");
-    assert!(page.contains("# HELP orders_placed Orders.\n"), "{page}");
+    assert!(scrape_text.contains("# HELP orders_placed Orders.\n"), "{scrape_text}");
     assert_eq!(samples[&("orders_placed".to_owned(), vec![])], "4");
     assert_eq!(sample("euros", &[]), "0.75");
     assert_eq!(sample("queue", &[]), "3");
@@ -153,9 +153,9 @@ fn a_snapshot_has_only_the_current_observations() {
         meter.u64_observable_counter("twice").with_callback(|twice| twice.observe(50, &[])).build();
     }
     // Instrument names are case-insensitive, and the first spelling is exported.
-    ["Http.Requests", "http.requests"]
-        .iter()
-        .for_each(|name| meter.u64_counter(*name).build().add(1, &[]));
+    for name in ["Http.Requests", "http.requests"] {
+        meter.u64_counter(name).build().add(1, &[]);
+    }
     let ratio = meter.f64_histogram("hit.ratio").with_unit("1").build();
     for value in [0.25, 0.4] {
         ratio.record(value, &[]);
@@ -241,10 +241,10 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     }
     let balance = meter.f64_up_down_counter("balance").build().bind(&[]);
     let euros = meter.f64_counter("euros").build().bind(&[]);
-    [1.5, -0.25, f64::NAN].iter().for_each(|&value| {
+    for value in [1.5, -0.25, f64::NAN] {
         balance.add(value);
         euros.add(value);
-    });
+    }
     meter.f64_gauge("temperature").build().bind(&[]).record(21.5);
     meter.u64_gauge("level").build().bind(&[]).record(3);
     meter.i64_gauge("depth").build().bind(&[]).record(-3);
@@ -363,7 +363,7 @@ fn boundaries_are_exported_in_the_exported_unit() {
     for n in 0..3 {
         rows.record(5, &[opentelemetry::KeyValue::new("table", n)]);
     }
-    let page = test_support::render_page(&test_support::manual_engine(&registry));
-    assert!(page.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{page}");
-    assert!(page.contains("rows_count{overflow=\"true\"} 1\n"), "{page}");
+    let scrape_text = test_support::render_page(&test_support::manual_engine(&registry));
+    assert!(scrape_text.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{scrape_text}");
+    assert!(scrape_text.contains("rows_count{overflow=\"true\"} 1\n"), "{scrape_text}");
 }

@@ -19,8 +19,8 @@ fn tasks_and_workers_are_counted() {
     assert_eq!(engine.refresh().gauge("tokio_workers").unwrap(), 2.0);
     let tasks: Vec<_> = (0..7).map(|_| runtime.spawn(std::future::pending::<()>())).collect();
     let busy_task = runtime.spawn(async {
-        let began = Instant::now();
-        while began.elapsed() < Duration::from_millis(50) {
+        let started_at = Instant::now();
+        while started_at.elapsed() < Duration::from_millis(50) {
             std::hint::spin_loop();
         }
     });
@@ -38,7 +38,9 @@ fn tasks_and_workers_are_counted() {
     let busy = busy_time(&now);
     assert!(busy <= 2 * created.elapsed(), "too much busy time for two workers: {busy:?}");
     assert!(now.counter("tokio_worker_parks_total").unwrap() > 0);
-    tasks.iter().for_each(tokio::task::JoinHandle::abort);
+    for task in &tasks {
+        task.abort();
+    }
     runtime.block_on(async {
         for task in tasks {
             assert!(task.await.unwrap_err().is_cancelled());

@@ -104,18 +104,18 @@ async fn durations_have_exemplars_of_the_request_trace() {
             traced.headers_mut().append("traceparent", header.parse().unwrap());
         }
         service.oneshot(traced.clone()).await.unwrap();
-        let page = |engine: &Engine| {
-            let mut page = Vec::new();
-            OpenMetricsEncoder::new().encode(&engine.refresh(), &mut page);
-            String::from_utf8(page).unwrap()
+        let render_open_metrics = |engine: &Engine| {
+            let mut scrape_text = Vec::new();
+            OpenMetricsEncoder::new().encode(&engine.refresh(), &mut scrape_text);
+            String::from_utf8(scrape_text).unwrap()
         };
-        assert_eq!(page(&engine).contains(exemplar), has_exemplar, "{headers:?}");
+        assert_eq!(render_open_metrics(&engine).contains(exemplar), has_exemplar, "{headers:?}");
         let now = engine.refresh();
         assert_eq!(now.histogram("http_request_duration_seconds").unwrap().count(), 1);
         // Exemplars are off by default.
         let (engine, layer) = set_up();
         layer.layer(respond).oneshot(traced).await.unwrap();
-        assert!(!page(&engine).contains("trace_id"));
+        assert!(!render_open_metrics(&engine).contains("trace_id"));
     }
     // The application's own function reads the trace from the request's extensions.
     let (engine, layer) = set_up();
@@ -188,8 +188,8 @@ async fn the_layer_records_into_a_bundle() {
         service.clone().oneshot(users_request("GET")).await.unwrap();
         service.clone().oneshot(request("BREW", "/secret/path")).await.unwrap();
         // A request that is cancelled before its response is counted too.
-        let unanswered = service.clone().oneshot(users_request("PUT"));
-        assert!(tokio::time::timeout(Duration::from_millis(1), unanswered).await.is_err());
+        let pending_request = service.clone().oneshot(users_request("PUT"));
+        assert!(tokio::time::timeout(Duration::from_millis(1), pending_request).await.is_err());
     }
     let now = engine.refresh();
     for prefix in ["allsource_", "allsource_control_plane_"] {

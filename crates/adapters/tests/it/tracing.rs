@@ -126,11 +126,11 @@ const SPAN: &str = "00f067aa0ba902b7";
 
 /// Returns the exemplars of a span's durations in the OpenMetrics output, without their values.
 fn exemplars_of(registry: &Registry, span: &str) -> Vec<String> {
-    let mut page = Vec::new();
-    OpenMetricsEncoder::new().encode(&manual_engine(registry).refresh(), &mut page);
-    let page = String::from_utf8(page).unwrap();
+    let mut scrape_text = Vec::new();
+    OpenMetricsEncoder::new().encode(&manual_engine(registry).refresh(), &mut scrape_text);
+    let scrape_text = String::from_utf8(scrape_text).unwrap();
     let name = format!("tracing_span_duration_seconds_bucket{{span=\"{span}\"");
-    let lines = page.lines().filter(|line| line.starts_with(&name));
+    let lines = scrape_text.lines().filter(|line| line.starts_with(&name));
     lines.filter_map(|line| Some(line.split_once(" # ")?.1.split_once('}')?.0.to_owned())).collect()
 }
 

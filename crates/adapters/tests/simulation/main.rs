@@ -120,7 +120,7 @@ for_each_library! {
     slow_disks_delay_commits: Setup { writes_in_background: true, ..DEFAULT_SETUP }, [SlowDisks];
     a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..DEFAULT_SETUP }, [ShortOutage, ReplaceMember, Steady];
     occasional_losses_do_not_revive_an_outage: Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..DEFAULT_SETUP }, [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
-    one_delay_is_not_a_high_latency: DEFAULT_SETUP, [DiskPause, Steady, Steady, Steady, Steady];
+    one_delay_is_not_a_high_latency: DEFAULT_SETUP, [DiskStall, Steady, Steady, Steady, Steady];
     a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP }, [RequestSnapshot, ReplaceMember, HungDisk];
 }
 

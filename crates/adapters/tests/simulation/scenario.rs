@@ -53,7 +53,7 @@ pub enum Episode {
     OccasionalLoss,
     ShortOutage,
     /// The disks of all nodes hang for a second, which delays a few writes.
-    DiskPause,
+    DiskStall,
     /// There is no load, and the nodes' timers stop, so no heartbeats are sent.
     Idle,
     RestartFollower,
@@ -217,7 +217,7 @@ impl<C: Cluster> Run<C> {
             SlowFollower => self.inject_for(follower, NodeFault::SlowLink, 20),
             OccasionalLoss => self.inject_for(any_node, NodeFault::Lossy(5), 20),
             ShortOutage => self.inject_for(follower, NodeFault::Isolated, 1),
-            DiskPause => {
+            DiskStall => {
                 for id in members.keys() {
                     self.inject(*id, NodeFault::HungDisk);
                 }

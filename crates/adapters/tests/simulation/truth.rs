@@ -237,9 +237,9 @@ impl Check<'_> {
     }
 
     /// Checks the operations that are in progress, given when each began.
-    pub fn operations(&mut self, operation: &str, began: &[Duration]) {
-        let age = began.iter().min().map_or(0.0, |oldest| (self.now - *oldest).as_secs_f64());
-        self.equals("operations_in_progress", operation, began.len() as u64);
+    pub fn operations(&mut self, operation: &str, started_at: &[Duration]) {
+        let age = started_at.iter().min().map_or(0.0, |oldest| (self.now - *oldest).as_secs_f64());
+        self.equals("operations_in_progress", operation, started_at.len() as u64);
         self.within("operations_oldest_age_seconds", operation, age, age);
     }
 
@@ -297,8 +297,8 @@ impl Check<'_> {
 }
 
 /// Returns the highest index that a majority of `voters` has, or `u64::MAX` if `voters` is empty.
-pub fn held_by_majority(voters: &[Id], matched: impl Fn(Id) -> u64) -> u64 {
-    let is_held =
+pub fn stored_by_majority(voters: &[Id], matched: impl Fn(Id) -> u64) -> u64 {
+    let is_stored =
         |index: &u64| 2 * voters.iter().filter(|id| matched(**id) >= *index).count() > voters.len();
-    voters.iter().map(|id| matched(*id)).filter(is_held).max().unwrap_or(u64::MAX)
+    voters.iter().map(|id| matched(*id)).filter(is_stored).max().unwrap_or(u64::MAX)
 }

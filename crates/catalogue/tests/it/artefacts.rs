@@ -17,7 +17,7 @@ pub struct Artefacts {
     /// The metric name of each handle in the bundle's struct, without the prefix.
     pub handles: Vec<String>,
     /// The `/metrics` response after every series has been updated.
-    pub page: String,
+    pub scrape_text: String,
     /// The Grafana dashboards, as one JSON object per line.
     pub dashboards: String,
     /// The built-in dashboard's panel definitions, as JSON.
@@ -30,7 +30,12 @@ pub struct Artefacts {
 
 impl Artefacts {
     /// Generates the dashboards and rules of `bundle`. The caller provides the other artefacts.
-    pub fn new(bundle: &Bundle, handles: &[&str], page: &str, documentation: &str) -> Artefacts {
+    pub fn new(
+        bundle: &Bundle,
+        handles: &[&str],
+        scrape_text: &str,
+        documentation: &str,
+    ) -> Artefacts {
         let bundles = [bundle.clone()];
         let dashboards: Vec<_> = generate::grafana(&bundles)
             .iter()
@@ -38,7 +43,7 @@ impl Artefacts {
             .collect();
         Artefacts {
             handles: handles.iter().map(|&name| name.to_owned()).collect(),
-            page: page.to_owned(),
+            scrape_text: scrape_text.to_owned(),
             dashboards: dashboards.join("\n"),
             builtin_dashboard: fetch_builtin_dashboard(bundle),
             rules: generate::rules(&bundles).unwrap().iter().map(RuleFile::to_yaml).collect(),
@@ -71,11 +76,11 @@ impl Artefacts {
                 [format!("# HELP {name} {}", series.help()), format!("# TYPE {name} {kind}")]
             {
                 require(
-                    self.page.lines().any(|actual| actual == line),
+                    self.scrape_text.lines().any(|actual| actual == line),
                     format!("/metrics lacks {line:?}"),
                 );
             }
-            let samples = self.page.lines().filter(|line| {
+            let samples = self.scrape_text.lines().filter(|line| {
                 let sample = line.split(['{', ' ']).next().unwrap_or_default();
                 let stem = ["_bucket", "_count", "_sum"]
                     .iter()
@@ -87,7 +92,7 @@ impl Artefacts {
             let mut sample_count = 0;
             for line in samples {
                 sample_count += 1;
-                let labels = crate::page::labels(line);
+                let labels = crate::text_format::labels(line);
                 let actual: BTreeSet<_> =
                     labels.keys().filter(|label| *label != "le").cloned().collect();
                 require(
@@ -108,7 +113,7 @@ impl Artefacts {
         }
         let is_declared =
             |name: &str| bundle.series().iter().any(|series| series.full_name() == name);
-        for line in self.page.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
+        for line in self.scrape_text.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
             let name = line.split(' ').next().unwrap_or_default();
             require(
                 !name.starts_with(bundle.prefix()) || is_declared(name),

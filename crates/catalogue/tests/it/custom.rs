@@ -51,9 +51,9 @@ fn artefacts() -> Artefacts {
     let recording = &mut Recording::default();
     let declared = MillMetrics::declaration();
     drive!(recording, &registry, MillMetrics { sacks, grinding, water });
-    let page = render_page(&manual_engine(&registry));
+    let scrape_text = render_page(&manual_engine(&registry));
     assert_eq!(*registry.bundles()[0], declared, "the registry must list the bundle");
-    Artefacts::new(&declared, MillMetrics::NAMES, &page, &declared.to_markdown())
+    Artefacts::new(&declared, MillMetrics::NAMES, &scrape_text, &declared.to_markdown())
 }
 
 #[test]
@@ -84,20 +84,26 @@ fn a_change_to_any_artefact_is_detected() {
     };
     assert_detected(|copy| copy.handles[1] = "grinding_ms".to_owned(), "handles");
     assert_detected(
-        |copy| copy.page = copy.page.replace("mill_sacks_total counter", "mill_sacks_total gauge"),
+        |copy| {
+            copy.scrape_text =
+                copy.scrape_text.replace("mill_sacks_total counter", "mill_sacks_total gauge")
+        },
         "# TYPE",
     );
-    assert_detected(|copy| copy.page = copy.page.replace("Grinding a sack.", "Milling."), "# HELP");
     assert_detected(
-        |copy| copy.page = copy.page.replace("gate=", "door="),
+        |copy| copy.scrape_text = copy.scrape_text.replace("Grinding a sack.", "Milling."),
+        "# HELP",
+    );
+    assert_detected(
+        |copy| copy.scrape_text = copy.scrape_text.replace("gate=", "door="),
         "does not have the labels",
     );
     assert_detected(
-        |copy| copy.page = copy.page.replace("grade=\"fine\"", "grade=\"odd\""),
+        |copy| copy.scrape_text = copy.scrape_text.replace("grade=\"fine\"", "grade=\"odd\""),
         "not in Label",
     );
     assert_detected(
-        |copy| copy.page += "# TYPE mill_rats gauge\n",
+        |copy| copy.scrape_text += "# TYPE mill_rats gauge\n",
         "mill_rats, which is not declared",
     );
     assert_detected(

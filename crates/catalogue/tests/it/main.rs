@@ -1,6 +1,5 @@
-//! Records every metric that `inventory.txt` lists, and finds it in the scrape response (the
-//! *page*). Also checks what is generated from each bundle (its *artefacts*, such as dashboards and
-//! rules) against the bundle's declaration.
+//! Records every metric that `inventory.txt` lists, and finds it in the scrape response. Also
+//! checks each bundle's generated artefacts, such as dashboards and rules, against its declaration.
 
 mod absent;
 mod artefacts;
@@ -8,7 +7,7 @@ mod custom;
 mod declared;
 mod drive;
 mod inventory;
-mod page;
+mod text_format;
 mod units;
 
 use artefacts::Artefacts;
@@ -25,14 +24,14 @@ fn record_and_scrape() -> (Recording, String) {
     let registry = Registry::new();
     let mut recording = Recording::default();
     drive::record_all(&registry, &mut recording);
-    let page = render_page(&manual_engine(&registry));
-    (recording, page)
+    let scrape_text = render_page(&manual_engine(&registry));
+    (recording, scrape_text)
 }
 
 #[test]
 fn every_inventory_metric_is_recorded_and_exported() {
-    let (recording, page) = record_and_scrape();
-    let samples = page::samples(&page);
+    let (recording, scrape_text) = record_and_scrape();
+    let samples = text_format::samples(&scrape_text);
     let wrong: Vec<_> = recording
         .samples
         .iter()
@@ -178,8 +177,8 @@ fn derived_series_have_the_expected_values() {
         let matchers: Vec<_> =
             series.labels().iter().map(|label| format!("{}=\"one\"", label.name)).collect();
         let query = Query::parse(&format!("{name}{{{}}}", matchers.join(",")));
-        let answer = query.unwrap().instant(&source, now_ms, &Settings::default()).unwrap();
-        let Answer::Vector(found) = &answer else { panic!("{name}: {answer:?}") };
+        let result = query.unwrap().instant(&source, now_ms, &Settings::default()).unwrap();
+        let Answer::Vector(found) = &result else { panic!("{name}: {result:?}") };
         let value = found.first().and_then(|sample| sample.value.as_float());
         let value = value.unwrap_or_else(|| panic!("{name} is missing"));
         let expected =
@@ -218,7 +217,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
 
 #[test]
 fn all_artefacts_match_their_declarations() {
-    let (recording, page) = record_and_scrape();
+    let (recording, scrape_text) = record_and_scrape();
     let shipped = catalogue::declarations();
     assert_eq!(recording.declared, shipped, "all bundles are driven");
     for bundle in &shipped {
@@ -229,7 +228,7 @@ fn all_artefacts_match_their_declarations() {
         let documentation =
             std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
         // Bundles share prefixes, so check each against its own families only.
-        let families: String = families_of_bundle(&page, bundle);
+        let families: String = families_of_bundle(&scrape_text, bundle);
         let mismatches =
             Artefacts::new(bundle, names, &families, &documentation).mismatches(bundle);
         assert!(mismatches.is_empty(), "{}: {mismatches:#?}", bundle.title());
@@ -237,17 +236,17 @@ fn all_artefacts_match_their_declarations() {
     let is_declared = |name: &str| {
         shipped.iter().flat_map(|bundle| bundle.series()).any(|series| series.full_name() == name)
     };
-    for line in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
+    for line in scrape_text.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
         let name = line.split(' ').next().unwrap();
         assert!(is_declared(name), "/metrics has {name}, which no bundle declares");
     }
 }
 
 /// Returns the families in a scrape response that `bundle` declares.
-fn families_of_bundle(page: &str, bundle: &tachometer::declare::Bundle) -> String {
+fn families_of_bundle(scrape_text: &str, bundle: &tachometer::declare::Bundle) -> String {
     let mut out = String::new();
     let mut is_declared = false;
-    for line in page.lines() {
+    for line in scrape_text.lines() {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             let name = rest.split(' ').next().unwrap();
             is_declared = bundle.series().iter().any(|series| series.full_name() == name);

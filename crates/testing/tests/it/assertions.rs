@@ -201,25 +201,27 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
             let name = format!("known_{}", precision.figures());
             let metric = test.registry().metric(name.clone(), "Known.").precision(precision);
             let histogram = metric.label("number", number.to_string()).histogram().unwrap();
-            let known = Workload::draw(11, values, 20_000);
-            for value in known.values() {
+            let reference_workload = Workload::draw(11, values, 20_000);
+            for value in reference_workload.values() {
                 histogram.record(value);
             }
             let recorded = test.cut();
             let found = recorded.assert_histogram(&name, &[("number", &number.to_string())]);
-            let accuracy = known.accuracy(found.snapshot());
+            let accuracy = reference_workload.accuracy(found.snapshot());
             // The relative width of a bucket at each precision, rounded up.
             let bound = [0.0626, 0.0079, 0.001][usize::from(precision.figures()) - 1];
             assert!(accuracy.worst.is_some_and(|worst| worst.error <= bound), "{accuracy}");
-            found.workload(&known);
+            found.workload(&reference_workload);
         }
     }
-    let known = Workload::new([1_000, 2_000, 3_000]);
+    let reference_workload = Workload::new([1_000, 2_000, 3_000]);
     let sizes = test.registry().histogram("size", "Sizes.").unwrap();
     for size in [1_000, 2_500, 3_000] {
         sizes.record(size);
     }
-    let message = panic_message(|| drop(test.cut().assert_histogram("size", &[]).workload(&known)));
+    let message = panic_message(|| {
+        drop(test.cut().assert_histogram("size", &[]).workload(&reference_workload))
+    });
     assert!(
         message.starts_with(
             "size: does not match the recorded values: 3 of 3 values, sum 6500 of 6000"

@@ -18,18 +18,18 @@ fn wait_until_checks_the_snapshots_of_a_running_engine() {
     let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(5));
     let engine = builder.start().unwrap();
     let worker = std::thread::spawn(move || (0..1_000).for_each(|_| done.inc()));
-    let met = wait_until(&engine, TIMEOUT, "all is done", total, |done| *done == 1_000);
-    assert_eq!(met, 1_000);
+    let final_count = wait_until(&engine, TIMEOUT, "all is done", total, |done| *done == 1_000);
+    assert_eq!(final_count, 1_000);
     worker.join().unwrap();
-    let waited =
+    let result =
         try_wait_until(&engine, Duration::from_millis(50), "more is done", total, |done| {
             *done > 1_000
         });
-    let waited = waited.unwrap_err();
-    assert!(waited.snapshots >= 1 && waited.left_out == 0, "{waited:?}");
-    let values: Vec<&str> = waited.values.iter().map(|(_, value)| &**value).collect();
+    let error = result.unwrap_err();
+    assert!(error.snapshots >= 1 && error.left_out == 0, "{error:?}");
+    let values: Vec<&str> = error.values.iter().map(|(_, value)| &**value).collect();
     assert_eq!(values, ["1000"], "the value never changed");
-    let text = waited.to_string();
+    let text = error.to_string();
     assert!(text.starts_with("timed out after 50ms and "), "{text}");
     assert!(text.ends_with(" s  1000\n  (unchanged after that)"), "{text}");
 }

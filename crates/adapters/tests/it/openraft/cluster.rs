@@ -109,12 +109,12 @@ impl Cluster {
 
     /// Polls `check` until it returns a value. `what` describes the condition if it times out.
     pub async fn wait_until<T>(&self, what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             if let Some(found) = check() {
                 return found;
             }
-            if began.elapsed() > TIMEOUT {
+            if started_at.elapsed() > TIMEOUT {
                 panic!("timed out waiting until {what}\n{}", render_page(&self.engine));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -123,9 +123,9 @@ impl Cluster {
 
     /// Retries an action on the current leader until it succeeds.
     pub async fn retry_on_leader(&self, what: &str, action: impl AsyncFn(&Node) -> bool) {
-        let began = Instant::now();
+        let started_at = Instant::now();
         while !action(&self.nodes[&self.leader().await]).await {
-            assert!(began.elapsed() < TIMEOUT, "timed out retrying {what}");
+            assert!(started_at.elapsed() < TIMEOUT, "timed out retrying {what}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -172,12 +172,12 @@ pub fn sample_value(
     value(samples, &format!("raft_{name}"), &labels)?.parse().ok()
 }
 
-pub fn equals(wanted: u64) -> impl Fn(f64) -> bool {
-    move |value| value == wanted as f64
+pub fn equals(expected_value: u64) -> impl Fn(f64) -> bool {
+    move |value| value == expected_value as f64
 }
 
-pub fn at_least(wanted: u64) -> impl Fn(f64) -> bool {
-    move |value| value >= wanted as f64
+pub fn at_least(expected_value: u64) -> impl Fn(f64) -> bool {
+    move |value| value >= expected_value as f64
 }
 
 pub fn is_state(state: NodeState) -> impl Fn(f64) -> bool {
@@ -214,8 +214,8 @@ pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
                     node_metrics.membership_config.membership().voter_ids().count() as u64,
                 ),
             ];
-            let is_exported = |(name, wanted): (&str, u64)| {
-                sample_value(&samples, id, name, &[]) == Some(wanted as f64)
+            let is_exported = |(name, expected_value): (&str, u64)| {
+                sample_value(&samples, id, name, &[]) == Some(expected_value as f64)
             };
             let bytes = sample_value(&samples, id, "log_bytes", &[])?;
             let has_expected_bytes = (bytes - entries as f64 * entry_bytes).abs() <= entry_bytes;

@@ -74,8 +74,8 @@ async fn a_probe_that_is_off_records_nothing() {
     let raft = Raft::new(1, config, network, log, machine).await.expect("a node");
     let node = probe.follow(raft);
     node.initialize(BTreeMap::from([(1, ())])).await.expect("a new cluster");
-    let limit = Some(TIMEOUT);
-    node.wait(limit)
+    let timeout = Some(TIMEOUT);
+    node.wait(timeout)
         .metrics(|status| status.current_leader == Some(1), "the node is elected")
         .await
         .expect("a sole voter elects itself");

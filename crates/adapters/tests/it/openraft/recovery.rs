@@ -44,7 +44,7 @@ async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
     assert!(sum("commit_batch_entries_sum", &[]) >= 50.0);
     assert!(sum("commit_latency_seconds_count", &[]) >= 40.0);
     cluster.wait_for_sample(leader, "isr_size", &[], equals(3)).await;
-    let mut answered_appends = 0.0;
+    let mut successful_appends = 0.0;
     for follower in (1..=3).filter(|id| *id != leader) {
         let (name, node_metrics) = (follower.to_string(), cluster.node_metrics(leader));
         let last = node_metrics.last_log_index.expect("a log");
@@ -63,24 +63,24 @@ async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
             )
             .await;
         let requests = [("peer", name.as_str()), ("result", "ok"), ("rpc", "append_entries")];
-        let answered = sample_value(&cluster.scrape(), leader, "rpc_requests_total", &requests);
+        let succeeded = sample_value(&cluster.scrape(), leader, "rpc_requests_total", &requests);
         let sent = sample_value(
             &cluster.scrape(),
             leader,
             "append_entries_sent_total",
             &[("peer", &name)],
         );
-        assert!(answered >= Some(1.0) && sent >= answered, "{answered:?} of {sent:?}");
-        answered_appends += answered.unwrap_or_default();
+        assert!(succeeded >= Some(1.0) && sent >= succeeded, "{succeeded:?} of {sent:?}");
+        successful_appends += succeeded.unwrap_or_default();
         let leader = leader.to_string();
         let from = [("peer", leader.as_str())];
         let received =
             sample_value(&cluster.scrape(), follower, "append_entries_received_total", &from);
-        assert!(received >= answered, "{received:?} of {answered:?}");
+        assert!(received >= succeeded, "{received:?} of {succeeded:?}");
     }
     // Each of the 50 proposals needed a response from at least one follower. The other follower may
     // have received several entries in one request.
-    assert!(answered_appends >= 50.0, "{answered_appends}");
+    assert!(successful_appends >= 50.0, "{successful_appends}");
     remove_recorded(&mut missing, &cluster);
 
     // A follower is isolated until the log is purged, and catches up from a snapshot.
@@ -274,6 +274,6 @@ async fn send_stale_entries(cluster: &Cluster, from: u64, to: u64) {
     let vote = Vote::new_committed(0, from);
     let (prev_log_id, leader_commit) = (None, None);
     let request = AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit };
-    let answer = link.append_entries(request, RPCOption::new(TIMEOUT)).await;
-    assert!(matches!(answer, Ok(AppendEntriesResponse::HigherVote(_))), "{answer:?}");
+    let response = link.append_entries(request, RPCOption::new(TIMEOUT)).await;
+    assert!(matches!(response, Ok(AppendEntriesResponse::HigherVote(_))), "{response:?}");
 }

@@ -102,12 +102,12 @@ async fn a_start_does_not_read_the_log() {
         entries_read.push(read_count.load(Ordering::SeqCst));
         let node = probe.follow(raft.expect("a node"));
         if probe.is_on() {
-            let began = Instant::now();
+            let started_at = Instant::now();
             let sample =
                 |name: &str| value(&parse(&render_page(&engine)), name, &[]).map(str::to_owned);
-            let wanted = (ENTRIES * size_of::<Entry<Types>>() as u64).to_string();
-            while sample("raft_log_bytes") != Some(wanted.clone()) {
-                assert!(began.elapsed() < TIMEOUT, "{:?}", sample("raft_log_bytes"));
+            let expected = (ENTRIES * size_of::<Entry<Types>>() as u64).to_string();
+            while sample("raft_log_bytes") != Some(expected.clone()) {
+                assert!(started_at.elapsed() < TIMEOUT, "{:?}", sample("raft_log_bytes"));
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 engine.refresh();
             }

@@ -30,7 +30,7 @@ const SNAPSHOT_TIMEOUT_MS: u64 = 5_000;
 /// The number of entries after which a node takes a snapshot.
 const SNAPSHOT_EVERY: u64 = 300;
 /// How many of a snapshot's entries remain in the log after a purge.
-const KEPT_ENTRIES: u64 = 100;
+const RETAINED_ENTRIES: u64 = 100;
 
 /// A version of openraft with its adapter.
 pub trait Version: Copy + Send + Sync + 'static {
@@ -38,7 +38,7 @@ pub trait Version: Copy + Send + Sync + 'static {
     /// The adapter's object that records one node's metrics. It survives restarts of the node.
     type Probe: Clone + Send;
     /// A running Raft node, wrapped by the adapter.
-    type Running: Clone + Send + Sync;
+    type RaftNode: Clone + Send + Sync;
     type Entry: Clone + Send;
     type LogId: Copy + Send;
     type Vote: Copy + Send;
@@ -47,12 +47,12 @@ pub trait Version: Copy + Send + Sync + 'static {
     /// Registers the metrics of node `id` in `scope`.
     fn register(scope: &Registry, id: Id) -> Self::Probe;
     fn unregister(probe: &Self::Probe);
-    fn start(handle: Handle<Self>, setup: Setup) -> impl Future<Output = Self::Running> + Send;
+    fn start(handle: Handle<Self>, setup: Setup) -> impl Future<Output = Self::RaftNode> + Send;
     /// Returns `true` if the command succeeds.
-    fn execute(node: Self::Running, command: Command) -> impl Future<Output = bool> + Send;
+    fn execute(node: Self::RaftNode, command: Command) -> impl Future<Output = bool> + Send;
     /// Returns the term of the node if it is the leader.
-    fn leading_term(node: &Self::Running) -> Option<u64>;
-    fn status(node: &Self::Running) -> Status;
+    fn leading_term(node: &Self::RaftNode) -> Option<u64>;
+    fn status(node: &Self::RaftNode) -> Status;
     fn index(id: Self::LogId) -> u64;
     fn log_id(entry: &Self::Entry) -> Self::LogId;
     /// Converts openraft's membership to the simulation's.
@@ -79,7 +79,7 @@ pub enum Command {
 struct Node<V: Version> {
     probe: V::Probe,
     /// `None` while the node is stopped.
-    running: Option<V::Running>,
+    running: Option<V::RaftNode>,
     disk: Disk<V>,
     /// What really happened to the node, for comparison with its metrics.
     truth: NodeTruth,
@@ -112,14 +112,14 @@ impl<V: Version> Handle<V> {
         Handle { id, ..self.clone() }
     }
 
-    fn running(&self) -> Option<V::Running> {
+    fn running(&self) -> Option<V::RaftNode> {
         self.world().nodes.get(&self.id)?.running.clone()
     }
 
     /// Runs `action` as a task of the node, if the node is running.
     fn spawn<F: Future<Output: Send> + Send + 'static>(
         &self,
-        action: impl FnOnce(V::Running) -> F,
+        action: impl FnOnce(V::RaftNode) -> F,
     ) {
         if let Some(running) = self.running() {
             drop(spawn_on(self.id, action(running)));
@@ -135,19 +135,20 @@ impl<V: Version> Handle<V> {
         let handle = self.clone();
         self.spawn(|node| async move {
             handle.with(|node| node.truth.open_writes += 1);
-            let began = runtime::now();
+            let started_at = runtime::now();
             let written = timeout(5 * SECOND, V::execute(node, Command::Write)).await;
             let outcome = if written == Ok(true) { "ok" } else { "error" };
             handle.with(|node| {
                 node.truth.open_writes -= 1;
                 node.truth.tally.add("proposals_total", outcome, 1);
                 if written == Ok(true) {
-                    let took = (runtime::now() - began).as_secs_f64();
+                    let took = (runtime::now() - started_at).as_secs_f64();
                     node.truth.tally.observe("write_duration_seconds", took);
                     // If an earlier log write is still in progress, this write succeeded without
                     // being durable on this node.
                     let mut operations = node.truth.operations.iter();
-                    if operations.any(|(name, since)| *name == "log_write" && *since <= began) {
+                    if operations.any(|(name, since)| *name == "log_write" && *since <= started_at)
+                    {
                         node.truth.unflushed_writes += 1;
                     }
                 }
@@ -261,22 +262,23 @@ impl<V: Version> Cluster for Nodes<V> {
         V::unregister(&node.probe);
     }
 
-    fn propose_membership(&mut self, wanted: &Membership) {
+    fn propose_membership(&mut self, target_members: &Membership) {
         let Some((leader, _, members)) = self.leader() else { return };
         let ids = |members: &Membership, select: &dyn Fn(&Id, bool) -> bool| -> BTreeSet<Id> {
             members.iter().filter(|(id, votes)| select(id, **votes)).map(|(id, _)| *id).collect()
         };
-        let added = ids(wanted, &|id, _| !members.contains_key(id));
-        let removed_learners = ids(&members, &|id, votes| !votes && !wanted.contains_key(id));
+        let added = ids(target_members, &|id, _| !members.contains_key(id));
+        let removed_learners =
+            ids(&members, &|id, votes| !votes && !target_members.contains_key(id));
         // One command makes one kind of change. The caller repeats this call until the membership
-        // is as wanted.
-        let keeps_old_voters = members.len() == wanted.len();
+        // equals `target_members`.
+        let keeps_old_voters = members.len() == target_members.len();
         self.world_handle.for_node(leader).execute(if !added.is_empty() {
             Command::AddLearners(added.into_iter().map(|id| (id, ())).collect())
         } else if !removed_learners.is_empty() {
             Command::RemoveLearners(removed_learners)
         } else {
-            Command::ReplaceVoters(ids(wanted, &|_, votes| votes), keeps_old_voters)
+            Command::ReplaceVoters(ids(target_members, &|_, votes| votes), keeps_old_voters)
         });
     }
 

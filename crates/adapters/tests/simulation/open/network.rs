@@ -32,21 +32,21 @@ pub enum Deadline {
 struct Call<'a, V: Version> {
     link: &'a Link<V>,
     rpc: &'static str,
-    began: Duration,
+    started_at: Duration,
     timeout: Duration,
 }
 
 impl<V: Version> Call<'_, V> {
     /// Records the call's result in the caller's expected metrics.
     fn end(&self, error: Option<&str>) {
-        let Call { link, rpc, began, .. } = *self;
-        link.handle.with(|node| node.truth.call_ended(link.target, rpc, began, error));
+        let Call { link, rpc, started_at, .. } = *self;
+        link.handle.with(|node| node.truth.call_ended(link.target, rpc, started_at, error));
     }
 }
 
 impl<V: Version> Drop for Call<'_, V> {
     fn drop(&mut self) {
-        if !std::thread::panicking() && now() - self.began >= self.timeout {
+        if !std::thread::panicking() && now() - self.started_at >= self.timeout {
             self.end(Some("timeout"));
         }
     }
@@ -66,7 +66,7 @@ impl<V: Version> Link<V> {
     /// target is down or crashes meanwhile.
     pub async fn exchange<T: Send + 'static, F: Future<Output = Option<T>> + Send + 'static>(
         &self,
-        serve: impl FnOnce(V::Running) -> F + Send,
+        serve: impl FnOnce(V::RaftNode) -> F + Send,
     ) -> Option<T> {
         self.transmit(self.handle.id, self.target).await;
         let response = match self.handle.for_node(self.target).running() {
@@ -83,10 +83,10 @@ impl<V: Version> Link<V> {
         &self,
         rpc: &'static str,
         deadline: Deadline,
-        serve: impl FnOnce(V::Running) -> F + Send,
+        serve: impl FnOnce(V::RaftNode) -> F + Send,
     ) -> Result<T, Failure> {
         let (Deadline::Caller(limit) | Deadline::Transport(limit)) = deadline;
-        let call = Call { link: self, rpc, began: now(), timeout: limit };
+        let call = Call { link: self, rpc, started_at: now(), timeout: limit };
         let response = match deadline {
             Deadline::Caller(_) => self.exchange(serve).await,
             // Dropping the call records the timeout.
@@ -106,7 +106,7 @@ impl<V: Version> Link<V> {
         &self,
         entry_count: usize,
         deadline: Deadline,
-        serve: impl FnOnce(V::Running) -> F + Send + 'static,
+        serve: impl FnOnce(V::RaftNode) -> F + Send + 'static,
     ) -> Result<T, Failure>
     where
         T: Send + 'static,
@@ -137,7 +137,7 @@ impl<V: Version> Link<V> {
     pub async fn snapshot<T: Send + 'static, F: Future<Output = Option<T>> + Send + 'static>(
         &self,
         limit: Duration,
-        serve: impl FnOnce(V::Running) -> F + Send + 'static,
+        serve: impl FnOnce(V::RaftNode) -> F + Send + 'static,
     ) -> Result<T, Failure> {
         let serve = move |node| async move {
             sleep(SECOND).await;

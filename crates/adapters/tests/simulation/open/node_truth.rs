@@ -4,7 +4,7 @@ use super::runtime::now;
 use super::storage::Disk;
 use super::{ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Version};
 use crate::environment::{Id, SECOND, Setup, ms};
-use crate::truth::{Check, Membership, Tally, held_by_majority};
+use crate::truth::{Check, Membership, Tally, stored_by_majority};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
@@ -44,8 +44,8 @@ const SILENCE_LIMIT: Duration = ms(5 * HEARTBEAT_MS);
 #[derive(Clone, Copy, Default)]
 struct Contact {
     /// The start and the end of the last call that the follower answered.
-    answered: Option<(Duration, Duration)>,
-    /// The times of the first and the last failed call since that answer.
+    last_success: Option<(Duration, Duration)>,
+    /// The times of the first and the last failed call since `last_success`.
     failed: Option<(Duration, Duration)>,
 }
 
@@ -100,10 +100,10 @@ impl NodeTruth {
     pub fn voted(&mut self, id: Id, vote: Vote) {
         let (is_own, term) = (vote.candidate == id, vote.term);
         self.pre_voted_at = None;
-        if let Some((campaign_term, began)) = self.campaign.take() {
+        if let Some((campaign_term, started_at)) = self.campaign.take() {
             let is_won = is_own && vote.is_committed && campaign_term == term;
             self.tally.add("elections_total", if is_won { "won" } else { "lost" }, 1);
-            self.tally.observe("election_duration_seconds", (now() - began).as_secs_f64());
+            self.tally.observe("election_duration_seconds", (now() - started_at).as_secs_f64());
         }
         if is_own && !vote.is_committed {
             (self.campaign, self.votes) = (Some((term, now())), 1);
@@ -133,16 +133,16 @@ impl NodeTruth {
     }
 
     /// Records the result of a call to `peer`.
-    pub fn call_ended(&mut self, peer: Id, rpc: &str, began: Duration, error: Option<&str>) {
+    pub fn call_ended(&mut self, peer: Id, rpc: &str, started_at: Duration, error: Option<&str>) {
         let contact = self.contacts.entry(peer).or_default();
         if let Some(error) = error {
             contact.failed = Some((contact.failed.map_or(now(), |(first, _)| first), now()));
             self.tally.add("rpc_requests_total", format_args!("{peer},error,{rpc}"), 1);
             self.tally.add("rpc_errors_total", format_args!("{error},{peer},{rpc}"), 1);
         } else {
-            *contact = Contact { answered: Some((began, now())), failed: None };
+            *contact = Contact { last_success: Some((started_at, now())), failed: None };
             self.tally.add("rpc_requests_total", format_args!("{peer},ok,{rpc}"), 1);
-            self.tally.observe(rpc, (now() - began).as_secs_f64());
+            self.tally.observe(rpc, (now() - started_at).as_secs_f64());
         }
     }
 
@@ -225,12 +225,12 @@ impl NodeTruth {
         check.matches_tally(tally, "commit_batch_entries", &["count", "sum"]);
         check.equals("votes_received", "", self.votes);
         for operation in ["log_write", "apply", "snapshot_install"] {
-            let began = self
+            let started_at = self
                 .operations
                 .iter()
                 .filter(|(name, _)| *name == operation)
-                .map(|(_, began)| *began);
-            check.operations(operation, &began.collect::<Vec<_>>());
+                .map(|(_, started_at)| *started_at);
+            check.operations(operation, &started_at.collect::<Vec<_>>());
         }
         let name = "commit_latency_seconds";
         // The adapter times only some commits, and its count may lag behind. The 1% added to a
@@ -260,10 +260,12 @@ impl NodeTruth {
     /// follower's silence is so close to [`SILENCE_LIMIT`] that either answer is acceptable.
     fn responds(&self, id: Id, now: Duration) -> Option<bool> {
         match self.contacts.get(&id).copied().unwrap_or_default() {
-            Contact { answered: None, .. } => Some(false),
+            Contact { last_success: None, .. } => Some(false),
             Contact { failed: None, .. } => Some(true),
             // The adapter merges responses that are less than 10 ms apart.
-            Contact { answered: Some((began, _)), .. } if now - began + ms(10) < SILENCE_LIMIT => {
+            Contact { last_success: Some((started_at, _)), .. }
+                if now - started_at + ms(10) < SILENCE_LIMIT =>
+            {
                 Some(true)
             }
             Contact { failed: Some((first, last)), .. } if last - first > SILENCE_LIMIT => {
@@ -307,7 +309,7 @@ impl NodeTruth {
         let replicated = |id: Id| if id == status.id { last } else { matched(id).unwrap_or(0) };
         let configs = status.configs.iter();
         let acked =
-            configs.map(|ids| held_by_majority(&Vec::from_iter(ids.iter().copied()), replicated));
+            configs.map(|ids| stored_by_majority(&Vec::from_iter(ids.iter().copied()), replicated));
         check.equals("last_quorum_acked_index", "", acked.fold(last, u64::min));
         // Counts the voters that are in sync: they respond, and lack at most 1,000 entries.
         // `if_unknown` is assumed for a follower whose responsiveness is uncertain.
@@ -338,7 +340,7 @@ impl NodeTruth {
                     // The first missing entry was purged, so it may be as old as the run.
                     None => check.progress(id, (matched, last), Some(Duration::ZERO), true),
                 },
-                None if contact.answered.is_none() => {
+                None if contact.last_success.is_none() => {
                     let max_lag = (check.now - leading_since).as_secs_f64();
                     check.within("follower_lag_seconds", id, 0.0, max_lag)
                 }
@@ -350,10 +352,12 @@ impl NodeTruth {
             // a response or a failure, the adapter assumes that the leader is idle, and advances
             // that time with the clock.
             let earliest =
-                contact.answered.map_or(leading_since, |(call, _)| call.saturating_sub(ms(10)));
-            let latest = match (contact.failed, contact.answered) {
+                contact.last_success.map_or(leading_since, |(call, _)| call.saturating_sub(ms(10)));
+            let latest = match (contact.failed, contact.last_success) {
                 (Some((first, last)), _) => first + (check.now - last).saturating_sub(SECOND),
-                (None, Some((_, answered))) => answered.max(check.now.saturating_sub(SECOND)),
+                (None, Some((_, last_success))) => {
+                    last_success.max(check.now.saturating_sub(SECOND))
+                }
                 (None, None) => check.now,
             };
             check.last_response(id, earliest, latest);

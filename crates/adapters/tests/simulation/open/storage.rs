@@ -49,8 +49,8 @@ impl<V: Version> Handle<V> {
     /// Simulates `operation`, which hangs while the node has `fault`. Returns its duration in
     /// seconds.
     async fn perform(&self, operation: &'static str, fault: NodeFault) -> f64 {
-        let began = now();
-        self.with(|node| node.truth.operations.push((operation, began)));
+        let started_at = now();
+        self.with(|node| node.truth.operations.push((operation, started_at)));
         let time = match &mut self.world().environment {
             environment if fault == NodeFault::HungApply => environment.apply_time(),
             environment => environment.write_time(self.id),
@@ -61,10 +61,11 @@ impl<V: Version> Handle<V> {
         }
         self.with(|node| {
             let operations = &mut node.truth.operations;
-            operations
-                .remove(operations.iter().position(|open| *open == (operation, began)).unwrap());
+            operations.remove(
+                operations.iter().position(|open| *open == (operation, started_at)).unwrap(),
+            );
         });
-        (now() - began).as_secs_f64()
+        (now() - started_at).as_secs_f64()
     }
 
     async fn write_log(&self) {
@@ -119,7 +120,7 @@ impl<V: Version> Log<V> {
         entries: Vec<V::Entry>,
         on_durable: impl FnOnce() + Send + 'static,
     ) {
-        let (handle, began) = (self.handle.clone(), now());
+        let (handle, started_at) = (self.handle.clone(), now());
         match self.timer.as_mut().map(AppendTimer::start) {
             Some(appending) => drop(spawn_on(handle.id, async move {
                 handle.write_log().await;
@@ -132,7 +133,7 @@ impl<V: Version> Log<V> {
             }
         }
         let entries =
-            entries.into_iter().map(|entry| (V::index(V::log_id(&entry)), (entry, began)));
+            entries.into_iter().map(|entry| (V::index(V::log_id(&entry)), (entry, started_at)));
         self.handle.with(|node| node.disk.log.extend(entries));
     }
 
@@ -224,7 +225,12 @@ impl<V: Version> Builder<V> {
         sleep(ms(7)).await;
         let last = |state: &State<V>| state.0.map(V::index);
         self.handle.with(|node| {
-            if node.disk.snapshot.as_ref().is_none_or(|known| last(known) < last(&self.state)) {
+            if node
+                .disk
+                .snapshot
+                .as_ref()
+                .is_none_or(|stored_snapshot| last(stored_snapshot) < last(&self.state))
+            {
                 node.disk.snapshot = Some(self.state.clone());
             }
             node.truth.tally.add("snapshots_created_total", self.trigger, 1);

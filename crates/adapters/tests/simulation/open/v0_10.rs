@@ -5,7 +5,7 @@ use super::node_truth::{self, Status};
 use super::runtime::{Simulated, now, timeout};
 use super::storage::{Builder, Effect, Log, Machine, SNAPSHOT_BYTES, State};
 use super::{
-    Command, ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Handle, KEPT_ENTRIES, SNAPSHOT_EVERY,
+    Command, ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Handle, RETAINED_ENTRIES, SNAPSHOT_EVERY,
     SNAPSHOT_TIMEOUT_MS, Version,
 };
 use crate::environment::{Id, Setup};
@@ -37,7 +37,7 @@ use tachometer::Registry;
 use tachometer::catalogue::raft::SnapshotTrigger;
 use tachometer::facade::openraft_0_10::{Probe, ProbedRaft};
 
-type Running = ProbedRaft<Types, Machine<V0_10>>;
+type RaftNode = ProbedRaft<Types, Machine<V0_10>>;
 type Reply<T> = Result<T, RPCError<Types>>;
 
 openraft_0_10::declare_raft_types!(pub Types: D = u8, R = (), Node = (), AsyncRuntime = Simulated);
@@ -48,7 +48,7 @@ pub struct V0_10;
 impl Version for V0_10 {
     const CAN_TRANSFER_LEADERSHIP: bool = true;
     type Probe = Probe<Types>;
-    type Running = Running;
+    type RaftNode = RaftNode;
     type Entry = EntryOf<Types>;
     type LogId = LogIdOf<Types>;
     type Vote = VoteOf<Types>;
@@ -62,7 +62,7 @@ impl Version for V0_10 {
         probe.unregister();
     }
 
-    async fn start(handle: Handle<Self>, setup: Setup) -> Self::Running {
+    async fn start(handle: Handle<Self>, setup: Setup) -> Self::RaftNode {
         let config = Config {
             heartbeat_interval: HEARTBEAT_MS,
             election_timeout_min: ELECTION_TIMEOUT_MS.start,
@@ -73,7 +73,7 @@ impl Version for V0_10 {
             } else {
                 SnapshotPolicy::Never
             },
-            max_in_snapshot_log_to_keep: KEPT_ENTRIES,
+            max_in_snapshot_log_to_keep: RETAINED_ENTRIES,
             // Pre-votes stand in for the quorum check of tikv's `raft`.
             enable_pre_vote: Some(setup.checks_quorum),
             ..Config::default()
@@ -92,7 +92,7 @@ impl Version for V0_10 {
         probe.follow(raft.unwrap())
     }
 
-    async fn execute(node: Self::Running, command: Command) -> bool {
+    async fn execute(node: Self::RaftNode, command: Command) -> bool {
         // Membership changes share the call after the `match`. All other commands return early.
         let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
@@ -119,14 +119,14 @@ impl Version for V0_10 {
         node.change_membership(change, keeps_old_voters).await.is_ok()
     }
 
-    fn leading_term(node: &Self::Running) -> Option<u64> {
+    fn leading_term(node: &Self::RaftNode) -> Option<u64> {
         let receiver = node.metrics();
         let metrics = receiver.borrow_watched();
         let leads = metrics.state.is_leader() && metrics.current_leader == Some(metrics.id);
         leads.then_some(metrics.current_term)
     }
 
-    fn status(node: &Self::Running) -> Status {
+    fn status(node: &Self::RaftNode) -> Status {
         let receiver = node.metrics();
         let metrics = receiver.borrow_watched();
         Status {
@@ -197,7 +197,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         let entry_count = request.entries.len();
         let limit = option.soft_ttl();
         let is_streamed = self.target.is_multiple_of(2);
-        let serve = move |node: Running| async move {
+        let serve = move |node: RaftNode| async move {
             let result = if is_streamed {
                 node.stream_append(stream::iter([request])).next().await?.ok()?
             } else {
@@ -221,7 +221,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
     ) -> Reply<VoteResponse<Types>> {
         let term = request.vote.leader_id.term;
         let limit = option.soft_ttl();
-        let serve = |node: Running| async move { node.vote(request).await.ok() };
+        let serve = |node: RaftNode| async move { node.vote(request).await.ok() };
         let response = self.call("vote", Deadline::Transport(limit), serve).await;
         let response = response.map_err(|failure| self.error(RPCTypes::Vote, limit, failure))?;
         if response.vote_granted {
@@ -236,7 +236,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         option: RPCOption,
     ) -> Reply<VoteResponse<Types>> {
         self.handle.with(|node| node.truth.pre_voted_at = Some(now()));
-        let serve = |node: Running| async move { node.pre_vote(request).await.ok() };
+        let serve = |node: RaftNode| async move { node.pre_vote(request).await.ok() };
         let response = self.call("vote", Deadline::Transport(option.soft_ttl()), serve).await;
         response.map_err(|failure| self.error(RPCTypes::Vote, option.soft_ttl(), failure))
     }
@@ -248,7 +248,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         _: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let serve = move |node: Running| async move {
+        let serve = move |node: RaftNode| async move {
             node.install_full_snapshot(vote, snapshot).await.ok()
         };
         let sent = self.snapshot(option.hard_ttl(), serve).await;
@@ -262,7 +262,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Reply<TransferLeaderResponse<Types>> {
-        let serve = |node: Running| async move { node.handle_transfer_leader(request).await.ok() };
+        let serve = |node: RaftNode| async move { node.handle_transfer_leader(request).await.ok() };
         let response = timeout(option.soft_ttl(), self.exchange(serve)).await.ok().flatten();
         response.ok_or_else(|| {
             self.error(RPCTypes::TransferLeader, option.soft_ttl(), Failure::Refused)

@@ -5,7 +5,7 @@ use super::node_truth::{self, Status};
 use super::runtime::Simulated;
 use super::storage::{Builder, Effect, Log, Machine, SNAPSHOT_BYTES, State};
 use super::{
-    Command, ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Handle, KEPT_ENTRIES, SNAPSHOT_EVERY,
+    Command, ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Handle, RETAINED_ENTRIES, SNAPSHOT_EVERY,
     SNAPSHOT_TIMEOUT_MS, Version,
 };
 use crate::environment::{Id, Setup};
@@ -33,7 +33,7 @@ use tachometer::Registry;
 use tachometer::catalogue::raft::SnapshotTrigger;
 use tachometer::facade::openraft::{Plain, Probe, ProbedRaft};
 
-type Running = ProbedRaft<Types, Plain>;
+type RaftNode = ProbedRaft<Types, Plain>;
 type CallError<E = Infallible> = RPCError<Id, (), RaftError<Id, E>>;
 type StorageResult<T> = Result<T, StorageError<Id>>;
 
@@ -45,7 +45,7 @@ pub struct V0_9;
 impl Version for V0_9 {
     const CAN_TRANSFER_LEADERSHIP: bool = false;
     type Probe = Probe<Types>;
-    type Running = Running;
+    type RaftNode = RaftNode;
     type Entry = Entry<Types>;
     type LogId = LogId<Id>;
     type Vote = Vote<Id>;
@@ -59,7 +59,7 @@ impl Version for V0_9 {
         probe.unregister();
     }
 
-    async fn start(handle: Handle<Self>, setup: Setup) -> Self::Running {
+    async fn start(handle: Handle<Self>, setup: Setup) -> Self::RaftNode {
         let config = Config {
             heartbeat_interval: HEARTBEAT_MS,
             election_timeout_min: ELECTION_TIMEOUT_MS.start,
@@ -70,7 +70,7 @@ impl Version for V0_9 {
             } else {
                 SnapshotPolicy::Never
             },
-            max_in_snapshot_log_to_keep: KEPT_ENTRIES,
+            max_in_snapshot_log_to_keep: RETAINED_ENTRIES,
             ..Config::default()
         };
         // The probe is the adapter: it wraps the log, network, state machine and node to record
@@ -87,7 +87,7 @@ impl Version for V0_9 {
         probe.follow(raft.unwrap())
     }
 
-    async fn execute(node: Self::Running, command: Command) -> bool {
+    async fn execute(node: Self::RaftNode, command: Command) -> bool {
         // Membership changes share the call after the `match`. All other commands return early.
         let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
@@ -114,14 +114,14 @@ impl Version for V0_9 {
         node.change_membership(change, keeps_old_voters).await.is_ok()
     }
 
-    fn leading_term(node: &Self::Running) -> Option<u64> {
+    fn leading_term(node: &Self::RaftNode) -> Option<u64> {
         let receiver = node.metrics();
         let metrics = receiver.borrow();
         let leads = metrics.state.is_leader() && metrics.current_leader == Some(metrics.id);
         leads.then_some(metrics.current_term)
     }
 
-    fn status(node: &Self::Running) -> Status {
+    fn status(node: &Self::RaftNode) -> Status {
         let receiver = node.metrics();
         let metrics = receiver.borrow();
         Status {
@@ -178,7 +178,7 @@ impl RaftNetwork<Types> for Link<V0_9> {
     ) -> Result<AppendEntriesResponse<Id>, CallError> {
         let entry_count = request.entries.len();
         let deadline = Deadline::Caller(option.hard_ttl());
-        let serve = |node: Running| async move {
+        let serve = |node: RaftNode| async move {
             let response = node.append_entries(request).await.ok()?;
             let rejection = match response {
                 AppendEntriesResponse::HigherVote(_) => Some("stale_term"),
@@ -197,7 +197,7 @@ impl RaftNetwork<Types> for Link<V0_9> {
     ) -> Result<VoteResponse<Id>, CallError> {
         let term = request.vote.leader_id().term;
         let deadline = Deadline::Caller(option.hard_ttl());
-        let serve = |node: Running| async move { node.vote(request).await.ok() };
+        let serve = |node: RaftNode| async move { node.vote(request).await.ok() };
         let response = self.call("vote", deadline, serve).await.map_err(refused)?;
         if response.vote_granted {
             self.handle.with(|node| node.truth.vote_granted(term));
@@ -220,7 +220,7 @@ impl RaftNetwork<Types> for Link<V0_9> {
         _: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Id>, StreamingError<Types, Fatal<Id>>> {
-        let serve = move |node: Running| async move {
+        let serve = move |node: RaftNode| async move {
             node.install_full_snapshot(vote, snapshot).await.ok()
         };
         let action = RPCTypes::InstallSnapshot;

@@ -202,13 +202,14 @@ impl Cluster for Nodes {
         self.nodes.remove(&id).unwrap().probe.unregister();
     }
 
-    fn propose_membership(&mut self, wanted: &Membership) {
+    fn propose_membership(&mut self, target_members: &Membership) {
         let Some((leader, _, members)) = self.leader() else { return };
         let mut change = ConfChangeV2::default();
-        let added = wanted.keys().filter(|id| !members.contains_key(id));
-        for id in members.keys().chain(added).filter(|id| members.get(id) != wanted.get(id)) {
+        let added = target_members.keys().filter(|id| !members.contains_key(id));
+        for id in members.keys().chain(added).filter(|id| members.get(id) != target_members.get(id))
+        {
             let mut single = ConfChangeSingle { node_id: *id, ..ConfChangeSingle::default() };
-            single.set_change_type(match wanted.get(id) {
+            single.set_change_type(match target_members.get(id) {
                 Some(true) => ConfChangeType::AddNode,
                 Some(false) => ConfChangeType::AddLearnerNode,
                 None => ConfChangeType::RemoveNode,

@@ -38,7 +38,7 @@ pub enum Input {
 struct Write {
     /// The `Ready`'s sequence number.
     number: u64,
-    began: Duration,
+    started_at: Duration,
     /// When the write ends, unless the disk hangs.
     due: Duration,
     has_entries: bool,
@@ -52,7 +52,7 @@ struct Write {
 
 /// Committed entries that are being applied.
 struct Batch {
-    began: Duration,
+    started_at: Duration,
     /// When the batch ends, unless the state machine hangs.
     due: Duration,
     entries: Vec<Entry>,
@@ -246,7 +246,7 @@ impl Node {
         };
         self.writes.push_back(Write {
             number,
-            began: now,
+            started_at: now,
             due,
             has_entries,
             snapshot,
@@ -263,7 +263,7 @@ impl Node {
         let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
         let write = self.writes.pop_front().unwrap();
         let tally = &mut self.truth.tally;
-        let took = (now - write.began).as_secs_f64();
+        let took = (now - write.started_at).as_secs_f64();
         if write.snapshot.is_some() {
             tally.observe("snapshot_apply_duration_seconds", took);
             tally.add("snapshot_transfers_total", "receive,ok", 1);
@@ -286,7 +286,7 @@ impl Node {
             for batch in self.batches.drain(..) {
                 self.truth
                     .tally
-                    .observe("apply_duration_seconds", (now - batch.began).as_secs_f64());
+                    .observe("apply_duration_seconds", (now - batch.started_at).as_secs_f64());
             }
         }
         self.truth.record_state(&raw.raft, environment);
@@ -295,8 +295,12 @@ impl Node {
 
     fn begin_batch(&mut self, entries: Vec<Entry>, environment: &mut Environment) {
         if !entries.is_empty() {
-            let began = environment.now();
-            self.batches.push_back(Batch { began, due: began + environment.apply_time(), entries });
+            let started_at = environment.now();
+            self.batches.push_back(Batch {
+                started_at,
+                due: started_at + environment.apply_time(),
+                entries,
+            });
         }
     }
 
@@ -320,7 +324,7 @@ impl Node {
         }
         self.store.0.borrow_mut().applied = last;
         raw.advance_apply_to(last);
-        let took = environment.now() - batch.began;
+        let took = environment.now() - batch.started_at;
         self.truth.tally.observe("apply_duration_seconds", took.as_secs_f64());
         self.truth.record_state(&raw.raft, environment);
         // Once the log has 400 applied entries, report a snapshot (8 bytes per entry, built in
@@ -336,7 +340,7 @@ impl Node {
     pub fn check(&self, environment: &Environment, check: &mut Check<'_>) {
         // Returns the start times of the selected writes in progress.
         let writes = |select: fn(&Write) -> bool| -> Vec<_> {
-            self.writes.iter().filter(|write| select(write)).map(|write| write.began).collect()
+            self.writes.iter().filter(|write| select(write)).map(|write| write.started_at).collect()
         };
         check.operations(
             "ready",
@@ -347,7 +351,7 @@ impl Node {
             &writes(|write| write.has_entries && write.snapshot.is_none()),
         );
         check.operations("snapshot_install", &writes(|write| write.snapshot.is_some()));
-        let batches = self.batches.iter().map(|batch| batch.began);
+        let batches = self.batches.iter().map(|batch| batch.started_at);
         check.operations("apply", &batches.collect::<Vec<_>>());
         self.truth.check(self.raw().map(|raw| &raw.raft), self.setup, environment, check);
     }

@@ -5,7 +5,7 @@ use super::node::PAYLOAD_BYTES;
 use super::storage::{Disk, Store};
 use super::{ELECTION_TICKS, TICK};
 use crate::environment::{Environment, Id, SECOND, Setup};
-use crate::truth::{Check, Membership, Tally, held_by_majority};
+use crate::truth::{Check, Membership, Tally, stored_by_majority};
 use raft::eraftpb::{Entry, Message, MessageType::*};
 use raft::util::entry_approximate_size;
 use raft::{Ready, StateRole};
@@ -214,9 +214,9 @@ impl NodeTruth {
     }
 
     fn end_campaign(&mut self, result: &str, now: Duration) {
-        if let Some((_, began)) = self.campaign.take() {
+        if let Some((_, started_at)) = self.campaign.take() {
             self.tally.add("elections_total", result, 1);
-            self.tally.observe("election_duration_seconds", (now - began).as_secs_f64());
+            self.tally.observe("election_duration_seconds", (now - started_at).as_secs_f64());
         }
     }
 
@@ -432,7 +432,7 @@ impl NodeTruth {
         check.equals(
             "last_quorum_acked_index",
             "",
-            configs.map(|ids| held_by_majority(ids, matched)).into_iter().fold(last, u64::min),
+            configs.map(|ids| stored_by_majority(ids, matched)).into_iter().fold(last, u64::min),
         );
         let is_in_sync = |id: Id| {
             id == raft.id || responds(id) && matched(id) > 0 && last - matched(id) <= 1_000

@@ -1,4 +1,4 @@
-//! Parses a scrape response (a *page*) in the Prometheus text format.
+//! Parses a scrape response in the Prometheus text format.
 
 use crate::drive::Key;
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ pub fn labels(line: &str) -> BTreeMap<String, String> {
 }
 
 /// Returns all samples of a scrape response.
-pub fn samples(page: &str) -> BTreeMap<Key, f64> {
-    let lines = page.lines().filter(|line| !line.starts_with('#'));
+pub fn samples(body: &str) -> BTreeMap<Key, f64> {
+    let lines = body.lines().filter(|line| !line.starts_with('#'));
     let parsed = lines.map(|line| {
         let name = line.split(['{', ' ']).next().unwrap().to_owned();
         let value = line.rsplit(' ').next().unwrap().parse().unwrap();
