@@ -110,7 +110,7 @@
 //!    the shards to the `kernel` crate.
 //! 2. `crates/kernel/src/record/fast.rs` marks the thread as updating, and checks that its buffer
 //!    is still open.
-//! 3. `crates/kernel/src/bank/scalars.rs` adds to the counter in that buffer.
+//! 3. `crates/kernel/src/buffer/scalars.rs` adds to the counter in that buffer.
 //!
 //! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. `docs/architecture.md`
 //! describes the other crates, and `docs/verification.md` explains how they are tested.

@@ -8,7 +8,7 @@
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
 use tachometer::limits::HISTORY_BLOCK_ROWS;
-use tachometer_history::formats::{self, Part};
+use tachometer_history::formats::{self, SparseHistogram};
 
 /// A histogram's increase in one row: bucket indexes with their counts, and the sum of the values.
 #[derive(Arbitrary, Debug)]
@@ -64,10 +64,12 @@ pub fn run(plan: &Plan) {
                 numbered_rows.push((next_row, part(increment)));
                 next_row += 1;
             }
-            let packed = formats::pack(*figures, base.as_ref(), &numbered_rows, *dense);
+            let packed =
+                formats::compress_histograms(*figures, base.as_ref(), &numbered_rows, *dense);
             let Some(mut bytes) = packed else {
                 // Encoding may fail only if a count is too large for the dense encoding.
-                let has_huge_count = |part: &Part| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
+                let has_huge_count =
+                    |part: &SparseHistogram| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
                 assert!(
                     base.iter().chain(numbered_rows.iter().map(|row| &row.1)).any(has_huge_count)
                 );
@@ -76,15 +78,21 @@ pub fn run(plan: &Plan) {
             if *dense {
                 // Check the sums over ranges of rows. The ends of the ranges come from the input,
                 // so that they vary.
-                let row_number = |row: Option<&(u32, Part)>| row.map_or(0, |row| row.0);
+                let row_number = |row: Option<&(u32, SparseHistogram)>| row.map_or(0, |row| row.0);
                 let first = row_number(numbered_rows.first());
                 let mid = row_number(numbered_rows.get(numbered_rows.len() / 2));
                 for rows in [first..mid, mid..HISTORY_BLOCK_ROWS as u32, first + 1..mid + 1] {
                     let within = numbered_rows.iter().filter(|row| rows.contains(&row.0));
-                    assert_eq!(formats::gained(*figures, &bytes, rows.clone()), sum_rows(within));
+                    assert_eq!(
+                        formats::histogram_increase(*figures, &bytes, rows.clone()),
+                        sum_rows(within)
+                    );
                 }
             }
-            assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, numbered_rows));
+            assert_eq!(
+                formats::decompress_histograms(*figures, &bytes, *dense),
+                (base, numbered_rows)
+            );
             if let Some((offset, flip_mask)) = *corruption
                 && *dense
                 && !bytes.is_empty()
@@ -97,18 +105,18 @@ pub fn run(plan: &Plan) {
         Plan::Bytes { figures, bytes } => check_decodes(*figures, bytes),
         Plan::Numbers { values, floats } => {
             let values = &values[..values.len().min(HISTORY_BLOCK_ROWS)];
-            let bytes = formats::pack_numbers(values, *floats);
-            assert_eq!(formats::unpack_numbers(&bytes, values.len()), values);
+            let bytes = formats::compress_numbers(values, *floats);
+            assert_eq!(formats::decompress_numbers(&bytes, values.len()), values);
         }
         Plan::NumberBytes { bytes, count } => {
             let count = usize::from(*count);
-            assert_eq!(formats::unpack_numbers(bytes, count).len(), count);
+            assert_eq!(formats::decompress_numbers(bytes, count).len(), count);
         }
     }
 }
 
 /// Returns the sum of the rows.
-fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
+fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, SparseHistogram)>) -> SparseHistogram {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows {
         for (index, count) in &part.0 {
@@ -120,7 +128,7 @@ fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
 }
 
 /// Converts `increment` to a `Part`, without the buckets that are empty or out of range.
-fn part(figures: u8, increment: &Increment) -> Part {
+fn part(figures: u8, increment: &Increment) -> SparseHistogram {
     let small = increment.small_buckets.iter();
     let small = small.map(|&(index, count)| (u32::from(index) * 2, u64::from(count)));
     let counts: BTreeMap<u32, u64> = small.chain(increment.any_bucket).collect();
@@ -131,10 +139,10 @@ fn part(figures: u8, increment: &Increment) -> Part {
 
 /// Decodes arbitrary `bytes` with the dense encoding, and checks that the rows are in order.
 fn check_decodes(figures: u8, bytes: &[u8]) {
-    let (_, rows) = formats::unpack(figures, bytes, true);
+    let (_, rows) = formats::decompress_histograms(figures, bytes, true);
     assert!(rows.iter().all(|row| (row.0 as usize) < HISTORY_BLOCK_ROWS));
     assert!(rows.is_sorted_by_key(|row| row.0));
     // Sum a range that starts and ends inside the block. The result for arbitrary bytes is
     // unspecified, but the call must not panic.
-    formats::gained(figures, bytes, 7..HISTORY_BLOCK_ROWS as u32 - 100);
+    formats::histogram_increase(figures, bytes, 7..HISTORY_BLOCK_ROWS as u32 - 100);
 }

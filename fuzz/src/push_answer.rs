@@ -25,7 +25,7 @@ pub enum Plan {
 /// Runs one input, and panics if a valid response does not survive a round trip.
 pub fn run(plan: &Plan) {
     match plan {
-        Plan::Raw(is_json, bytes) => _ = response::otlp_answer(*is_json, bytes),
+        Plan::Raw(is_json, bytes) => _ = response::otlp_partial_success(*is_json, bytes),
         Plan::Request(bytes) => {
             let _ = downgrade::convert_body(bytes);
             // Arbitrary bytes are rarely valid Snappy, so also compress them to reach the parser.
@@ -46,7 +46,7 @@ pub fn run(plan: &Plan) {
             };
             let expected =
                 partial.clone().map(|(rejected, message)| (rejected.max(0) as u64, message));
-            assert_eq!(response::otlp_answer(*is_json, &bytes), expected);
+            assert_eq!(response::otlp_partial_success(*is_json, &bytes), expected);
         }
     }
 }

@@ -22,7 +22,7 @@ labels! {
     pub enum Reload("result") {
         /// The new configuration's targets are now scraped.
         Applied = "applied",
-        /// The new configuration is invalid, and nothing was changed.
+        /// The new configuration is invalid, or some of its targets could not be started.
         Refused = "refused",
     }
 }

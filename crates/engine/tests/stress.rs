@@ -15,7 +15,7 @@
 //! A *shard* is the storage in which one thread records, and a *cut* is the step of taking a
 //! snapshot that reads all shards.
 //!
-//! `TACHOMETER_STRESS_SECONDS` sets the duration of the tests that call `stress_time`. The default
+//! `TACHOMETER_STRESS_SECONDS` sets the duration of the tests that call `stress_duration`. The default
 //! is three seconds.
 
 #[path = "stress/large_groups.rs"]
@@ -29,7 +29,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Group, Histogram, Registry, UpDownCounter, group};
 use test_support::own_process;
-use test_support::{causality, conservation, manual_engine, stress_time};
+use test_support::{causality, conservation, manual_engine, stress_duration};
 
 /// Threads pass tokens to each other. No snapshot may show the receipt of a token without its
 /// sending.
@@ -38,7 +38,7 @@ fn snapshots_are_causal() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
-        causality::run_token_workload(&engine, &registry, stress_time());
+        causality::run_token_workload(&engine, &registry, stress_duration());
     });
 }
 
@@ -52,7 +52,7 @@ fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
         // that the first engine reads.
         let other = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(1));
         let other = other.start().unwrap();
-        causality::run_token_workload(&engine, &registry, stress_time() / 2);
+        causality::run_token_workload(&engine, &registry, stress_duration() / 2);
         assert!(other.is_running());
     });
 }
@@ -63,7 +63,7 @@ fn groups_are_atomic() {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let threads = 2;
-        causality::run_group_workload(&engine, &registry, threads, stress_time());
+        causality::run_group_workload(&engine, &registry, threads, stress_duration());
     });
 }
 

@@ -40,7 +40,7 @@ use std::time::Duration;
 use tachometer::{Engine, ManualClock, Registry};
 
 /// The duration of each stress test. `TACHOMETER_STRESS_SECONDS` overrides it.
-pub fn stress_time() -> Duration {
+pub fn stress_duration() -> Duration {
     let seconds = std::env::var("TACHOMETER_STRESS_SECONDS").ok().and_then(|s| s.parse().ok());
     Duration::from_secs(seconds.unwrap_or(3))
 }
@@ -69,7 +69,7 @@ pub fn manual_engine_with_own_metrics(registry: &Registry) -> Engine {
 }
 
 /// Takes a snapshot and encodes it in the Prometheus text format.
-pub fn render_page(engine: &Engine) -> String {
+pub fn render_text(engine: &Engine) -> String {
     let mut body = Vec::new();
     tachometer::TextEncoder::new().encode(&engine.refresh(), &mut body);
     String::from_utf8(body).expect("the text format is UTF-8")

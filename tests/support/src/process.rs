@@ -52,7 +52,7 @@ pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
     let mut output = process.stdout.take().expect("a pipe");
     let errors = std::thread::spawn(move || read_text(&mut errors));
     let output = std::thread::spawn(move || read_text(&mut output));
-    let deadline = Instant::now() + TIMEOUT + super::stress_time();
+    let deadline = Instant::now() + TIMEOUT + super::stress_duration();
     let status = loop {
         if let Some(status) = process.try_wait().expect("our own child") {
             break Some(status);
@@ -91,7 +91,7 @@ fn read_text(reader: &mut impl std::io::Read) -> String {
 /// Limits the size of this process's files. A write beyond `bytes` then returns an error, instead
 /// of ending the process with `SIGXFSZ`.
 #[cfg(target_os = "linux")]
-pub fn limit_files(bytes: libc::rlim_t) {
+pub fn limit_file_size(bytes: libc::rlim_t) {
     // SAFETY: no handler is installed.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };

@@ -7,10 +7,10 @@ use tachometer_push::{Payload, spool_format};
 pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
     let mut out = spool_format::MAGIC.to_vec();
     for (number, payload) in payloads {
-        spool_format::entry(*number, payload, &mut out);
+        spool_format::write_entry(*number, payload, &mut out);
     }
     for number in settled {
-        spool_format::settled(*number, &mut out);
+        spool_format::write_removal(*number, &mut out);
     }
     out
 }
@@ -19,5 +19,5 @@ pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
 /// prefix. Returns `None` if `bytes` is not a spool file.
 pub fn read(bytes: &[u8]) -> Option<(Vec<(u64, Payload)>, usize)> {
     let contents = spool_format::read(bytes)?;
-    Some((contents.waiting.into_iter().collect(), contents.valid_len))
+    Some((contents.queued_payloads.into_iter().collect(), contents.valid_len))
 }

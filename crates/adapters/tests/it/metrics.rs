@@ -7,7 +7,7 @@ use tachometer::{ManualClock, Precision, Registry, RegistrySettings};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::own_process;
 use test_support::page::{parse, value};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 fn recorder() -> (Registry, Recorder) {
     let registry = Registry::new();
@@ -49,7 +49,7 @@ fn updates_from_several_crates_are_exported() {
         histogram!("store_value_bytes").record(4096.0);
         histogram!("batch").record(12.4);
     });
-    let text = render_page(&manual_engine(&registry));
+    let text = render_text(&manual_engine(&registry));
     let samples = parse(&text);
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
@@ -96,7 +96,7 @@ fn fractions_are_kept_whatever_the_unit() {
     let batch = snapshot.histogram("batch").unwrap();
     assert_eq!((batch.unit(), batch.sum_exported()), (tachometer::Unit::Billionths, 307.0));
     assert_eq!((batch.min(), batch.max()), (Some(7_000_000_000), Some(300_000_000_000)));
-    let samples = parse(&render_page(&engine));
+    let samples = parse(&render_text(&engine));
     let bucket = |le| value(&samples, "cache_hit_bucket", &[("le", le)]);
     assert_eq!((bucket("0.2"), bucket("0.5"), bucket("1.0")), (Some("0"), Some("1"), Some("2")));
 }
@@ -118,7 +118,7 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
         counter!("many", many).increment(1);
         histogram!("h_count", "le" => "1").record(1.0);
     });
-    let text = render_page(&manual_engine(&registry));
+    let text = render_text(&manual_engine(&registry));
     let samples = parse(&text);
     let unlabelled = |name: &str| value(&samples, name, &[]).map(str::to_owned);
     assert_eq!(unlabelled("a_b").as_deref(), Some("2"), "the first keeps the name");
@@ -165,7 +165,7 @@ fn a_type_conflict_is_counted_and_does_not_panic() {
         describe_histogram!("amounts", Unit::Count, "Amounts.");
         histogram!("amounts").record(1e15);
     });
-    let samples = parse(&render_page(&manual_engine(&registry)));
+    let samples = parse(&render_text(&manual_engine(&registry)));
     assert_eq!(value(&samples, "x", &[]), Some("1"));
     assert_eq!(value(&samples, "native", &[]), Some("3"));
     // Three updates of `x` and one of `native` have the wrong type.
@@ -187,7 +187,7 @@ fn a_flood_of_label_values_ends_in_the_overflow_series() {
             }
         }
     });
-    let samples = parse(&render_page(&manual_engine(&registry)));
+    let samples = parse(&render_text(&manual_engine(&registry)));
     // The first 10 users get their own series. The other 90 add 3 each to the overflow series.
     assert_eq!(samples.keys().filter(|(name, _)| name == "logins").count(), 11);
     assert_eq!(value(&samples, "logins", &[("overflow", "true")]), Some("270"));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, RegistrySettings, SummarySettings};
-use test_support::{manual_engine, manual_engine_with_clock, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 /// Parses a scrape response into its `# TYPE` lines and its values by series. Labels are sorted and
 /// `le` bounds are reformatted, so that the output of both exporters can be compared.
@@ -129,7 +129,7 @@ fn the_output_matches_metrics_exporter_prometheus() {
                 apply_random_operations(seed * 10 + round, !has_default_buckets, || ())
             });
             let their_text = exporter.handle().render();
-            let our_text = render_page(&engine);
+            let our_text = render_text(&engine);
             let (their_types, theirs) = parse(&their_text);
             let (our_types, ours) = parse(&our_text);
             assert_eq!(Vec::from_iter(ours.keys()), Vec::from_iter(theirs.keys()));
@@ -248,7 +248,7 @@ fn both_modes_obey_the_settings_of_the_registry() {
                 histogram!("step_duration").record(value);
             }
         });
-        let scrape_text = render_page(&manual_engine(&registry));
+        let scrape_text = render_text(&manual_engine(&registry));
         assert_eq!(scrape_text.matches("lag{partition").count(), 1_100);
         let buckets =
             "step_duration_bucket{le=\"5e-05\"} 1\nstep_duration_bucket{le=\"0.0005\"} 2\n";
@@ -346,7 +346,7 @@ fn a_label_of_the_metric_overrides_a_label_of_the_scope() {
                 histogram!("wait", labels).record(1.0);
             }
         });
-        let scrape_text = render_page(&engine);
+        let scrape_text = render_text(&engine);
         for name in ["calls_total", "queue_length", "wait_count"] {
             // An update without a `service` label also goes to `shop`, the scope's value.
             for (service, value) in [("billing", 1), ("shop", 2)] {
@@ -356,7 +356,7 @@ fn a_label_of_the_metric_overrides_a_label_of_the_scope() {
         }
         assert_eq!(engine.snapshot().counter("tachometer_facade_refused_total"), Ok(0));
         run_seconds(&engine, 20);
-        let scrape_text = render_page(&engine);
+        let scrape_text = render_text(&engine);
         assert!(
             !scrape_text.contains("calls_total") && !scrape_text.contains("wait"),
             "{scrape_text}"
@@ -393,6 +393,6 @@ fn an_adapter_histogram_may_have_more_bounds_than_the_engine_api_allows() {
     let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();
     let engine = manual_engine(&registry);
     with_local_recorder(&recorder, || histogram!("size").record(1_499.5));
-    let text = test_support::render_page(&engine);
+    let text = test_support::render_text(&engine);
     assert!(text.contains("size_bucket{le=\"1499.0\"} 0\nsize_bucket{le=\"1500.0\"} 1\n"));
 }

@@ -5,7 +5,7 @@ use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::{ManualClock, Registry};
 use test_support::counting::allocations;
 use test_support::process::stderr_of;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, render_text};
 
 /// Records with every kind of macro in the crate `$metrics`, which is one version of `metrics`.
 macro_rules! record {
@@ -34,7 +34,7 @@ fn both_versions_give_the_same_series() {
                 recorder = recorder.prometheus_compat(compat.clone()).unwrap();
             }
             record(&recorder);
-            let scrape_text = render_page(&manual_engine(&registry));
+            let scrape_text = render_text(&manual_engine(&registry));
             Vec::from_iter(
                 scrape_text.lines().filter(|line| !line.contains("_created")).map(str::to_owned),
             )

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::facade::opentelemetry::MeterProvider;
 use tachometer::{Gauge, Precision, Registry, RegistrySettings};
 use test_support::page::{parse, value};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 #[test]
 fn every_kind_of_instrument_is_exported() {
@@ -37,7 +37,7 @@ fn every_kind_of_instrument_is_exported() {
     millis.record(250, std::slice::from_ref(&b));
     meter.u64_histogram("body.size").with_unit("By").build().record(4096, &[]);
 
-    let scrape_text = render_page(&manual_engine(&registry));
+    let scrape_text = render_text(&manual_engine(&registry));
     let samples = parse(&scrape_text);
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
@@ -197,7 +197,7 @@ fn conflicts_and_concurrent_label_floods_are_counted() {
     // The limit allows 10 series, and the overflow series is the eleventh.
     assert_eq!(now.select("flooded", &[]).count(), 11);
     let refused = [("facade", "opentelemetry"), ("reason", "conflict")];
-    let samples = parse(&render_page(&engine));
+    let samples = parse(&render_text(&engine));
     assert_eq!(value(&samples, "tachometer_facade_refused_total", &refused), Some("1"));
 }
 
@@ -212,7 +212,7 @@ fn colliding_names_stay_distinct_when_they_have_only_overflow_series() {
             counter.add(n, &[KeyValue::new("round", round as i64)]);
         }
     }
-    let samples = parse(&render_page(&manual_engine(&registry)));
+    let samples = parse(&render_text(&manual_engine(&registry)));
     let both_metrics = samples.iter().filter(|((name, _), _)| name.starts_with("a_b"));
     let mut totals: Vec<_> = both_metrics.map(|(_, value)| value.as_str()).collect();
     totals.sort_unstable();
@@ -262,7 +262,7 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     assert_eq!(placed(&[("a", "x"), ("b", "7")]), 7);
     assert_eq!(placed(&[("overflow", "true")]), 16);
     assert_eq!(now.counter("placed").unwrap(), 31);
-    let samples = parse(&render_page(&engine));
+    let samples = parse(&render_text(&engine));
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
     assert_eq!(sample("queue", &[("a", "x")]), "3");
@@ -363,7 +363,7 @@ fn boundaries_are_exported_in_the_exported_unit() {
     for n in 0..3 {
         rows.record(5, &[opentelemetry::KeyValue::new("table", n)]);
     }
-    let scrape_text = test_support::render_page(&test_support::manual_engine(&registry));
+    let scrape_text = test_support::render_text(&test_support::manual_engine(&registry));
     assert!(scrape_text.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{scrape_text}");
     assert!(scrape_text.contains("rows_count{overflow=\"true\"} 1\n"), "{scrape_text}");
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::facade::tower::HttpLayer;
 use tachometer::facade::tracing::MetricsLayer;
 use tachometer::{Operations, Registry, Sampler, Stamp, TimerClock, Unit};
-use test_support::{manual_engine, own_process, render_page};
+use test_support::{manual_engine, own_process, render_text};
 use tokio::time::{Instant, sleep};
 use tower::{Layer as _, ServiceExt as _, service_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -61,7 +61,7 @@ async fn simulate() -> String {
         let durations = snapshot.histogram_with(name, &[]).unwrap();
         assert_eq!((durations.count(), durations.sum()), (1, 5_000_000_000), "{name}");
     }
-    render_page(&engine)
+    render_text(&engine)
 }
 
 fn run() -> String {

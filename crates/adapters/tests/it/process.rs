@@ -9,7 +9,7 @@ use tachometer::{Registry, facade::process};
 use test_support::loopback::wait_for;
 use test_support::own_process;
 use test_support::process::cpu_time;
-use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_page};
+use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_text};
 
 /// Returns the number on the line of `/proc/self/status` that starts with `name`.
 fn status(name: &str) -> f64 {
@@ -114,7 +114,7 @@ fn values_match_the_kernel() {
         assert!(switches(&now) > switches(&first), "sleeping is a voluntary switch");
         drop(files);
 
-        let samples = page::parse(&render_page(&engine));
+        let samples = page::parse(&render_text(&engine));
         let exported = page::value(&samples, "process_cpu_seconds_total", &[]).unwrap();
         assert!(exported.parse::<f64>().unwrap() < 3600.0, "seconds, not nanoseconds: {exported}");
     });
@@ -143,7 +143,7 @@ fn a_missing_value_has_no_series() {
     own_process(|| {
         let registry = Registry::new();
         process::register_at(&registry, Path::new("/nonexistent/proc/self")).unwrap();
-        assert_eq!(render_page(&manual_engine(&registry)), "");
+        assert_eq!(render_text(&manual_engine(&registry)), "");
     });
 }
 
@@ -169,7 +169,7 @@ fn malformed_and_deleted_files_affect_only_their_own_series() {
         process::register_at(&registry, &process_directory).unwrap();
         let engine = manual_engine_with_own_metrics(&registry);
         let now = engine.refresh();
-        let samples = page::parse(&render_page(&engine));
+        let samples = page::parse(&render_text(&engine));
         let exported = |name: &str| page::value(&samples, name, &[]).map(str::to_owned);
         assert_eq!(exported("process_threads").as_deref(), Some("7"));
         assert_eq!(exported("process_max_fds").as_deref(), Some("+Inf"));

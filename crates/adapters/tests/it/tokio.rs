@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 use tachometer::{Registry, Snapshot, facade};
 use test_support::loopback::wait_for;
-use test_support::{manual_engine, page, render_page};
+use test_support::{manual_engine, page, render_text};
 
 #[test]
 fn tasks_and_workers_are_counted() {
@@ -48,7 +48,7 @@ fn tasks_and_workers_are_counted() {
     });
     // A join handle can complete before the runtime has counted the end of its task.
     let samples = wait_for("all tasks to end", || {
-        let samples = page::parse(&render_page(&engine));
+        let samples = page::parse(&render_text(&engine));
         (page::value(&samples, "tokio_alive_tasks", &[]) == Some("0")).then_some(samples)
     });
     assert!(page::value(&samples, "tokio_worker_parks_total", &[("worker", "1")]).is_some());

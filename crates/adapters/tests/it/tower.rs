@@ -51,7 +51,7 @@ async fn responses_are_counted_by_method_template_and_status() {
     let other = [("method", "other"), ("route", "unmatched"), ("status", "200")];
     assert_eq!(now.counter_with("http_requests_total", &other).unwrap(), 1);
     assert_eq!(in_flight(&now), 0);
-    assert!(!test_support::render_page(&engine).contains("secret"), "a raw path is never a label");
+    assert!(!test_support::render_text(&engine).contains("secret"), "a raw path is never a label");
 }
 
 #[tokio::test]
@@ -205,5 +205,5 @@ async fn the_layer_records_into_a_bundle() {
         assert_eq!(now.histogram_with(&durations, &labels).unwrap().count(), 2);
     }
     assert_eq!(now.up_down_counter("allsource_http_requests_in_flight").unwrap(), 0);
-    assert!(!test_support::render_page(&engine).contains("secret"), "a raw path is never a label");
+    assert!(!test_support::render_text(&engine).contains("secret"), "a raw path is never a label");
 }

@@ -5,7 +5,7 @@ use tachometer::facade::TraceContext;
 use tachometer::facade::tracing::{Builder, MetricsLayer};
 use tachometer::{Encoder as _, OpenMetricsEncoder, Registry};
 use test_support::page::{parse, value};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan as _;
 
@@ -36,7 +36,7 @@ fn spans_are_timed_by_name_and_chosen_fields() {
     assert!(table_a.min().unwrap() >= 2_000_000, "at least the sleep: {:?}", table_a.min());
     assert_eq!(now.histogram_with(DURATION, &[("span", "query")]).unwrap().count(), 6);
     assert_eq!(now.histogram_with(DURATION, &[("span", "commit")]).unwrap().count(), 1);
-    let samples = parse(&render_page(&engine));
+    let samples = parse(&render_text(&engine));
     let has_label =
         |key: &str| samples.keys().any(|(_, labels)| labels.iter().any(|(k, _)| k == key));
     assert!(has_label("table") && !has_label("user"), "only chosen fields are labels");
@@ -96,7 +96,7 @@ fn a_flood_of_values_ends_in_the_overflow_series() {
     assert_eq!(now.select(DURATION, &[]).count(), 6);
     assert_eq!(now.histogram_with(DURATION, &[("overflow", "true")]).unwrap().count(), 45);
     let refused = [("facade", "tracing"), ("reason", "limit")];
-    let samples = parse(&render_page(&engine));
+    let samples = parse(&render_text(&engine));
     assert_eq!(value(&samples, "tachometer_facade_refused_total", &refused), Some("45"));
 }
 

@@ -7,7 +7,7 @@ use crate::drive::Recording;
 use std::time::Duration;
 use tachometer::declare::{Alert, Bound, PanelKind, PanelUnit, Severity};
 use tachometer::{Counter, EnumFamily, Family, Gauge, Histogram, Registry, Unit, generate};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 tachometer::labels! {
     /// The grade of a sack of grain.
@@ -51,7 +51,7 @@ fn artefacts() -> Artefacts {
     let recording = &mut Recording::default();
     let declared = MillMetrics::declaration();
     drive!(recording, &registry, MillMetrics { sacks, grinding, water });
-    let scrape_text = render_page(&manual_engine(&registry));
+    let scrape_text = render_text(&manual_engine(&registry));
     assert_eq!(*registry.bundles()[0], declared, "the registry must list the bundle");
     Artefacts::new(&declared, MillMetrics::NAMES, &scrape_text, &declared.to_markdown())
 }

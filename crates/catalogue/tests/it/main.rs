@@ -17,14 +17,14 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{History, ManualClock, Registry, catalogue};
-use test_support::{manual_engine, manual_engine_with_clock, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 /// Records through every handle once, and returns the resulting scrape response.
 fn record_and_scrape() -> (Recording, String) {
     let registry = Registry::new();
     let mut recording = Recording::default();
     drive::record_all(&registry, &mut recording);
-    let scrape_text = render_page(&manual_engine(&registry));
+    let scrape_text = render_text(&manual_engine(&registry));
     (recording, scrape_text)
 }
 

@@ -217,7 +217,7 @@ impl<'a> Units<'a> {
 
     /// Checks the `since` in `time() - since`, which must not be a timestamp that can still be 0.
     fn check_time(&self, since: &Node) -> Result<(), String> {
-        match since.bare() {
+        match since.unwrap_parens() {
             call if is_call_of("timestamp", call) => Ok(()),
             // A comparison such as `timestamp > 0` filters out unset timestamps.
             Node::Binary(binary) if binary.op == Op::Greater => Ok(()),

@@ -58,7 +58,7 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
 fn a_source_uses_its_proxy_and_rereads_its_token() {
     let token = test_support::http::tools::folder("config-token").join("token");
     std::fs::write(&token, "one").unwrap();
-    let proxy = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let proxy = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 4\r\n\r\nx 1\n",

@@ -31,7 +31,7 @@ fn listen(engine: &Engine, settings: &str) -> (Listener, SocketAddr) {
 fn get_with(address: SocketAddr, path: &str, header: &str) -> Response {
     let mut client = Client::connect(address);
     client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{header}\r\n"));
-    client.answer()
+    client.read_response()
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
     let file = folder.join("joined.pem");
     let read = |text: &[u8]| {
         std::fs::write(&file, text).unwrap();
-        tachometer_net::tls::certificates(&file)
+        tachometer_net::tls::read_certificates(&file)
             .map(|all| all.len())
             .map_err(|error| error.to_string())
     };
@@ -261,5 +261,5 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
     assert!(error.contains("joined.pem") && !error.contains("MII"), "{error}");
     // A key file may also start with a byte order mark and lack the final newline.
     std::fs::write(&file, format!("\u{feff}{}", one_key.trim_end())).unwrap();
-    tachometer_net::tls::key(&file).unwrap();
+    tachometer_net::tls::read_key(&file).unwrap();
 }

@@ -4,7 +4,7 @@
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
-use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_page};
+use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_text};
 
 #[test]
 fn invalid_metric_names_are_rejected() {
@@ -166,7 +166,7 @@ fn a_histogram_reserves_its_sample_names() {
             registry.histogram("size", "Sizes.").expect_err("one of its sample names is taken");
         assert!(matches!(&error, Error::Conflict { existing, .. } if existing.contains(&name)));
         // `parse` panics if the response is invalid.
-        page::parse(&render_page(&manual_engine(&registry)));
+        page::parse(&render_text(&manual_engine(&registry)));
     }
 }
 
@@ -222,7 +222,7 @@ fn invalid_bucket_bounds_are_rejected() {
     }
     let without_bounds = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[]));
     without_bounds.histogram().unwrap().record(3);
-    let samples = page::parse(&render_page(&manual_engine(&registry)));
+    let samples = page::parse(&render_text(&manual_engine(&registry)));
     assert_eq!(page::value(&samples, "size_bucket", &[("le", "+Inf")]), Some("1"));
 }
 
@@ -278,7 +278,7 @@ fn unusual_label_values_and_help_texts_are_escaped() {
         let name = format!("helped_{index}");
         registry.metric(&name, short).label("text", text.as_str()).gauge().unwrap().set(0.5);
     }
-    let text = render_page(&engine);
+    let text = render_text(&engine);
     let samples = page::parse(&text);
     for (index, text) in unusual_texts().iter().enumerate() {
         let labels = [("text", text.as_str()), ("again", text.as_str())];

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tachometer::{Engine, Error, Mode, ProcessSettings, Registry, barrier_mode};
 use test_support::own_process;
 use test_support::random::Random;
-use test_support::{causality, conservation, page, render_page, stress_time};
+use test_support::{causality, conservation, page, render_text, stress_duration};
 
 fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
@@ -25,10 +25,10 @@ fn check_fence_mode() {
     let registry = Registry::new();
     let engine = fast_engine(&registry);
     assert_eq!(barrier_mode(), Mode::Fence);
-    causality::run_token_workload(&engine, &registry, stress_time() / 3);
+    causality::run_token_workload(&engine, &registry, stress_duration() / 3);
     let group_threads = 2;
-    causality::run_group_workload(&engine, &registry, group_threads, stress_time() / 3);
-    let samples = page::parse(&render_page(&engine));
+    causality::run_group_workload(&engine, &registry, group_threads, stress_duration() / 3);
+    let samples = page::parse(&render_text(&engine));
     let info = page::value(&samples, "tachometer_info", &[("barrier", "fence")]);
     assert_eq!(info, Some("1"), "the mode must be exported");
     let sampled = registry.histogram("sampled", "One in many.").unwrap();
@@ -81,7 +81,7 @@ fn the_mode_is_chosen_once() {
         let error = ProcessSettings::new().barrier(Mode::Fence).apply().unwrap_err();
         assert!(error.to_string().contains("another mode is already in use"), "{error}");
         let registry = Registry::new();
-        let text = render_page(&fast_engine(&registry));
+        let text = render_text(&fast_engine(&registry));
         let samples = page::parse(&text);
         let info = page::value(&samples, "tachometer_info", &[("barrier", "membarrier")]);
         assert_eq!(info, Some("1"));

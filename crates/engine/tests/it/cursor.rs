@@ -105,7 +105,7 @@ proptest! {
             let live = series_of(&columns.layout);
 
             let ended = diff.ended().iter().map(|ended| {
-                let Position { family, at: index } = ended.position;
+                let Position { family, series: index } = ended.position;
                 let family = &diff.earlier_layout().families[family];
                 let key = (family.definition.name.clone(), family.series[index].labels.clone());
                 (key, ended.is_replaced, ended.is_renamed)
@@ -156,9 +156,9 @@ fn a_change_of_constant_labels_does_not_reset_a_series() {
     counter.add(3);
     cursor.advance(&engine.refresh());
     counter.add(4);
-    let mut outgoing = Outgoing::new([("a".to_owned(), "b".to_owned())].into());
+    let mut preparer = SnapshotPreparer::new([("a".to_owned(), "b".to_owned())].into());
     let is_final = false;
-    let (labelled, _) = outgoing.prepare(&engine.refresh(), &Default::default(), is_final);
+    let (labelled, _) = preparer.prepare(&engine.refresh(), &Default::default(), is_final);
     let diff = cursor.diff(&labelled);
     assert_eq!(diff.counter(0), CounterIncrease { change: Change::Increased, from: 3, to: 7 });
     let flags = diff.ended().iter().map(|ended| (ended.is_replaced, ended.is_renamed));

@@ -10,9 +10,9 @@ use tachometer::{
     Snapshot, StatsdEncoder, Temporality, Unit, group,
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
-use tachometer_engine::columns::{Outgoing, RemovedSeries};
+use tachometer_engine::columns::{RemovedSeries, SnapshotPreparer};
 use test_support::process::stderr_of;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, page, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, page, render_text};
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -109,7 +109,7 @@ fn buckets_and_sums_have_fractional_seconds() {
     let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
     fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER_SECOND);
     registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER_SECOND);
-    let samples = page::parse(&render_page(&manual_engine(&registry)));
+    let samples = page::parse(&render_text(&manual_engine(&registry)));
     for name in ["fixed_seconds", "auto_seconds"] {
         let sample_value = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
         assert_eq!(sample_value("sum", &[]), Some("0.25"));
@@ -292,7 +292,7 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     assert!(last.is_empty());
     wait.at(["right"]).record_duration(QUARTER_SECOND);
     let is_final = false;
-    let (sent, _) = Outgoing::default().prepare(&engine.refresh(), &removed, is_final);
+    let (sent, _) = SnapshotPreparer::default().prepare(&engine.refresh(), &removed, is_final);
     let text = String::from_utf8(tachometer::TextEncoder::new().to_vec(&sent)).unwrap();
     let samples = page::parse(&text);
     let left = |name, le: &[_]| page::value(&samples, name, &[le, &[("side", "left")]].concat());

@@ -4,7 +4,7 @@ use std::time::Duration;
 use tachometer::{
     Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, ManualClock, Registry,
 };
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 tachometer::labels! {
     enum User("user") { Anonymous = "", Root = "root" }
@@ -12,7 +12,7 @@ tachometer::labels! {
 
 /// Returns the sample lines of a scrape response, without the comments.
 fn lines(engine: &Engine) -> Vec<String> {
-    render_page(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+    render_text(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
 
 #[test]

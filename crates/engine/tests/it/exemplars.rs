@@ -17,7 +17,7 @@ use test_support::causality::SetOnDrop;
 use test_support::own_process;
 use test_support::random::Random;
 use test_support::{
-    manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, stress_time,
+    manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, stress_duration,
 };
 
 const START: Duration = Duration::from_secs(1_700_000_000);
@@ -211,7 +211,7 @@ fn concurrent_exemplars_are_never_torn() {
             }
             let start = Instant::now();
             let mut latest_by_range = BTreeMap::new();
-            while start.elapsed() < stress_time() {
+            while start.elapsed() < stress_duration() {
                 let now = engine.refresh();
                 let values = now.histogram("values").unwrap();
                 let exemplars = exemplars_of(&now, "values");

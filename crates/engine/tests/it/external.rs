@@ -252,7 +252,7 @@ fn label_sums_skip_histogram_and_summary_counts_and_count_a_resumed_series_once(
             split,
             family("their_count", [("a", CollectedValue::Counter(total))]),
         ]);
-        let now = sums.of(&engine.refresh());
+        let now = sums.combine(&engine.refresh());
         let is_summed = |name| now.select(name, &[]).next().unwrap().label("peer").is_none();
         assert_eq!(["own_count", "token_bucket", "their_count"].map(is_summed), [true; 3]);
         assert_eq!(["wait_count", "size_count", "size_bucket"].map(is_summed), [false; 3]);

@@ -13,7 +13,7 @@ use tachometer::{
     UpDownCounter, group,
 };
 use tachometer_engine::adapter::when_running;
-use tachometer_engine::resources::{Memory, Processor, Reservation};
+use tachometer_engine::resources::{CpuUsage, MemoryUsage, Reservation};
 use test_support::forked::{End, in_child};
 use test_support::manual_engine;
 use test_support::own_process;
@@ -312,7 +312,7 @@ fn a_child_does_not_inherit_request_memory() {
     own_process(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
         // Part 2 is the pool for requests, and its field 1 is the number of bytes in use.
-        let bytes = || Memory::now().parts[2].1;
+        let bytes = || MemoryUsage::now().parts[2].1;
         // A `Reservation` takes memory from that pool. Priority 4 lets it use the whole pool.
         let mut parent_reservation = Reservation::default();
         parent_reservation.grow_to(1 << 20, 4).unwrap();
@@ -340,7 +340,7 @@ fn forking_is_safe_while_the_budget_is_locked() {
     own_process(|| {
         let stop = AtomicBool::new(false);
         let outcomes: Vec<End> = std::thread::scope(|scope| {
-            for read_budget in [|| _ = Memory::now(), || _ = Processor::now()] {
+            for read_budget in [|| _ = MemoryUsage::now(), || _ = CpuUsage::now()] {
                 let stop = &stop;
                 scope.spawn(move || {
                     while !stop.load(Ordering::Relaxed) {
@@ -350,7 +350,10 @@ fn forking_is_safe_while_the_budget_is_locked() {
             }
             let child = || {
                 Budget::new().memory(8 << 20).processor(0.5).apply().unwrap();
-                assert_eq!((Memory::now().limit, Processor::now().budget), (8 << 20, Some(0.5)));
+                assert_eq!(
+                    (MemoryUsage::now().limit, CpuUsage::now().budget),
+                    (8 << 20, Some(0.5))
+                );
             };
             let mut outcomes = Vec::new();
             while outcomes.len() < 200 && outcomes.last().is_none_or(|last| *last == End::Returned)

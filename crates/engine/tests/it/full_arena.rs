@@ -16,7 +16,7 @@ use tachometer::{
     Counter, Engine, Error, Family, Histogram, ManualClock, Precision, ProcessSettings, Registry,
 };
 use test_support::own_process;
-use test_support::{causality, conservation, manual_engine_with_own_metrics, stress_time};
+use test_support::{causality, conservation, manual_engine_with_own_metrics, stress_duration};
 
 /// Starts an engine that takes a snapshot every millisecond.
 fn fast_engine(registry: &Registry) -> Engine {
@@ -26,8 +26,8 @@ fn fast_engine(registry: &Registry) -> Engine {
 /// Checks that cuts are causal and groups are atomic while threads record.
 fn assert_cuts_are_causal() {
     let (tokens, groups) = (Registry::new(), Registry::new());
-    causality::run_token_workload(&fast_engine(&tokens), &tokens, stress_time() / 3);
-    causality::run_group_workload(&fast_engine(&groups), &groups, 3, stress_time() / 3);
+    causality::run_token_workload(&fast_engine(&tokens), &tokens, stress_duration() / 3);
+    causality::run_group_workload(&fast_engine(&groups), &groups, 3, stress_duration() / 3);
 }
 
 /// The number of short-lived threads that `conservation::run` starts. Its last two arguments are

@@ -15,7 +15,7 @@ use tachometer::{
 };
 use test_support::own_process;
 use test_support::random::Random;
-use test_support::{manual_engine, page, render_page};
+use test_support::{manual_engine, page, render_text};
 
 #[test]
 fn a_zero_count_records_nothing() {
@@ -339,7 +339,7 @@ proptest! {
         for values in rounds {
             for value in values.iter() { histogram.record(*value); }
             all_values.extend(values);
-            let samples = page::parse(&render_page(&engine));
+            let samples = page::parse(&render_text(&engine));
             for bound in bounds {
                 // The bucket that contains the bound is counted in full.
                 let highest = bucket_upper_bound(&hdr, *bound as u64);

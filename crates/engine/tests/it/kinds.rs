@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer::{Error, Kind, MetricBuilder, Registry, Snapshot, StateSet, Unit, bundle, labels};
 use test_support::own_process;
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 labels! {
     /// The role of a node.
@@ -163,7 +163,7 @@ fn an_info_metric_has_one_series_per_label_set() {
     assert_eq!(now.select("build_info", &[]).count(), 2);
     assert_eq!(now.gauge_with("build_info", &labels).unwrap(), 1.0);
     assert_eq!(now.select("build_info", &[]).next().unwrap().definition.kind, Kind::Info);
-    let text = render_page(&engine);
+    let text = render_text(&engine);
     assert!(
         text.contains("# TYPE build_info gauge\nbuild_info{commit=\"0a1b\",version=\"1.2\"} 1\n")
     );

@@ -10,7 +10,7 @@ use tachometer::{
     UpDownCounter,
 };
 use test_support::process::{configure_small_arenas, own_process};
-use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_page};
+use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_text};
 
 tachometer::labels! {
     /// A label with fixed values.
@@ -44,7 +44,7 @@ fn too_many_labels_and_overlong_texts_are_rejected() {
     assert!(text.contains("in the value of label \"text\" (4097): the limit is 4096"), "{text}");
     assert!(registry.scope([("text", &value)]).is_err());
     assert!(Engine::builder().registry(&registry).label("text", &*value).start().is_err());
-    page::parse(&render_page(&manual_engine(&registry)));
+    page::parse(&render_text(&manual_engine(&registry)));
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     let up_down: Family<UpDownCounter, 1> = metric("balance").family(["peer"]).unwrap();
     let gauges: Family<Gauge, 1> = metric("level").family(["peer"]).unwrap();
     let histograms: Family<Histogram, 1> = metric("size").family(["peer"]).unwrap();
-    assert!(!render_page(&engine).contains("overflow=\"true\""), "no update has overflowed yet");
+    assert!(!render_text(&engine).contains("overflow=\"true\""), "no update has overflowed yet");
     for round in 0..4 {
         for peer in 0..10 {
             let peer = format!("p{peer}");
@@ -84,7 +84,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     let handle = counters.handle(["another"]);
     handle.add(5);
     assert_eq!(engine.refresh().counter_with("count_total", &overflow).unwrap(), 2 * 7 * 4 + 5);
-    page::parse(&render_page(&engine));
+    page::parse(&render_text(&engine));
     let zero_limit: Family<Counter, 1> =
         registry.metric("none_total", "No room.").limit(0).family(["peer"]).unwrap();
     zero_limit.at(["a"]).inc();
@@ -109,7 +109,7 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     assert_eq!(now.counter_with("count_total", &[("overflow", "true")]).unwrap(), 7);
     assert_eq!(now.counter("count_total").unwrap(), 8);
     assert!(now.counter("tachometer_overflow_series_records_total").unwrap() >= 6);
-    let body = render_page(&engine);
+    let body = render_text(&engine);
     assert!(!body.contains("zzz"), "the long value must not be exported");
     page::parse(&body);
 }
@@ -198,7 +198,7 @@ fn running_out_of_slots_loses_no_updates() {
         assert_eq!(now.gauge("refused_total").unwrap(), 3.0);
         fresh.add(2);
         assert_eq!(engine.refresh().counter("fresh_total").unwrap(), 2);
-        page::parse(&render_page(&engine));
+        page::parse(&render_text(&engine));
     });
 }
 

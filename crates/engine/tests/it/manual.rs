@@ -7,7 +7,7 @@ use tachometer::{
     Counter, Engine, Error, Family, Gauge, Histogram, ManualClock, Registry, Snapshot, Unit,
 };
 use test_support::random::Random;
-use test_support::{manual_engine, manual_engine_with_clock, page, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, page, render_text};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -215,7 +215,7 @@ fn numbers_are_written_in_their_exported_unit() {
     let sizes = registry.metric("size_bytes", "In bytes.").unit(Unit::Bytes).histogram().unwrap();
     [1, 64, 65, u64::MAX].iter().for_each(|&bytes| sizes.record(bytes));
     registry.metric("used_ratio", "Used.").unit(Unit::Ratio).gauge().unwrap().set(0.125);
-    let samples = page::parse(&render_page(&engine));
+    let samples = page::parse(&render_text(&engine));
     let exported = |name: &str| page::value(&samples, name, &[]).unwrap();
     assert_eq!(exported("busy_seconds_total"), "1234567890.123456789");
     assert_eq!(exported("whole_seconds_total"), "3");
@@ -249,7 +249,7 @@ fn constant_labels_never_give_two_series_the_same_labels() {
     let builder = Engine::builder().registry(&registry).label("node", "n-1").label("zone", "z");
     let engine = builder.manual(&clock).start().unwrap();
     // Adding the engine's labels would make all four series equal, but each must keep its own line.
-    let samples = page::parse(&render_page(&engine));
+    let samples = page::parse(&render_text(&engine));
     assert_eq!(samples.len(), 4, "{samples:?}");
     assert_eq!(engine.refresh().counter("count_total").unwrap(), 15);
 }

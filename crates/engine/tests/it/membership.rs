@@ -4,7 +4,7 @@
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, Message, VotePhase};
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc, RpcError};
 use tachometer::{Counter, Engine, Family, Registry};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 /// The number of snapshots after which an unused series has been removed.
 const SNAPSHOTS_TO_REMOVE: usize = 4;
@@ -18,7 +18,7 @@ fn finish_removals(engine: &Engine) {
 /// Takes a snapshot, and returns the exported lines in which some label has the value `value`.
 fn lines(engine: &Engine, value: &str) -> Vec<String> {
     let needle = format!("=\"{value}\"");
-    render_page(engine).lines().filter(|line| line.contains(&needle)).map(str::to_owned).collect()
+    render_text(engine).lines().filter(|line| line.contains(&needle)).map(str::to_owned).collect()
 }
 
 #[test]

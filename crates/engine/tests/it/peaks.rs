@@ -78,7 +78,7 @@ fn a_peak_gauge_has_labels_a_unit_and_the_lifetime_of_its_scope() {
         age.set(value);
     }
     drop(age);
-    let text = test_support::render_page(&engine);
+    let text = test_support::render_text(&engine);
     for (suffix, value) in [("", "1"), ("_min", "-Inf"), ("_max", "2.5")] {
         let line = format!("age_seconds{suffix}{{group=\"a\",node=\"1\",of=\"log\"}} {value}\n");
         assert!(text.contains(&line), "{text}");

@@ -8,7 +8,7 @@ use tachometer::{
     UpDownCounter,
 };
 use test_support::own_process;
-use test_support::{manual_engine_with_own_metrics, page, render_page};
+use test_support::{manual_engine_with_own_metrics, page, render_text};
 
 tachometer::labels! {
     /// A label with fixed values.
@@ -75,7 +75,7 @@ fn a_static_handle_that_is_refused_still_counts() {
         assert!(missing.contains("refused") && missing.contains("'9' at byte 0"), "{missing}");
         assert_eq!(now.counter("by_peer_total").unwrap(), 2, "only its own");
         assert_eq!(now.gauge("tachometer_rejected_registrations").unwrap(), 8.0);
-        let samples = page::parse(&render_page(&engine));
+        let samples = page::parse(&render_text(&engine));
         // A counter reports the sum of its increments, and a histogram its number of values. An
         // up-down counter reports nothing.
         for (name, count) in [
@@ -151,7 +151,7 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         // Updates of gauges are not counted.
         let counted: u64 = now.rejected_records().iter().map(|(_, count)| count).sum();
         assert_eq!(counted, (9 + 16 + 16 + 8) * handles);
-        page::parse(&render_page(&engine));
+        page::parse(&render_text(&engine));
         // Beyond the listing limit, rejected handles share their storage. A rejected gauge must not
         // store its value there, because that would corrupt the counts.
         let level: Gauge = Gauge::new("refused level", "Refused.");

@@ -6,7 +6,7 @@ use tachometer::{
 };
 use tachometer_engine::adapter::register_slot;
 use tachometer_engine::naming::registered_names;
-use test_support::{manual_engine, manual_engine_with_clock, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 /// Registers the family `m` with the label `k`. Its series expire after 60 idle seconds.
 fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
@@ -16,7 +16,7 @@ fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
 
 /// Takes a snapshot, and returns its sample lines in the text format.
 fn lines(engine: &Engine) -> Vec<String> {
-    render_page(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+    render_text(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
 
 #[test]

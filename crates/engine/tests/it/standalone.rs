@@ -46,7 +46,8 @@ fn a_handle_created_before_its_series_joins_a_registry_records_precise_quantiles
     let handle = HistogramHandle::from(series.clone());
     let registry = Registry::new();
     let (name, help) = ("wait_seconds".to_owned(), "Waits.".to_owned());
-    let description = Description { name, help, constant: Vec::new(), keys: Vec::new() };
+    let description =
+        Description { name, help, constant_labels: Vec::new(), label_names: Vec::new() };
     let _inclusion = Inclusion::new(&registry, Metric::One(series), description);
     let clock = ManualClock::at(std::time::Duration::from_secs(1_800_000_000));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();

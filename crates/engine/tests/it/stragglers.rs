@@ -80,7 +80,7 @@ fn a_straggler_is_named_until_it_resumes() {
         let now = engine.refresh();
         assert!((1.0..1.5).contains(&delay(&now, "applier")), "{}", delay(&now, "applier"));
         assert!(delay(&now, "a \"b\"\n\\") < 0.5);
-        let text = test_support::render_page(&engine);
+        let text = test_support::render_text(&engine);
         assert!(text.contains(r#"tachometer_straggler_seconds{thread="a \"b\"\n\\"} "#), "{text}");
         applier.end();
         other.end();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tachometer::{ManualClock, Registry, SummarySettings};
 use tachometer_engine::adapter::Summaries;
-use test_support::{manual_engine, manual_engine_with_clock, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 #[test]
 fn a_summary_is_one_family_in_the_text_format() {
@@ -19,7 +19,7 @@ fn a_summary_is_one_family_in_the_text_format() {
         skew{peer=\"a\",quantile=\"1\"} 25000000000\n\
         skew_sum{peer=\"a\"} 24999999997.5\nskew_count{peer=\"a\"} 3\n\
         # HELP skew_limit Limit.\n# TYPE skew_limit gauge\nskew_limit 1\n";
-    assert_eq!(render_page(&manual_engine(&registry)), expected);
+    assert_eq!(render_text(&manual_engine(&registry)), expected);
     assert!(scope.summary("skew", "Skew.", settings).is_ok());
     assert!(scope.summary("skew", "Skew.", SummarySettings::new()).is_err());
     assert!(registry.summary("a b", "", SummarySettings::new()).is_err());

@@ -6,7 +6,7 @@ use tachometer::{
     TypedFamily, TypedLabels, Unit, bundle, group, labels,
 };
 use test_support::counting::allocations;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, render_text};
 
 labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
 
@@ -24,7 +24,7 @@ fn counters<L: TypedLabels>(registry: &Registry, keys: L::Names<'_>) -> TypedFam
 
 /// Takes a snapshot, and returns its sample lines in the text format.
 fn lines(engine: &Engine) -> Vec<String> {
-    render_page(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+    render_text(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
 
 #[test]

@@ -281,7 +281,7 @@ fn unregistered_groups_leak_no_slots_or_names() {
             // class. No range of that length is ever freed, so the new range begins after all slots
             // that have been used.
             [Class::Scalar, Class::Histogram(2)]
-                .map(|class| locks::setup().allot(class, 9).unwrap().slot)
+                .map(|class| locks::setup().allocate(class, 9).unwrap().slot)
         };
         let engine = manual_engine(&registry);
         let add_and_remove_groups = |ids: std::ops::Range<usize>| {
@@ -312,8 +312,8 @@ fn the_twenty_thousandth_group_fits_with_default_settings() {
     own_process(|| {
         // Use up the storage of 19,999 groups of five replicas. Each group has 170 counters and
         // gauges, and 11 histograms with two significant figures.
-        locks::setup().allot(Class::Scalar, 19_999 * 170).unwrap();
-        locks::setup().allot(Class::Histogram(2), 19_999 * 11).unwrap();
+        locks::setup().allocate(Class::Scalar, 19_999 * 170).unwrap();
+        locks::setup().allocate(Class::Histogram(2), 19_999 * 11).unwrap();
         let registry = Registry::new();
         let raft = RaftMetrics::register(&group(&registry, "last")).unwrap();
         raft.entries_committed.add(3);

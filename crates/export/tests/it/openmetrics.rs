@@ -96,7 +96,7 @@ h{h="odd \"one\"\\"} 0
         assert_eq!(String::from_utf8_lossy(&out), expected);
     }
     // The Prometheus text format has no state set or info type, so it uses gauges.
-    let text = test_support::render_page(&engine);
+    let text = test_support::render_text(&engine);
     for line in ["# TYPE h gauge", "h{h=\"leader\"} 1", "# TYPE g_info gauge", "b 4"] {
         assert!(text.lines().any(|other| other == line), "{line} in the Prometheus text:\n{text}");
     }

@@ -12,7 +12,7 @@ use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::protobuf;
 use test_support::protobuf::{Family, families};
-use test_support::{manual_engine, manual_engine_with_clock, render_page};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 const SPECIAL_CHARS: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
@@ -78,7 +78,7 @@ fn decoded(snapshot: &Snapshot) -> Vec<Family> {
 
 /// Returns the samples of the text format, keyed by rendered name and labels.
 fn text_samples(engine: &Engine) -> HashMap<String, f64> {
-    let body = render_page(engine);
+    let body = render_text(engine);
     let samples = body.lines().filter(|line| !line.starts_with('#'));
     let sample = |line: &str| {
         let (series, value) = line.rsplit_once(' ').unwrap();

@@ -6,7 +6,7 @@ use tachometer::declare::Bundle;
 use tachometer::generate::{self, Dashboard};
 use tachometer::query::Labels;
 use tachometer::{Histogram, Kind};
-use tachometer_generate::filtered;
+use tachometer_generate::add_matchers;
 use test_support::prometheus::panels::queries;
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data::{NativeHistogram, START_MS, SentSeries};
@@ -145,7 +145,7 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
     connection.write(&sent);
     let time = (START_MS / 1_000 + (SAMPLES as i64 - 1) * 15).to_string();
     let mut results = |expression: &str, instance: &str| {
-        let query = filtered(expression, &format!("instance=\"{instance}\""));
+        let query = add_matchers(expression, &format!("instance=\"{instance}\""));
         let data = connection.query("/api/v1/query", &[("query", query), ("time", time.clone())]);
         let data = data.unwrap_or_else(|error| panic!("{expression}: {error}"));
         data["result"].as_array().unwrap().clone()

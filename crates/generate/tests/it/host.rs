@@ -33,7 +33,7 @@ fn every_host_panel_query_returns_data() {
     let dashboards: Vec<_> =
         generate::grafana(&bundles).iter().map(generate::Dashboard::to_json).collect();
     // `pending` holds the queries that have not returned data yet. Each poll removes those that do.
-    let mut pending = PendingQueries::of(&dashboards, "5s");
+    let mut pending = PendingQueries::from_dashboards(&dashboards, "5s");
     assert!(pending.len() > 20, "{} queries", pending.len());
     // The queries of metrics that `/proc` lacks are expected to stay empty. The same
     // holds for `ALERTS`, because this Prometheus has no rules.

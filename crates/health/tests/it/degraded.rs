@@ -10,7 +10,7 @@ use tachometer::limits::MIN_BUDGET_PROCESSOR;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Budget, Engine, Health, History, Listener, Registry};
 use tachometer_engine::diagnostics::{Level, Part};
-use tachometer_engine::resources::Processor;
+use tachometer_engine::resources::CpuUsage;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::loopback::{wait_for, wait_until};
@@ -75,7 +75,7 @@ fn rules_throttled_by_the_cpu_budget_are_a_warning() {
         let rules = RuleManager::builder().file(RuleFile::parse("r.yml", UP_RULES).unwrap());
         let _rules = rules.observer(Arc::new(health.clone())).start(&engine, &history).unwrap();
         Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
-        wait_until("throttling", || Processor::now().rules_step > 50 * interval);
+        wait_until("throttling", || CpuUsage::now().rules_step > 50 * interval);
         // An overloaded machine can make the engine itself late, so wait until it is on time.
         let report = wait_for("rules that are far behind the snapshots", || {
             let report = health.report();

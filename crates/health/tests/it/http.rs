@@ -187,7 +187,7 @@ fn unauthenticated_health_omits_details() {
     let get_authenticated = |address| {
         let mut client = Client::connect(address);
         client.send("GET /health HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer t0ken\r\n\r\n");
-        client.answer()
+        client.read_response()
     };
     assert!(get_authenticated(address).body.contains("a secret"));
     let listener = builder().protect_health(true).bind(&app.engine, "127.0.0.1:0").unwrap();

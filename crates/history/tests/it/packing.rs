@@ -12,11 +12,12 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use tachometer_history::formats::{
-    Part, buckets, gained, pack, pack_numbers, unpack, unpack_numbers,
+    SparseHistogram, buckets, compress_histograms, compress_numbers, decompress_histograms,
+    decompress_numbers, histogram_increase,
 };
 
 /// Generates either nearby buckets with small counts, or scattered ones with counts of any size.
-fn part() -> impl Strategy<Value = Part> {
+fn part() -> impl Strategy<Value = SparseHistogram> {
     let near = (0u32..400, 1u64..6);
     let scattered =
         (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, shift)| (n >> shift).max(1)));
@@ -29,14 +30,14 @@ fn part() -> impl Strategy<Value = Part> {
 }
 
 /// Maps the ordinals into the valid range, and caps each count at `max_count`.
-fn normalize(precision: u8, (counts, sum): Part, max_count: u64) -> Part {
+fn normalize(precision: u8, (counts, sum): SparseHistogram, max_count: u64) -> SparseHistogram {
     let limit = |(ordinal, count): (u32, u64)| (ordinal % buckets(precision), count.min(max_count));
     let counts: BTreeMap<_, _> = counts.into_iter().map(limit).collect();
     (counts.into_iter().collect(), sum)
 }
 
 /// The total increase of the rows whose index is in `range`.
-fn total_increase(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
+fn total_increase(rows: &[(u32, SparseHistogram)], range: &Range<u32>) -> SparseHistogram {
     let (mut counts, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows.iter().filter(|row| range.contains(&row.0)) {
         for (ordinal, count) in &part.0 {
@@ -51,16 +52,19 @@ fn total_increase(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
 /// large for the encoding.
 fn round_trip(
     precision: u8,
-    base: Option<&Part>,
-    rows: &[(u32, Part)],
+    base: Option<&SparseHistogram>,
+    rows: &[(u32, SparseHistogram)],
     dense: bool,
 ) -> Option<usize> {
-    let bytes = pack(precision, base, rows, dense)?;
-    assert_eq!(unpack(precision, &bytes, dense), (base.filter(|_| dense).cloned(), rows.to_vec()));
+    let bytes = compress_histograms(precision, base, rows, dense)?;
+    assert_eq!(
+        decompress_histograms(precision, &bytes, dense),
+        (base.filter(|_| dense).cloned(), rows.to_vec())
+    );
     for range in [0..240, 0..30, 17..18, 59..61, 30..210, 100..240, 239..240, 30..30] {
         if dense {
             assert_eq!(
-                gained(precision, &bytes, range.clone()),
+                histogram_increase(precision, &bytes, range.clone()),
                 total_increase(rows, &range),
                 "{range:?}"
             );
@@ -100,8 +104,8 @@ fn the_dense_encoding_rejects_counts_above_its_limits() {
 /// Asserts that `values` round-trip, and returns the encoded size. Set `floats` if the values are
 /// the bits of floats.
 fn round_trip_numbers(values: &[u64], floats: bool) -> usize {
-    let bytes = pack_numbers(values, floats);
-    assert_eq!(unpack_numbers(&bytes, values.len()), values, "{floats}");
+    let bytes = compress_numbers(values, floats);
+    assert_eq!(decompress_numbers(&bytes, values.len()), values, "{floats}");
     bytes.len()
 }
 
@@ -192,9 +196,9 @@ proptest! {
         precision in 0u8..3,
         count in 0usize..300,
     ) {
-        prop_assert_eq!(unpack_numbers(&bytes, count).len(), count);
-        let (base, rows) = unpack(precision, &bytes, true);
-        let ordered = |part: &Part| {
+        prop_assert_eq!(decompress_numbers(&bytes, count).len(), count);
+        let (base, rows) = decompress_histograms(precision, &bytes, true);
+        let ordered = |part: &SparseHistogram| {
             part.0.is_sorted_by(|a, b| a.0 < b.0) && part.0.iter().all(|bucket| bucket.1 > 0)
         };
         prop_assert!(base.iter().all(ordered));

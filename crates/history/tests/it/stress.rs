@@ -61,7 +61,7 @@ fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
             })
         };
         let threads: Vec<_> = (0..2).map(record).collect();
-        let deadline = Instant::now() + test_support::stress_time();
+        let deadline = Instant::now() + test_support::stress_duration();
         let mut round = 0;
         while Instant::now() < deadline {
             for level in &levels {

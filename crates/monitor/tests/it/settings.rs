@@ -89,7 +89,7 @@ fn the_operator_overrides_the_address_and_labels_in_code() {
     let builder = builder.config_file(config_file("address", text));
     let mut monitor = builder.start_without_listener().unwrap();
     assert_eq!(monitor.config().listener.address, "127.0.0.1:9464");
-    let metrics = test_support::render_page(monitor.engine());
+    let metrics = test_support::render_text(monitor.engine());
     assert!(metrics.contains("service=\"code\"") && metrics.contains("zone=\"file\""), "{metrics}");
 
     monitor = manual_builder(&Registry::new()).0.start().unwrap();

@@ -38,7 +38,7 @@ fn wait_for_failure(notifier: &Notifier, handler: &str) -> String {
 fn unresponsive_server() -> (FakeServer, mpsc::Sender<()>) {
     let (end, ended) = mpsc::channel::<()>();
     let ended = std::sync::Mutex::new(ended);
-    let fake = FakeServer::answering("127.0.0.1:0", move |_, _| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", move |_, _| {
         let _ = ended.lock().unwrap().recv();
     });
     (fake, end)
@@ -47,17 +47,17 @@ fn unresponsive_server() -> (FakeServer, mpsc::Sender<()>) {
 #[test]
 fn failing_handlers_do_not_delay_others() {
     let (silent, end) = unresponsive_server();
-    let failing = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let failing = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(
             stream,
             "HTTP/1.1 500 Internal Server Error\r\ncontent-length: 9\r\n\r\nno\x1b[31m\r\n",
         );
     });
-    let garbage = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let garbage = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "\x00\x01 SSH-2.0\r\n\r\n")
     });
-    let closing = FakeServer::answering("127.0.0.1:0", |_, _| {});
-    let busy = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let closing = FakeServer::with_handler("127.0.0.1:0", |_, _| {});
+    let busy = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\n\r\n");
     });
     let good = FakeServer::always_ok("127.0.0.1:0");
@@ -131,7 +131,7 @@ fn failing_handlers_do_not_delay_others() {
 
 #[test]
 fn failed_deliveries_are_retried_in_order() {
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
         let status = ["503 Service Unavailable", "429 Too Many Requests", "408 Request Timeout"];
         let status = status.get(number).unwrap_or(&"204 No Content");
         send_text(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 0\r\n\r\n"));
@@ -164,7 +164,7 @@ fn rejected_notifications_are_dropped() {
         ("404 Not Found", "path"),
         ("422 Unprocessable Entity", "rejected the message"),
     ] {
-        let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
             send_text(stream, &format!("HTTP/1.1 {response}\r\n\r\nsecret path"));
         });
         let mut node = node();
@@ -183,7 +183,7 @@ fn rejected_notifications_are_dropped() {
 
 #[test]
 fn invalid_alert_does_not_drop_the_rest_of_its_batch() {
-    let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 200 OK\r\n\r\n")
     });
     // `FakeServer` cannot choose its response by the request body, so this test has its own server.
@@ -278,7 +278,7 @@ fn delivery_does_not_wait_for_a_timer() {
 fn attempt_that_fails_as_the_final_flush_begins_is_retried() {
     let (fail, failing) = mpsc::channel::<()>();
     let failing = Mutex::new(failing);
-    let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
         if number == 0 {
             let _ = failing.lock().unwrap().recv();
             return send_text(stream, "HTTP/1.1 503 Busy\r\n\r\n");
@@ -325,7 +325,7 @@ fn final_flush_cuts_the_backoff_short() {
 
 #[test]
 fn final_flush_respects_retry_after() {
-    let busy = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let busy = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 120\r\n\r\n");
     });
     let mut node = node();

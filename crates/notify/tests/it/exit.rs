@@ -81,6 +81,6 @@ fn unresponsive_server_does_not_block_exit() {
             NOT_FLUSHED
         });
     }
-    let server = FakeServer::answering("127.0.0.1:0", |_, _| hang());
+    let server = FakeServer::with_handler("127.0.0.1:0", |_, _| hang());
     assert_eq!(run_child(&server, Path::new("/")), Some(NOT_FLUSHED));
 }

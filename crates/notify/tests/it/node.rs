@@ -9,7 +9,7 @@ use tachometer::notify::{Callback, Notice, Notifier, NotifierBuilder};
 use tachometer::query::{Distribution, Labels, Matcher, QueryError, Series, Source};
 use tachometer::rules::{AlertState, RuleFile, RuleObserver, RuleSettings, Rules};
 use tachometer::{Engine, Registry};
-use test_support::{manual_engine_with_own_metrics, render_page};
+use test_support::{manual_engine_with_own_metrics, render_text};
 
 /// The rules that most tests use.
 pub const RULES: &str = "
@@ -118,7 +118,7 @@ impl Node {
 
     /// Returns the value of one of the notifier's own metrics.
     pub fn metric(&self, name: &str, handler: &str, reason: Option<&str>) -> f64 {
-        let samples = test_support::page::parse(&render_page(&self.engine));
+        let samples = test_support::page::parse(&render_text(&self.engine));
         let has_label = |labels: &[(String, String)], name: &str, value: &str| {
             labels.iter().any(|(n, v)| n == name && v == value)
         };

@@ -150,7 +150,7 @@ fn a_rejected_token_from_a_file_is_retried_until_it_is_replaced() {
     let token = test_support::http::tools::folder("notify-token").join("token");
     std::fs::write(&token, "expired").unwrap();
     let file = token.clone();
-    let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
         std::fs::write(&file, "renewed").unwrap();
         send_text(
             stream,

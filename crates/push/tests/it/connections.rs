@@ -226,7 +226,7 @@ fn a_self_signed_certificate_is_trusted_only_if_it_is_listed_and_valid() {
 #[test]
 fn a_name_is_resolved_again_after_an_error_status() {
     let node = Node::new();
-    let old = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let old = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 503 Gone\r\n\r\n")
     });
     let new = FakeServer::always_ok("127.0.0.1:0");

@@ -112,7 +112,7 @@ fn already_pushed_snapshot_is_not_flushed_again() {
 #[test]
 fn flush_to_a_silent_target_times_out_and_reports_the_backlog() {
     let node = Node::new();
-    let silent = FakeServer::answering("127.0.0.1:0", |_, _| hang());
+    let silent = FakeServer::with_handler("127.0.0.1:0", |_, _| hang());
     let good = FakeServer::always_ok("127.0.0.1:0");
     let pusher = Pusher::builder(&node.engine)
         .target("silent", text_target(silent.url()).every(NEVER).time_limit(NEVER))
@@ -168,7 +168,7 @@ fn names_are_looked_up_again_when_a_host_has_moved() {
 #[test]
 fn unresponsive_address_is_tried_only_once() {
     let node = Node::new();
-    let silent = FakeServer::answering("127.0.0.1:0", |_, _| hang());
+    let silent = FakeServer::with_handler("127.0.0.1:0", |_, _| hang());
     let good = FakeServer::always_ok("127.0.0.1:0");
     let both = vec![silent.address, good.address];
     let target = text_target("http://store.example/push").time_limit(TIMEOUT);

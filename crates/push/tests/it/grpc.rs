@@ -237,7 +237,7 @@ fn failing_servers_do_not_delay_a_healthy_one() {
     let mute = Server::start(None, |_| Reply::Silence);
     let endless = Server::start(None, |_| Reply::Endless);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let http = FakeServer::answering("127.0.0.1:0", |_, _| {});
+    let http = FakeServer::with_handler("127.0.0.1:0", |_, _| {});
     let plain = FakeServer::start(
         "127.0.0.1:0",
         |_, stream| {

@@ -20,7 +20,7 @@ use test_support::push::steps::{Steps, wait_until_delivered, with_short_interval
 #[test]
 fn requests_to_influxdb_are_as_documented() {
     let steps = Steps::new();
-    let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 204 No Content\r\n\r\n");
     });
     let url = format!("http://{}/p/?u=a", server.address);

@@ -95,7 +95,7 @@ fn rejected_points_are_counted_and_not_resent() {
             stream.write_all(&body).unwrap();
         }
     };
-    let servers = [false, true].map(|json| FakeServer::answering("127.0.0.1:0", partial(json)));
+    let servers = [false, true].map(|json| FakeServer::with_handler("127.0.0.1:0", partial(json)));
     let target = |index: usize| {
         with_short_intervals(Target::otlp(url(servers[index].address)).json(index == 1))
     };
@@ -130,7 +130,7 @@ fn rejected_points_are_counted_and_not_resent() {
 #[test]
 fn deltas_sum_to_the_total_despite_failed_requests() {
     let steps = Steps::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => send_text(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => send_text(stream, "this is no answer"),
@@ -171,7 +171,7 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
 #[test]
 fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
     let steps = Steps::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\nno such tenant"),
         1 => send_text(stream, "HTTP/1.1 502 Bad Gateway\r\n\r\n"),
         2 => send_text(stream, "HTTP/1.1 504 Gateway Timeout\r\n\r\n"),
@@ -207,7 +207,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
                 many.at([&format!("{long}{key}")]).inc();
             }
         };
-        let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+        let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
             1 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
             _ => send_text(stream, OK),
         });
@@ -239,7 +239,7 @@ fn final_values_of_expired_series_arrive_once() {
         let released = Arc::new(AtomicBool::new(false));
         let is_released = released.clone();
         // The first response is delayed while series are created and expire ten times.
-        let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
             wait_until("the release", || number > 0 || is_released.load(Ordering::SeqCst));
             send_text(stream, OK);
         });

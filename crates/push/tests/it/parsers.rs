@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use std::time::Duration;
 use tachometer_export::wire::Wire as _;
-use tachometer_push::response::{grpc_message, grpc_retry_delay, grpc_text, otlp_answer};
+use tachometer_push::response::{grpc_message, grpc_retry_delay, grpc_text, otlp_partial_success};
 
 #[test]
 fn grpc_body_must_be_exactly_one_uncompressed_message() {
@@ -74,8 +74,8 @@ fn retry_delay_is_parsed_from_status_details() {
 fn unusual_otlp_responses_are_tolerated() {
     // Each parser returns the number of rejected points and the server's message, if the response
     // reports a partial success.
-    let parse_protobuf = |body: &[u8]| otlp_answer(false, body);
-    let parse_json = |body: &[u8]| otlp_answer(true, body);
+    let parse_protobuf = |body: &[u8]| otlp_partial_success(false, body);
+    let parse_json = |body: &[u8]| otlp_partial_success(true, body);
     for body in [&b""[..], b"\x0a", b"\x0a\x7f", b"<html>", &[0xff; 40], b"\x12\x00"] {
         assert_eq!(parse_protobuf(body), None, "{body:?}");
     }

@@ -169,7 +169,7 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
         // The handler reads the request from its own server, which is stored here once it exists.
         let server_cell = Arc::new(std::sync::OnceLock::<std::sync::Weak<FakeServer>>::new());
         let this_server = server_cell.clone();
-        let server = Arc::new(FakeServer::answering("127.0.0.1:0", move |number, stream| {
+        let server = Arc::new(FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
             let Some(server) = this_server.wait().upgrade() else { return };
             match explicit_point(&server.requests()[number]) {
                 _ if !up.load(Ordering::SeqCst) => {

@@ -13,7 +13,7 @@ use test_support::push::fake::{self, FakeServer, send_text, wait_until};
 
 #[test]
 fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
-    let (node, server) = (Node::new(), FakeServer::answering("127.0.0.1:0", |_, _| {}));
+    let (node, server) = (Node::new(), FakeServer::with_handler("127.0.0.1:0", |_, _| {}));
     let target = with_short_delays(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target);
     for _ in 1..=5 {
@@ -102,7 +102,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
         let registry = Registry::new();
         let count = registry.counter("n_total", "Counted.").unwrap();
         let node = Node { engine: test_support::manual_engine(&registry), count };
-        let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
+        let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
             send_text(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
         });
         let pusher = start(&node, with_short_delays(new_target(server.url())));
@@ -154,7 +154,7 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     let node = Node::new();
     let gate = Arc::new(Barrier::new(2));
     let release = gate.clone();
-    let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| match number {
         0 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         // This response is delayed while several snapshots are taken.
@@ -209,7 +209,7 @@ impl Protocol for VersionedProtocol {
 #[test]
 fn a_protocol_can_offer_an_older_version_once() {
     let node = Node::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 | 3 | 4 => send_text(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
         _ => send_text(stream, OK),
     });

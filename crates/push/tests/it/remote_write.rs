@@ -104,7 +104,7 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         }
         // The first 14 requests are seven payloads, each as 2.0 and then as 1.0. This is checked
         // below.
-        let server = FakeServer::answering(&address.to_string(), move |number, stream| {
+        let server = FakeServer::with_handler(&address.to_string(), move |number, stream| {
             send_text(
                 stream,
                 if number < 14 && number % 2 == 0 { v2_response } else { RESPONSE_WITHOUT_COUNTS },
@@ -142,7 +142,7 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
 #[test]
 fn receiver_that_reports_written_counts_keeps_getting_version_2() {
     let steps = Steps::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         1 => send_text(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => send_text(stream, "no answer"),
         _ => send_text(stream, RESPONSE_WITH_COUNTS),
@@ -185,7 +185,7 @@ fn instance_label_is_added_unless_overridden() {
         let builder =
             node_label.into_iter().fold(builder, |builder, node| builder.label("node", node));
         let engine = builder.start().unwrap();
-        let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
+        let server = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
             send_text(stream, RESPONSE_WITHOUT_COUNTS)
         });
         let target = configured_instance
@@ -205,7 +205,7 @@ fn instance_label_is_added_unless_overridden() {
 #[test]
 fn partial_write_counts_the_rejected_points() {
     let steps = Steps::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => {
             let head = "HTTP/1.1 400 Bad\r\nX-Prometheus-Remote-Write-Samples-Written: 0\r\n\
                         X-Prometheus-Remote-Write-Histograms-Written: 1\r\n\r\n";
@@ -241,7 +241,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
         idle.at([key]).inc();
     }
     let address = free_address();
-    let server = FakeServer::answering(&address.to_string(), |_, stream| {
+    let server = FakeServer::with_handler(&address.to_string(), |_, stream| {
         send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
     let pusher = steps.start_pusher(target(&server).spool(2, 1 << 20));
@@ -275,7 +275,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let dropped = pusher.status()[0].dropped;
     assert!(dropped >= 7, "{dropped}");
 
-    let server = FakeServer::answering(&address.to_string(), |_, stream| {
+    let server = FakeServer::with_handler(&address.to_string(), |_, stream| {
         send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
     wait_until_delivered(&pusher);
@@ -312,7 +312,7 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
     for key in 0..4_500 {
         many.at([&key.to_string()]).add(key);
     }
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number % 3 {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number % 3 {
         0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         _ => send_text(stream, RESPONSE_WITHOUT_COUNTS),
     });

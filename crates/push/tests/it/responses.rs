@@ -13,7 +13,7 @@ fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> Target
     let node = Node::new();
     let response = response.to_owned();
     let server =
-        FakeServer::answering("127.0.0.1:0", move |_, stream| send_text(stream, &response));
+        FakeServer::with_handler("127.0.0.1:0", move |_, stream| send_text(stream, &response));
     let pusher = start(&node, target(server.url()));
     node.step(&pusher);
     wait_until("a result", || {

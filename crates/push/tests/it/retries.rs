@@ -17,7 +17,7 @@ use test_support::push::fake::{self, FakeServer, send_text, wait_until};
 #[test]
 fn server_errors_retry_only_the_failed_payload() {
     let node = Node::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         1 | 2 => send_text(stream, "HTTP/1.1 500 Oops\r\nContent-Length: 4\r\n\r\noops"),
         _ => send_text(stream, OK),
     });
@@ -35,7 +35,7 @@ fn server_errors_retry_only_the_failed_payload() {
 fn retry_after_is_respected() {
     let check = |status: &'static str| {
         let node = Node::new();
-        let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| match number {
             0 => send_text(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 1\r\n\r\n")),
             _ => send_text(stream, OK),
         });
@@ -59,7 +59,7 @@ fn retry_after_is_respected() {
 #[test]
 fn rejected_payload_is_dropped_and_delivery_continues() {
     let node = Node::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => send_text(stream, "HTTP/1.1 400 Bad Request\r\n\r\nno"),
         1 => send_text(stream, "HTTP/1.1 301 Moved\r\nLocation: /there\r\n\r\n"),
         _ => send_text(stream, OK),
@@ -96,7 +96,7 @@ fn invalid_or_missing_responses_are_retried() {
         ("", "closed"),
     ] {
         let node = Node::new();
-        let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| match number {
             0 => send_text(stream, response),
             _ => send_text(stream, OK),
         });
@@ -111,7 +111,7 @@ fn invalid_or_missing_responses_are_retried() {
 #[test]
 fn status_200_confirms_delivery_even_if_the_body_is_incomplete() {
     let node = Node::new();
-    let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
         send_text(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
         if number == 1 {
             hang();
@@ -128,7 +128,7 @@ fn status_200_confirms_delivery_even_if_the_body_is_incomplete() {
 #[test]
 fn failing_targets_do_not_delay_a_healthy_one() {
     let node = Node::new();
-    let hangs = FakeServer::answering("127.0.0.1:0", |_, _| hang());
+    let hangs = FakeServer::with_handler("127.0.0.1:0", |_, _| hang());
     // This server never reads, so writing a payload larger than the socket buffers blocks.
     let never_reads = FakeServer::start(
         "127.0.0.1:0",
@@ -139,14 +139,14 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         |_, _| {},
     );
     // This server sends an incomplete response, one byte at a time, for longer than the timeout.
-    let drips = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let drips = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 100 Continue\r\n");
         for _ in 0..1_000 {
             send_text(stream, "x");
             std::thread::sleep(SHORT_DELAY);
         }
     });
-    let floods = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let floods = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         let filler = "x".repeat(1 << 20);
         for _ in 0..100 {
             send_text(stream, &filler);

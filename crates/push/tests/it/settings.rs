@@ -59,7 +59,7 @@ fn invalid_settings_have_actionable_errors() {
 #[test]
 fn messages_contain_no_secrets() {
     let node = Node::new();
-    let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 401 Unauthorized\r\n\r\nnot with hunter2, hunter3 or hunter4");
     });
     let target = text_target(format!("{}?token=hunter4", server.url()));
@@ -73,7 +73,7 @@ fn messages_contain_no_secrets() {
     let output = format!(
         "{output}{pusher:?}{:?}{}",
         pusher.status(),
-        test_support::render_page(&node.engine)
+        test_support::render_text(&node.engine)
     );
     assert!(output.contains("401") && !output.contains("hunter"), "{output}");
     assert_eq!(server.requests()[0].header("Authorization"), Some("Bearer hunter2"));

@@ -71,7 +71,7 @@ fn a_full_spool_drops_the_oldest_and_counts_them() {
 fn payload_in_flight_is_not_dropped() {
     let (node, released) = (Node::new(), Arc::new(AtomicBool::new(false)));
     let is_released = released.clone();
-    let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+    let server = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
         wait_until("the release", || is_released.load(Ordering::SeqCst));
         send_text(stream, OK);
     });

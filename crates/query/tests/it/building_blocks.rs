@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 use tachometer_query::calendar::{parse_rfc3339, rfc3339, rfc3339_millis};
 use tachometer_query::duration::{format, parse};
-use tachometer_query::literal::quoted;
+use tachometer_query::literal::unquote;
 use tachometer_query::number::{number_text, quantile_of_sorted};
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{
@@ -254,7 +254,7 @@ fn string_literals_are_parsed_as_in_go() {
             "\u{7}\u{8}\t\n\u{b}\u{c}\r\\AAé😀éé",
         ),
     ] {
-        let (text, length) = quoted(literal).unwrap();
+        let (text, length) = unquote(literal).unwrap();
         assert_eq!((&*text, &literal[length..]), (expected, " rest"));
     }
     for bad in [
@@ -274,7 +274,7 @@ fn string_literals_are_parsed_as_in_go() {
         r#""\é""#,
         r#""\u12"#,
     ] {
-        assert!(quoted(bad).is_err(), "{bad}");
+        assert!(unquote(bad).is_err(), "{bad}");
     }
 }
 

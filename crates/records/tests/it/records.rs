@@ -1,6 +1,6 @@
 //! Reading files that are truncated, corrupt or reordered.
 
-use tachometer_records::{Checksum, FRAME, Stopped, push, scan, seal};
+use tachometer_records::{Checksum, HEADER_BYTES, StopReason, push, scan, seal};
 
 const HEADER: &[u8] = b"header";
 
@@ -17,7 +17,7 @@ fn file(payloads: &[&[u8]], mut checksum: Checksum) -> Vec<u8> {
 }
 
 /// Returns the valid payloads of a file, the offset where they end, and why the scan stopped.
-fn read(file: &[u8], checksum: Checksum) -> (Vec<Vec<u8>>, usize, Option<Stopped>) {
+fn read(file: &[u8], checksum: Checksum) -> (Vec<Vec<u8>>, usize, Option<StopReason>) {
     let (start, mut found) = (HEADER.len(), Vec::new());
     let range = start as u64..file.len() as u64;
     let scanned = scan(&file[start..], range, checksum, 1 << 10, |payload| {
@@ -36,7 +36,7 @@ fn truncation_at_any_byte_keeps_the_preceding_records() {
     for checksum in checksums() {
         let intact = file(&[b"one", b"three"], checksum);
         // The offsets at which the header and the two records end.
-        let ends = [HEADER.len(), HEADER.len() + FRAME + 3, intact.len()];
+        let ends = [HEADER.len(), HEADER.len() + HEADER_BYTES + 3, intact.len()];
         for length in HEADER.len()..=intact.len() {
             let (found, end, stopped) = read(&intact[..length], checksum);
             let complete_records = ends.iter().filter(|end| **end <= length).count() - 1;
@@ -46,7 +46,7 @@ fn truncation_at_any_byte_keeps_the_preceding_records() {
                 "{length} bytes"
             );
             assert_eq!(stopped.is_none(), end == length, "{length} bytes");
-            assert!(stopped.is_none_or(|stopped| matches!(stopped, Stopped::Torn)));
+            assert!(stopped.is_none_or(|stopped| matches!(stopped, StopReason::Torn)));
         }
     }
 }
@@ -68,7 +68,7 @@ fn every_flipped_bit_is_detected() {
 fn chained_records_are_invalid_when_reordered() {
     let chained = Checksum::chained(HEADER);
     let both = file(&[b"one", b"two"], chained);
-    let (one, two) = both[HEADER.len()..].split_at(FRAME + 3);
+    let (one, two) = both[HEADER.len()..].split_at(HEADER_BYTES + 3);
     for (records, valid_count) in [([one, two], 2), ([two, one], 0), ([one, one], 1)] {
         let file = [HEADER, records[0], records[1]].concat();
         assert_eq!(read(&file, chained).0.len(), valid_count);
@@ -81,6 +81,6 @@ fn trailing_zeros_are_reported_as_damage() {
         let mut file = file(&[b"one"], checksum);
         file.extend_from_slice(&[0; 64]);
         let (found, _, stopped) = read(&file, checksum);
-        assert!(found.len() == 1 && matches!(stopped, Some(Stopped::Damaged(_))));
+        assert!(found.len() == 1 && matches!(stopped, Some(StopReason::Damaged(_))));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleManager, RuleObserver, Rules};
 use tachometer::{Budget, Clock as _, Counter, Engine, Gauge, History, ManualClock, Registry};
-use tachometer_engine::resources::{Memory, MemoryPart};
+use tachometer_engine::resources::{MemoryPart, MemoryUsage};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::wait_until;
 use test_support::process::stderr_of;
@@ -200,7 +200,12 @@ fn recorded_samples_stay_within_the_budget() {
              {record: 'depth:samples', expr: 'min(count_over_time(depth:twice[30s]))'}",
         );
         let history_budget_bytes = || {
-            Memory::now().parts.into_iter().find(|part| part.0 == MemoryPart::History).unwrap().1
+            MemoryUsage::now()
+                .parts
+                .into_iter()
+                .find(|part| part.0 == MemoryPart::History)
+                .unwrap()
+                .1
         };
         let mut peak = 0;
         for _ in 0..400 {

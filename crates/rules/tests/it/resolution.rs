@@ -10,7 +10,7 @@ use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSet
 use tachometer::{Engine, History, Registry};
 use test_support::loopback::wait_until;
 use test_support::promql::memory::Memory;
-use test_support::{manual_engine_with_own_metrics, render_page};
+use test_support::{manual_engine_with_own_metrics, render_text};
 
 fn rules(text: &str) -> Rules {
     Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
@@ -78,7 +78,7 @@ fn omitted_alerts_are_counted_in_a_metric() {
         levels.at([i]).set(9.0);
     }
     engine.refresh();
-    let exposition = render_page(&engine);
+    let exposition = render_text(&engine);
     assert!(exposition.contains("\ntachometer_rule_left_out_alerts 3\n"), "{exposition}");
     assert!(
         exposition.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 2\n"),

@@ -96,7 +96,7 @@ fn ten_thousand_scrapes_do_not_leak_memory() {
                 "GET /metrics{query} HTTP/1.1\r\nHost: t\r\nAccept-Encoding: {}\r\n\r\n",
                 if round % 3 == 0 { "gzip" } else { "identity" }
             ));
-            let (response, body) = client.answer_bytes();
+            let (response, body) = client.read_binary_response();
             assert_eq!(response.status, 200);
             if query.ends_with("events_total") && round % 3 != 0 {
                 let text = String::from_utf8(body).unwrap();
@@ -148,7 +148,7 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
             // Most clients disconnect immediately. Some of the clients that send one of the first
             // four requests, which always get a response, wait for that response to start.
             if round % 3 == 0 && round % 7 < 4 {
-                client.read_a_little();
+                client.wait_for_first_bytes();
             }
             drop(client);
             if round % 50 == 0 {

@@ -29,7 +29,7 @@ fn bind(engine: &Engine, builder: ListenerBuilder) -> (Listener, SocketAddr) {
 fn get_with(address: SocketAddr, path: &str, header: &str) -> Response {
     let mut client = Client::connect(address);
     client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{header}\r\n"));
-    client.answer()
+    client.read_response()
 }
 
 #[test]
@@ -191,11 +191,11 @@ fn configured_limits_are_enforced() {
     let (_listener, address) = bind(&engine, builder.clone().request_time(Duration::from_secs(1)));
     let mut slow = Client::connect(address);
     slow.send("GET /metr");
-    assert_eq!(slow.answer().status, 408);
+    assert_eq!(slow.read_response().status, 408);
     drop(slow);
     let mut long = Client::connect(address);
     long.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", "x".repeat(300)));
-    assert_eq!(long.answer().status, 431);
+    assert_eq!(long.read_response().status, 431);
     // With one render per turn, the other scrapes wait but are all served.
     let (_listener, address) = bind(&engine, builder);
     let mut clients: Vec<_> = (0..3).map(|_| Client::connect(address)).collect();
@@ -204,7 +204,7 @@ fn configured_limits_are_enforced() {
         client.send(format!("GET {path} HTTP/1.1\r\nHost: t\r\n\r\n").repeat(2));
     }
     for client in &mut clients {
-        assert_eq!((client.answer().status, client.answer().status), (200, 200));
+        assert_eq!((client.read_response().status, client.read_response().status), (200, 200));
     }
 
     for (invalid, setting) in [
@@ -286,12 +286,12 @@ fn the_request_timeout_ends_connections_beyond_the_limit_and_can_be_raised() {
         client.send("GET /metr");
         client
     });
-    assert_eq!(timed_out.answer().status, 408);
+    assert_eq!(timed_out.read_response().status, 408);
     in_time.send("ics HTTP/1.1\r\nHost: test\r\n\r\n");
-    assert_eq!(in_time.answer().status, 200);
+    assert_eq!(in_time.read_response().status, 200);
     // An extra connection can replace an idle one only by sending a request. This connection sent
     // none, so it is rejected at the timeout.
-    assert_eq!(extra.answer().status, 503);
+    assert_eq!(extra.read_response().status, 503);
 }
 
 #[test]

@@ -34,7 +34,7 @@ fn send_request(
 ) -> (Response, Vec<u8>) {
     let mut client = Client::connect(address);
     client.send(format!("{method} {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
-    if method == "HEAD" { (client.read_head(), Vec::new()) } else { client.answer_bytes() }
+    if method == "HEAD" { (client.read_head(), Vec::new()) } else { client.read_binary_response() }
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn slow_scrape_does_not_block_the_application() {
     assert_eq!(get(address, "/health/live").status, 200);
     drop(resume);
     for client in &mut scrapers {
-        assert_eq!(client.answer().value("events_total"), Some("7"));
+        assert_eq!(client.read_response().value("events_total"), Some("7"));
     }
     // The first scrape takes one snapshot. The scrapes that arrived meanwhile normally share one or
     // a few more.

@@ -35,7 +35,7 @@ impl Fixture {
     fn get(&self, path: &str, headers: &str) -> (Response, Vec<u8>) {
         let mut client = Client::connect(self.listener.local_addr());
         client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
-        client.answer_bytes()
+        client.read_binary_response()
     }
 
     fn text(&self, path: &str) -> String {

@@ -98,7 +98,7 @@ fn a_panicking_encoder_fails_only_its_own_scrapes() {
     let mut client = Client::connect(listener.local_addr());
     let mut scrape = |target: &str, format: &str| {
         client.send(format!("GET {target} HTTP/1.1\r\nHost: test\r\nAccept: {format}\r\n\r\n"));
-        client.answer()
+        client.read_response()
     };
     for format in ["text/x-unbuildable", "text/x-fragile"] {
         for target in ["/metrics", "/metrics?name[]=up"] {

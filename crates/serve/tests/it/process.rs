@@ -80,7 +80,7 @@ fn descriptor_exhaustion_delays_only_new_connections() {
         assert!(busy < Duration::from_millis(300), "the listener is spinning: {busy:?}");
         drop(files);
         limit_descriptors(original_limit);
-        assert_eq!(waiting.answer().status, 200);
+        assert_eq!(waiting.read_response().status, 200);
     });
 }
 

@@ -35,7 +35,7 @@ fn configuration_errors_name_the_line_and_key() {
 
 #[test]
 fn configured_sources_are_polled() {
-    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{\"x\": [{\"y\": \"25\"}]}",

@@ -20,7 +20,7 @@ fn poll(address: SocketAddr, time: Duration, bytes: usize) -> Result<Samples, So
 }
 
 fn server(response: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> FakeServer {
-    FakeServer::answering("127.0.0.1:0", move |_, stream| response(stream))
+    FakeServer::with_handler("127.0.0.1:0", move |_, stream| response(stream))
 }
 
 const HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nConnection: close\r\n";

@@ -100,7 +100,7 @@ fn response(content_type: &str, body: &str) -> String {
 
 #[test]
 fn unrelated_json_falls_back_to_another_format() {
-    let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |request, stream| match request {
         0 => send_text(stream, &response("application/json", "{\"hello\":1}")),
         _ => send_text(stream, &response("text/plain", "up 1\n")),
     });
@@ -120,7 +120,7 @@ fn unrelated_json_falls_back_to_another_format() {
 
 #[test]
 fn a_timeout_of_the_fallback_request_reports_the_configured_limit() {
-    let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |request, stream| match request {
         0 => send_text(stream, &response("application/json", "{")),
         _ => {
             // Block until the source closes the connection.
@@ -135,7 +135,7 @@ fn a_timeout_of_the_fallback_request_reports_the_configured_limit() {
 
 #[test]
 fn json_is_requested_again_20_polls_after_an_invalid_response() {
-    let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |request, stream| match request {
         0 => send_text(stream, &response("application/json", "{")),
         _ => send_text(stream, &response("text/plain", "up 1\n")),
     });
@@ -155,7 +155,7 @@ fn json_is_requested_again_20_polls_after_an_invalid_response() {
 fn json_source_applies_its_mapping() {
     let body = r#"{"packets":{"processed":1200,"dropped":"3"},"connections":[1,2],
         "latency":{"count":4,"sum":0.5,"buckets":{"0.1":1,"+Inf":4}}}"#;
-    let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
         send_text(stream, &response("text/html", body))
     });
     let metric = MetricMapping::new;
@@ -212,7 +212,7 @@ fn invalid_http_settings_are_rejected() {
 fn invalid_line_drops_its_family_and_is_reported() {
     let exposition = Arc::new(Mutex::new(""));
     let served = exposition.clone();
-    let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
         send_text(stream, &response("text/plain", *served.lock().unwrap()))
     });
     let fixture = Fixture::with_own_metrics();

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use tachometer::source::{self, PageFormat, SampleKind, SampleValue, Samples};
 use tachometer::{Engine, Registry};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 /// The name, type, labels and value of a series.
 type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
@@ -89,7 +89,7 @@ fn prometheus_keeps_its_types_and_buckets() {
             _ => {}
         }
         let expected = encoder().encode_to_string(&external.gather()).unwrap();
-        let exposition = render_page(&engine);
+        let exposition = render_text(&engine);
         assert_eq!(
             series(PageFormat::Text, &exposition),
             series(PageFormat::Text, &expected),
@@ -120,7 +120,7 @@ fn prometheus_client_keeps_its_types_and_buckets() {
         rounds.observe(value);
         let mut expected = String::new();
         encode(&mut expected, &external).unwrap();
-        let exported = series(PageFormat::Text, &render_page(&engine));
+        let exported = series(PageFormat::Text, &render_text(&engine));
         assert_eq!(exported, series(PageFormat::OpenMetrics, &expected));
     }
     let now = engine.refresh();
@@ -145,7 +145,7 @@ fn negative_and_large_values_keep_their_types() {
     assert_eq!((score.sum(), score.count()), (-7.5, 3));
     assert_eq!(now.float_counter("stake"), Ok(20_000_000_000.5));
     let summary = "# TYPE wait summary\nwait{quantile=\"0.5\"} 4\nwait_sum 9\nwait_count 2\n";
-    assert!(render_page(&engine).ends_with(summary), "{}", render_page(&engine));
+    assert!(render_text(&engine).ends_with(summary), "{}", render_text(&engine));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use tachometer::source::{self, PageFormat, PollSettings, Samples};
 use tachometer::{
     Encoder, History, JsonEncoder, OtlpEncoder, Snapshot, StatsdEncoder, Temporality,
 };
-use tachometer_engine::columns::{Outgoing, RemovedSeries};
+use tachometer_engine::columns::{RemovedSeries, SnapshotPreparer};
 
 /// Returns a text response with a counter and a histogram that have both reached `count`.
 fn text_response(count: u64) -> String {
@@ -74,14 +74,14 @@ fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snap
 /// has the final values of the series that were removed since the previous push.
 fn pushed_snapshots(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
     let mut removed = RemovedSeries::default();
-    let mut outgoing = Outgoing::default();
+    let mut preparer = SnapshotPreparer::default();
     let mut sent = Vec::new();
     let max_removed_series = 10;
     for (index, now) in all.iter().enumerate() {
         removed.add(&all[index.saturating_sub(1)], now, max_removed_series);
         let is_last = index + 1 == all.len();
         if is_last || (index + 1) % every == 0 {
-            sent.push(outgoing.prepare(now, &std::mem::take(&mut removed), is_last).0);
+            sent.push(preparer.prepare(now, &std::mem::take(&mut removed), is_last).0);
         }
     }
     sent

@@ -67,7 +67,7 @@ impl Fixture {
 
     /// Returns a fresh snapshot in the Prometheus text format.
     fn exposition(&self) -> String {
-        test_support::render_page(&self.engine)
+        test_support::render_text(&self.engine)
     }
 }
 

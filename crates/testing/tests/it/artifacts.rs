@@ -10,7 +10,7 @@ use tachometer::{JsonValue, ManualClock};
 use test_support::disks::with_disks;
 use test_support::forked::{End, in_child};
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
-use test_support::process::{limit_files, own_process};
+use test_support::process::{limit_file_size, own_process};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -191,18 +191,18 @@ fn create_fails_for_an_unusable_path() {
 fn failed_write_is_reported_and_keeps_the_previous_file() {
     own_process(|| {
         let dir = TempDir::new();
-        // `limit_files` sets the process's maximum file size, in bytes.
-        limit_files(100);
+        // `limit_file_size` sets the process's maximum file size, in bytes.
+        limit_file_size(100);
         let error = Artifact::builder("run").create(dir.file()).unwrap_err().to_string();
         assert!(
             error.contains("cannot write the artifact") && error.contains("ulimit -f"),
             "{error}"
         );
-        limit_files(libc::RLIM_INFINITY);
+        limit_file_size(libc::RLIM_INFINITY);
         let artifact = Artifact::builder("run").create(dir.file()).unwrap();
         artifact.event("before", "");
         artifact.flush().unwrap();
-        limit_files(std::fs::metadata(dir.file()).unwrap().len());
+        limit_file_size(std::fs::metadata(dir.file()).unwrap().len());
         artifact.event("meanwhile", "exceeds the size limit");
         assert!(artifact.flush().is_err() && artifact.last_error().is_some());
         let run = Run::read(dir.file()).unwrap();
@@ -211,13 +211,13 @@ fn failed_write_is_reported_and_keeps_the_previous_file() {
             (Status::Running, 1),
             "the previous file is intact"
         );
-        limit_files(libc::RLIM_INFINITY);
+        limit_file_size(libc::RLIM_INFINITY);
         wait_until("the write to be retried", || artifact.last_error().is_none());
         let run = Run::read(dir.file()).unwrap();
         assert!(run.events.len() == 2 && run.failed_writes >= 1, "{run:?}");
-        limit_files(10);
+        limit_file_size(10);
         assert!(artifact.pass().is_err(), "`pass` fails if the status cannot be written");
-        limit_files(libc::RLIM_INFINITY);
+        limit_file_size(libc::RLIM_INFINITY);
         assert_eq!(Run::read(dir.file()).unwrap().status, Status::Running);
     });
 }

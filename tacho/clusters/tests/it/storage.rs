@@ -25,7 +25,7 @@ fn attached(log: OpenLog) -> LogStore {
 }
 
 fn machine(snapshots: Snapshots) -> StateMachine {
-    StateMachine::restored(Arc::new(snapshots)).expect("an empty state")
+    StateMachine::restore(Arc::new(snapshots)).expect("an empty state")
 }
 
 /// An in-memory log and state machine, wrapped in tachometer's openraft adapter.
@@ -246,5 +246,5 @@ async fn a_missing_segment_is_an_error() {
     }
     fs::remove_file(&segments(folder.path())[1]).expect("removed");
     let error = open(folder.path()).expect_err("the hole is found");
-    assert!(matches!(error, RecoveryError::Hole { index: 6, .. }), "{error}");
+    assert!(matches!(error, RecoveryError::MissingEntries { index: 6, .. }), "{error}");
 }

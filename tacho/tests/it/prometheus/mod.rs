@@ -78,7 +78,7 @@ async fn wait_for_panel_data(server: SocketAddr, bundles: &[Bundle], silent: Exc
     let dashboards: Vec<Value> =
         generate::grafana(bundles).iter().map(Dashboard::to_json).collect();
     // The queries that have not returned data yet.
-    let mut pending = PendingQueries::of(&dashboards, WINDOW);
+    let mut pending = PendingQueries::from_dashboards(&dashboards, WINDOW);
     assert!(pending.len() > 60, "{} queries", pending.len());
     let names: Vec<&str> = silent.iter().map(|(name, _)| *name).collect();
     let silent_queries = pending.containing(&names);

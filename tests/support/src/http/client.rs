@@ -59,7 +59,7 @@ impl Client {
     /// Sends a GET request on this connection and reads the response.
     pub fn get(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n\r\n"));
-        self.answer()
+        self.read_response()
     }
 
     /// Sends a GET request and reads until the connection closes, for servers that send no length.
@@ -72,12 +72,12 @@ impl Client {
     }
 
     /// Reads the next response.
-    pub fn answer(&mut self) -> Response {
-        self.answer_if_whole().expect("the connection ended within the response")
+    pub fn read_response(&mut self) -> Response {
+        self.try_read_response().expect("the connection ended within the response")
     }
 
     /// Reads the next response. Returns `None` if the connection closes before the response ends.
-    pub fn answer_if_whole(&mut self) -> Option<Response> {
+    pub fn try_read_response(&mut self) -> Option<Response> {
         let mut response = self.next_head()?;
         let len = response.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
@@ -90,7 +90,7 @@ impl Client {
     }
 
     /// Reads the next response, whose body may be binary.
-    pub fn answer_bytes(&mut self) -> (Response, Vec<u8>) {
+    pub fn read_binary_response(&mut self) -> (Response, Vec<u8>) {
         let response = self.read_head();
         let len = response.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
@@ -120,7 +120,7 @@ impl Client {
     }
 
     /// Waits for the first bytes of a response.
-    pub fn read_a_little(&mut self) {
+    pub fn wait_for_first_bytes(&mut self) {
         assert!(self.read_more());
     }
 

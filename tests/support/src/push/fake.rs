@@ -45,7 +45,7 @@ pub struct FakeServer {
 
 impl FakeServer {
     /// Starts a server that reads each request and calls `respond` with its zero-based number.
-    pub fn answering(
+    pub fn with_handler(
         address: &str,
         respond: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
     ) -> FakeServer {
@@ -54,10 +54,10 @@ impl FakeServer {
 
     /// Starts a server that responds to every request with 200.
     pub fn always_ok(address: &str) -> FakeServer {
-        FakeServer::answering(address, |_, stream| send_text(stream, "HTTP/1.1 200 OK\r\n\r\n"))
+        FakeServer::with_handler(address, |_, stream| send_text(stream, "HTTP/1.1 200 OK\r\n\r\n"))
     }
 
-    /// Like [`FakeServer::answering`], but first calls `on_connect` with each connection and its
+    /// Like [`FakeServer::with_handler`], but first calls `on_connect` with each connection and its
     /// number. The request is read only if `on_connect` returns `true`.
     pub fn start(
         address: &str,

@@ -185,6 +185,6 @@ impl Run {
         let earlier = &self.snapshots_taken[start].0;
         snapshots::check_delta(earlier, &snapshot, &model::increases(states[start], &state));
         history::check_window(&self.history, earlier, &snapshot, &model::totals(&states[start..]));
-        snapshots::check_sums(&self.sums.of(&snapshot), &state, model::totals(&states));
+        snapshots::check_sums(&self.sums.combine(&snapshot), &state, model::totals(&states));
     }
 }

@@ -205,5 +205,5 @@ fn a_sum_keeps_ended_integer_series_when_a_float_counter_joins() {
     engine.refresh();
     engine.refresh();
     register_counter_with_registry!(options("float"), registry).unwrap().inc_by(0.5);
-    assert_eq!(sums.of(&engine.refresh()).float_counter("jobs"), Ok(10.5));
+    assert_eq!(sums.combine(&engine.refresh()).float_counter("jobs"), Ok(10.5));
 }

@@ -11,7 +11,7 @@ use tachometer::catalogue::raft::NodeState;
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
 use test_support::page::{Samples, parse, value};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 /// The parts of a node that are kept when the node restarts.
 pub struct DurableState {
@@ -115,7 +115,7 @@ impl Cluster {
                 return found;
             }
             if started_at.elapsed() > TIMEOUT {
-                panic!("timed out waiting until {what}\n{}", render_page(&self.engine));
+                panic!("timed out waiting until {what}\n{}", render_text(&self.engine));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -141,7 +141,7 @@ impl Cluster {
     /// Returns the samples of a fresh scrape.
     pub fn scrape(&self) -> Samples {
         self.engine.refresh();
-        parse(&render_page(&self.engine))
+        parse(&render_text(&self.engine))
     }
 
     /// Waits until a sample of node `id` has the expected value.

@@ -13,7 +13,7 @@ use tachometer::Registry;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::facade::openraft::Probe;
 use test_support::page::Samples;
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
@@ -82,5 +82,5 @@ async fn a_probe_that_is_off_records_nothing() {
     assert_eq!(node.client_write(7).await.expect("the leader accepts the write").data, 7);
     node.shutdown().await.expect("the node shuts down");
     assert!(!probe.is_on() && probe.metrics().is_none());
-    assert!(!render_page(&engine).contains("raft_"));
+    assert!(!render_text(&engine).contains("raft_"));
 }

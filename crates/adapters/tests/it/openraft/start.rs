@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use tachometer::Registry;
 use tachometer::facade::openraft::Probe;
 use test_support::page::{parse, value};
-use test_support::{manual_engine, render_page};
+use test_support::{manual_engine, render_text};
 
 /// A log wrapper. The second field counts the entries that are read.
 #[derive(Clone)]
@@ -104,7 +104,7 @@ async fn a_start_does_not_read_the_log() {
         if probe.is_on() {
             let started_at = Instant::now();
             let sample =
-                |name: &str| value(&parse(&render_page(&engine)), name, &[]).map(str::to_owned);
+                |name: &str| value(&parse(&render_text(&engine)), name, &[]).map(str::to_owned);
             let expected = (ENTRIES * size_of::<Entry<Types>>() as u64).to_string();
             while sample("raft_log_bytes") != Some(expected.clone()) {
                 assert!(started_at.elapsed() < TIMEOUT, "{:?}", sample("raft_log_bytes"));

@@ -15,7 +15,7 @@ use tachometer_engine::runtime::Subscriber;
 use test_support::causality::SetOnDrop;
 use test_support::loopback::NEVER;
 use test_support::random::Random;
-use test_support::{own_process, stress_time};
+use test_support::{own_process, stress_duration};
 
 /// The test runs until it has checked at least this many snapshots.
 const MIN_SNAPSHOTS: u64 = 15;
@@ -201,7 +201,7 @@ fn every_snapshot_is_consistent_under_churn() {
                 checker.state.lock().map_or(true, |state| {
                     state.generation >= MIN_SNAPSHOTS
                         && state.expired >= MIN_EXPIRED
-                        && start.elapsed() >= stress_time()
+                        && start.elapsed() >= stress_duration()
                 })
             };
             engine.wait_for(NEVER, has_run_long_enough).unwrap();

@@ -49,7 +49,7 @@ impl SteppedPusher {
     pub(super) fn start(engine: &Engine) -> SteppedPusher {
         let should_reject = Arc::new(AtomicBool::new(false));
         let flag = should_reject.clone();
-        let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
             let status = if flag.load(Ordering::SeqCst) { "400 Bad Request" } else { "200 OK" };
             send_text(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
         });

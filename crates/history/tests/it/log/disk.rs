@@ -5,7 +5,7 @@ use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
-use test_support::process::{limit_files, own_process};
+use test_support::process::{limit_file_size, own_process};
 use test_support::random::Random;
 
 #[test]
@@ -95,13 +95,13 @@ fn the_history_survives_write_errors() {
         history.sync(WAIT_TIMEOUT).unwrap();
         let intact = segments(&dir.log());
         // Limit the size of files so that the next write fails after 7 bytes, within a row.
-        limit_files(
+        limit_file_size(
             intact.iter().map(|segment| segment.1.len()).max().unwrap() as libc::rlim_t + 7,
         );
         run.steps(2);
         let error = history.flush(WAIT_TIMEOUT).unwrap_err().to_string();
         assert!(error.contains("cannot write to"), "{error}");
-        limit_files(0);
+        limit_file_size(0);
         run.steps(5);
         let _ = history.flush(WAIT_TIMEOUT);
         // With a size limit of 0, all five new rows fail to be written.
@@ -114,7 +114,7 @@ fn the_history_survives_write_errors() {
             problems.iter().any(|problem| problem.what.contains("cannot write to")),
             "{problems:?}"
         );
-        limit_files(libc::RLIM_INFINITY);
+        limit_file_size(libc::RLIM_INFINITY);
         wait_until("a row that is written again", || {
             run.step();
             let _ = history.flush(WAIT_TIMEOUT);

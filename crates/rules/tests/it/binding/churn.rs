@@ -13,7 +13,7 @@ use std::time::Duration;
 use tachometer::query::{Labels, MatchOp, Matcher, Query, Settings};
 use tachometer::rules::{RuleFile, RuleManager, RuleSettings};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
-use tachometer_query::bound::{Bind, Inputs, Shape};
+use tachometer_query::bound::{Bind, Inputs, SeriesTable};
 
 /// The series of one value of the label `a`.
 struct Group {
@@ -219,10 +219,10 @@ fn a_replaced_group_changes_only_its_own_series_in_a_selection() {
     let mut read = |groups: &mut Groups| {
         groups.work(&mut fixture, 40);
         fixture.snapshot();
-        selection.latest(fixture.now_ms, fixture.now_ms, &mut |_, _, _| {}).unwrap().shape
+        selection.latest(fixture.now_ms, fixture.now_ms, &mut |_, _, _| {}).unwrap().series_table
     };
-    let indices = |shape: &Shape| -> BTreeMap<Labels, u32> {
-        shape.iter().map(|(index, labels)| (labels.clone(), index)).collect()
+    let indices = |series_table: &SeriesTable| -> BTreeMap<Labels, u32> {
+        series_table.iter().map(|(index, labels)| (labels.clone(), index)).collect()
     };
     let first = read(&mut groups);
     let position = first.changes().end();

@@ -74,13 +74,13 @@ fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
     });
     assert_ne!(refused, "0");
     gate.open();
-    let responses = clients.iter_mut().map(|client| client.answer());
+    let responses = clients.iter_mut().map(|client| client.read_response());
     assert!(responses.map(|response| response.status).all(|status| status == 200));
     let mut last = extra_clients.pop().unwrap();
-    let response = last.answer();
+    let response = last.read_response();
     assert_eq!(error_kind(&response), (503, "unavailable".to_owned()), "{response:?}");
     assert_eq!(response.header("Retry-After"), Some("1"));
-    assert_eq!(last.answer().status, 200, "the connection must stay open");
+    assert_eq!(last.read_response().status, 200, "the connection must stay open");
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);
     listener.stop();
 }
@@ -149,10 +149,10 @@ fn disconnecting_cancels_the_query() {
     let mut half_closed = Client::connect(address);
     half_closed.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
     half_closed.shutdown_write();
-    assert_eq!(half_closed.answer().status, 200);
+    assert_eq!(half_closed.read_response().status, 200);
     let mut half_closed = send_request();
     half_closed.shutdown_write();
-    assert_eq!(error_kind(&half_closed.answer()), (503, "canceled".to_owned()));
+    assert_eq!(error_kind(&half_closed.read_response()), (503, "canceled".to_owned()));
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);
 }
 
@@ -191,7 +191,7 @@ fn alerts_and_the_dashboard_do_not_wait_for_queries() {
     };
     let _expensive = open_dashboard("count(slow)");
     let mut cheap = open_dashboard("vector(42)");
-    cheap.read_a_little();
+    cheap.wait_for_first_bytes();
 }
 
 #[test]

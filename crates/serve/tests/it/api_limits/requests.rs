@@ -22,29 +22,29 @@ fn forms_can_be_fragmented_and_pipelined() {
         + &post_request("", "query=3&time=4")
         + "GET /health HTTP/1.1\r\nHost: t\r\n\r\n";
     client.send(&pipelined);
-    assert_eq!(value(&client.answer()).as_deref(), Some("2"));
-    assert_eq!(value(&client.answer()).as_deref(), Some("3"));
-    assert_eq!(client.answer().status, 200);
+    assert_eq!(value(&client.read_response()).as_deref(), Some("2"));
+    assert_eq!(value(&client.read_response()).as_deref(), Some("3"));
+    assert_eq!(client.read_response().status, 200);
     // Body parameters take precedence over the query string, and both are decoded.
     client.send(post_request("", "query=2%2B4+&x=").replace("/query ", "/query?query=9&time= "));
-    assert_eq!(value(&client.answer()).as_deref(), Some("6"));
+    assert_eq!(value(&client.read_response()).as_deref(), Some("6"));
     for (body, target) in [("query=%zz", "?"), ("query=1", "?x=%ff")] {
         client.send(post_request("", body).replace("/query ", &format!("/query{target} ")));
-        assert_eq!(client.answer().status, 400, "{body} {target}");
+        assert_eq!(client.read_response().status, 400, "{body} {target}");
     }
     for piece in post_request("", "query=1%2B4").as_bytes().chunks(7) {
         client.send(piece);
         // Encourage separate TCP segments. The response is the same if they are coalesced.
         std::thread::yield_now();
     }
-    assert_eq!(value(&client.answer()).as_deref(), Some("5"));
+    assert_eq!(value(&client.read_response()).as_deref(), Some("5"));
     // A form may be larger than the header buffer. With the 10 bytes of `query=7&x=`, this form is
     // exactly at the limit.
     let long = format!("query=7&x={}", "y".repeat(MAX_HTTP_FORM_BYTES - 10));
     client.send(post_request("", &long));
-    assert_eq!(value(&client.answer()).as_deref(), Some("7"));
+    assert_eq!(value(&client.read_response()).as_deref(), Some("7"));
     client.send(post_request("", &(long + "y")));
-    assert_eq!(client.answer().status, 413);
+    assert_eq!(client.read_response().status, 413);
     assert!(client.has_ended());
     for (request, expected) in [
         (post_request("Transfer-Encoding: chunked\r\n", ""), 411),
@@ -59,13 +59,13 @@ fn forms_can_be_fragmented_and_pipelined() {
     ] {
         let mut client = Client::connect(address);
         client.send(&request);
-        assert_eq!(client.answer().status, expected, "{request}");
+        assert_eq!(client.read_response().status, expected, "{request}");
     }
     let mut client = Client::connect(address);
     // The client stops sending one byte before the declared length.
     client.send(post_request("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
     client.shutdown_write();
-    assert_eq!(client.answer().status, 400);
+    assert_eq!(client.read_response().status, 400);
 }
 
 #[test]
@@ -79,11 +79,11 @@ fn queries_require_the_same_credentials_as_scrapes() {
         assert_eq!(client.get(&format!("/in{path}")).status, 401);
         let head = "Host: test\r\nAuthorization: Bearer secret\r\n";
         client.send(format!("GET /in{path} HTTP/1.1\r\n{head}\r\n"));
-        assert_eq!(client.answer().status, 200, "{path}");
+        assert_eq!(client.read_response().status, 200, "{path}");
     }
     let mut client = Client::connect(listener.local_addr());
     client.send(post_request("", "query=1").replace("/api", "/in/api"));
-    assert_eq!(client.answer().status, 401);
+    assert_eq!(client.read_response().status, 401);
     // Without a source, the query API is not served.
     let without_source = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     assert_eq!(get(without_source.local_addr(), "/api/v1/query?query=1").status, 404);
@@ -125,7 +125,7 @@ fn a_router_answers_queries_and_reads_forms() {
     let post_form = |body: &str| {
         let mut client = Client::connect(address);
         client.send(post_request("", body).replace("/api", "/in/api"));
-        client.answer()
+        client.read_response()
     };
     let response = post_form("query=2*3&time=1");
     assert!(response.status == 200 && response.body.ends_with("[1,\"6\"]}}"), "{response:?}");

@@ -101,7 +101,8 @@ fn unexpected_responses_become_api_errors() {
     ];
     for (text, status, kind, message_part, outcome) in cases {
         let raw = text.clone();
-        let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| send_text(stream, &raw));
+        let fake =
+            FakeServer::with_handler("127.0.0.1:0", move |_, stream| send_text(stream, &raw));
         let backend = Backend::builder(format!("http://{}", fake.address)).max_bytes(10_000);
         let proxy = Proxy::new(backend);
         let (actual_status, actual_kind, reason) = run_query(&proxy);
@@ -109,11 +110,11 @@ fn unexpected_responses_become_api_errors() {
         assert!(reason.contains(message_part), "{text}: {reason}");
         assert_eq!(proxy.call_count(outcome), 1, "{text}: {outcome}");
     }
-    let invalid_utf8 = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let invalid_utf8 = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n\xff\xfe");
     });
     assert_eq!(run_query(&Proxy::for_address(invalid_utf8.address)).1, "internal");
-    let endless = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let endless = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
         while stream.write_all(&[b' '; 1 << 16]).is_ok() {}
     });
@@ -134,7 +135,7 @@ fn unexpected_responses_become_api_errors() {
 
 #[test]
 fn invalid_json_counts_as_malformed_in_calls_that_are_not_forwarded() {
-    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, &http_response("200 OK", "{"))
     });
     let proxy = Proxy::for_address(fake.address);
@@ -146,7 +147,7 @@ fn invalid_json_counts_as_malformed_in_calls_that_are_not_forwarded() {
 #[test]
 fn slow_backend_times_out_without_blocking_other_requests() {
     // This backend sends only the start of its response.
-    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, &http_response("200 OK", SUCCESS)[..50]);
         let mut rest = Vec::new();
         // Block until the listener closes the connection.
@@ -167,7 +168,7 @@ fn slow_backend_times_out_without_blocking_other_requests() {
     }
     assert!(get(proxy.address(), "/metrics").body.contains("events_total 7"));
     for client in &mut clients {
-        let response = client.answer();
+        let response = client.read_response();
         assert!(response.status == 503 && response.body.contains("\"timeout\""), "{response:?}");
     }
     assert_eq!(proxy.call_count("timeout"), 2 * HTTP_BACKEND_THREADS as u64);
@@ -185,7 +186,7 @@ fn slow_backend_times_out_without_blocking_other_requests() {
 
 #[test]
 fn forwards_only_standard_and_configured_parameters() {
-    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, &http_response("200 OK", SUCCESS))
     });
     let backend = Backend::builder(format!("http://{}/prometheus", fake.address))
@@ -257,16 +258,17 @@ fn recovers_when_the_backend_returns() {
     let address = free_address();
     let proxy = Proxy::for_address(address);
     assert_eq!(run_query(&proxy).1, "unavailable");
-    let fake = FakeServer::answering(&address.to_string(), |_, stream| {
+    let fake = FakeServer::with_handler(&address.to_string(), |_, stream| {
         send_text(stream, &http_response("200 OK", SUCCESS))
     });
     wait_until("an answer", || run_query(&proxy).0 == 200);
     // A request is retried once if the connection closes without a response, because the backend
     // may have closed it while it was idle.
-    let flaky = FakeServer::answering("127.0.0.1:0", |request_index, stream| match request_index {
-        0 => {}
-        _ => send_text(stream, &http_response("200 OK", SUCCESS)),
-    });
+    let flaky =
+        FakeServer::with_handler("127.0.0.1:0", |request_index, stream| match request_index {
+            0 => {}
+            _ => send_text(stream, &http_response("200 OK", SUCCESS)),
+        });
     assert_eq!(run_query(&Proxy::for_address(flaky.address)).0, 200);
     assert_eq!(flaky.requests().len(), 2);
     drop(fake);

@@ -77,7 +77,7 @@ fn alerts_keep_firing_on_a_partial_result() {
     ];
     let current_response = Arc::new(Mutex::new(String::new()));
     let served = current_response.clone();
-    let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+    let fake = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
         let body = format!(r#"{{"status":"success",{}}}"#, served.lock().unwrap());
         let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n", body.len());
         send_text(stream, &format!("{head}Connection: close\r\n\r\n{body}"));

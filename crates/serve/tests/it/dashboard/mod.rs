@@ -109,10 +109,10 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
     // The compressed file has a different ETag.
     let compressed = format!("Accept-Encoding: gzip\r\nIf-None-Match: {etag}\r\n");
     client.send(format!("GET /page/app.js HTTP/1.1\r\nHost: a\r\n{compressed}\r\n"));
-    assert_eq!(client.answer_bytes().0.status, 200);
+    assert_eq!(client.read_binary_response().0.status, 200);
     client.send("GET /page/uplot.js HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n");
     // Every gzip stream starts with the bytes 0x1f 0x8b.
-    let (compressed, bytes) = client.answer_bytes();
+    let (compressed, bytes) = client.read_binary_response();
     assert_eq!(
         (compressed.header("Content-Encoding"), &bytes[..2]),
         (Some("gzip"), &[0x1f, 0x8b][..])
@@ -126,7 +126,7 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
         "{not_found:?}"
     );
     client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
-    assert_eq!(client.answer().status, 405);
+    assert_eq!(client.read_response().status, 405);
 
     let dashboard_disabled =
         fixture.builder().page(false).bind(&fixture.engine, "127.0.0.1:0").unwrap();
@@ -163,7 +163,7 @@ fn prefix_and_credentials_apply_to_the_dashboard() {
         client.send(format!(
             "GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic YW5uYTpzZWNyZXQ=\r\n\r\n"
         ));
-        client.answer()
+        client.read_response()
     };
     // Without a trailing slash, relative URLs resolve against the parent directory.
     assert!(get_authorized("/deep/internal").body.contains("src=\"internal/page/app.js\""));

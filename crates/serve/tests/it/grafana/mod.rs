@@ -79,7 +79,7 @@ fn post(address: SocketAddr, path: &str, form: &str) -> String {
     client.send(format!(
         "POST {path} HTTP/1.1\r\nHost: t\r\n{content_type}\r\nContent-Length: {length}\r\n\r\n{form}"
     ));
-    let response = client.answer();
+    let response = client.read_response();
     assert_eq!(response.status, 200, "{path} {response:?}");
     response.body
 }

@@ -33,7 +33,7 @@ fn aborted_connections_do_not_count_towards_the_limit() {
             client.send(SCRAPE);
         }
         let is_served =
-            |client: &mut Client| client.answer_if_whole().is_some_and(|a| a.status == 200);
+            |client: &mut Client| client.try_read_response().is_some_and(|a| a.status == 200);
         clients.iter_mut().all(is_served)
     });
 }
@@ -58,7 +58,7 @@ fn slow_clients_do_not_block_a_scraper() {
     // The slow clients were connected all along.
     for client in &mut slow {
         client.send(&SCRAPE[1..]);
-        assert_eq!(client.answer().status, 200);
+        assert_eq!(client.read_response().status, 200);
     }
 }
 
@@ -80,7 +80,7 @@ fn stalled_readers_do_not_block_a_scraper() {
         client.send(SCRAPE.repeat(3));
     }
     for client in &mut stalled {
-        client.read_a_little();
+        client.wait_for_first_bytes();
     }
     fixture.events.inc();
     let fresh = fixture.scrape();
@@ -88,10 +88,10 @@ fn stalled_readers_do_not_block_a_scraper() {
     assert_eq!(fresh.value("events_total"), Some("1"));
     // The stalled clients still receive their complete, older responses.
     for client in &mut stalled {
-        let response = client.answer();
+        let response = client.read_response();
         assert_eq!(response.value("events_total"), Some("0"));
         assert!(response.generation() < fresh.generation());
-        assert_eq!(client.answer().value("events_total"), Some("1"));
+        assert_eq!(client.read_response().value("events_total"), Some("1"));
     }
 }
 
@@ -121,7 +121,7 @@ fn stalled_readers_hold_a_bounded_number_of_responses() {
         .map(|_| {
             let mut client = fixture.connect();
             client.send("GET /metrics HTTP/1.1\r\nHost: test\r\nAccept: text/filler\r\n\r\n");
-            client.read_a_little();
+            client.wait_for_first_bytes();
             client
         })
         .collect();
@@ -131,7 +131,7 @@ fn stalled_readers_hold_a_bounded_number_of_responses() {
     let closed = "tachometer_http_connections_closed_total{limit=\"pages\"}";
     assert_eq!(fresh.value(closed), Some("1"));
     for (index, client) in stalled.iter_mut().enumerate() {
-        assert_eq!(client.answer_if_whole().is_some(), index > 0, "{index}");
+        assert_eq!(client.try_read_response().is_some(), index > 0, "{index}");
     }
     assert_eq!(fixture.scrape().value(closed), Some("1"));
 }
@@ -151,7 +151,7 @@ fn connections_over_the_limit_are_rejected_and_counted() {
     for _ in 0..excess {
         let mut client = fixture.connect();
         client.send(SCRAPE);
-        let response = client.answer();
+        let response = client.read_response();
         assert_eq!((response.status, response.header("Retry-After")), (503, Some("1")));
         assert!(client.has_ended());
     }
@@ -174,7 +174,7 @@ fn connections_over_the_limit_are_rejected_and_counted() {
     wait_until("a free slot", || {
         let mut client = fixture.connect();
         client.send(SCRAPE);
-        client.answer_if_whole().is_some_and(|response| response.status == 200)
+        client.try_read_response().is_some_and(|response| response.status == 200)
     });
 }
 
@@ -190,7 +190,7 @@ fn a_scrape_replaces_the_connection_that_has_been_idle_longest() {
     let scrape = wait_for("a scrape succeeds", || {
         let mut client = fixture.connect();
         client.send(SCRAPE);
-        client.answer_if_whole().filter(|response| response.status == 200)
+        client.try_read_response().filter(|response| response.status == 200)
     });
     assert_eq!(scrape.value("tachometer_http_connections_closed_total{limit=\"idle\"}"), Some("1"));
     assert!(oldest.has_ended());

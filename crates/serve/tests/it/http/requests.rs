@@ -14,15 +14,15 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
         assert_eq!(client.get(path).header("Connection"), Some("keep-alive"));
     }
     client.send("GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n");
-    assert_eq!(client.answer().header("Connection"), Some("close"));
+    assert_eq!(client.read_response().header("Connection"), Some("close"));
     assert!(client.has_ended());
 
     // HTTP/1.0 closes by default.
     let mut http_1_0 = fixture.connect();
     http_1_0.send("GET /metrics HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
-    assert_eq!(http_1_0.answer().header("Connection"), Some("keep-alive"));
+    assert_eq!(http_1_0.read_response().header("Connection"), Some("keep-alive"));
     http_1_0.send("GET /metrics HTTP/1.0\r\n\r\n");
-    assert_eq!(http_1_0.answer().header("Connection"), Some("close"));
+    assert_eq!(http_1_0.read_response().header("Connection"), Some("close"));
     assert!(http_1_0.has_ended());
     // `close` overrides other tokens, and an unread body also closes the connection.
     for rest in [
@@ -32,7 +32,7 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
     ] {
         let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.1\r\nHost: test\r\n{rest}"));
-        assert_eq!(client.answer().header("Connection"), Some("close"), "{rest}");
+        assert_eq!(client.read_response().header("Connection"), Some("close"), "{rest}");
         assert!(client.has_ended());
     }
 }
@@ -48,12 +48,12 @@ fn pipelined_requests_are_answered_in_order() {
     );
     // Requests that were sent before a half-close are still served.
     client.shutdown_write();
-    let first = client.answer();
+    let first = client.read_response();
     assert_eq!(first.status, 200);
-    assert_eq!(client.answer().status, 404);
+    assert_eq!(client.read_response().status, 404);
     assert_eq!(client.read_head().status, 200);
-    assert!(client.answer().body.contains("href=\"/metrics\""));
-    assert!(client.answer().generation() > first.generation());
+    assert!(client.read_response().body.contains("href=\"/metrics\""));
+    assert!(client.read_response().generation() > first.generation());
     assert!(client.has_ended());
     let mut truncated = fixture.connect();
     truncated.send("GET /metr");
@@ -109,7 +109,7 @@ fn unknown_paths_and_methods_get_helpful_errors() {
     for method in ["POST", "PUT", "DELETE", "OPTIONS", "BREW"] {
         let mut client = fixture.connect();
         client.send(format!("{method} /metrics HTTP/1.1\r\nHost: test\r\n\r\n"));
-        let response = client.answer();
+        let response = client.read_response();
         assert_eq!((response.status, response.header("Allow")), (405, Some("GET, HEAD")));
         assert_eq!(client.get("/metrics").status, 200, "the connection must stay open");
     }
@@ -118,7 +118,7 @@ fn unknown_paths_and_methods_get_helpful_errors() {
     let body = "GET /metrics HTTP/1.0\r\n\r\n";
     let len = body.len();
     client.send(format!("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {len}\r\n\r\n{body}"));
-    assert_eq!(client.answer().status, 405);
+    assert_eq!(client.read_response().status, 405);
     assert!(client.has_ended());
 }
 
@@ -137,7 +137,7 @@ fn malformed_request_gets_400_and_closes() {
     for bytes in malformed {
         let mut client = fixture.connect();
         client.send(bytes);
-        let response = client.answer();
+        let response = client.read_response();
         let text = String::from_utf8_lossy(bytes);
         assert_eq!(
             (response.status, response.header("Connection")),
@@ -163,7 +163,7 @@ fn an_oversized_request_line_or_header_section_gets_431() {
     for request in oversized {
         let mut client = fixture.connect();
         client.send(&request);
-        assert_eq!(client.answer().status, 431);
+        assert_eq!(client.read_response().status, 431);
         assert!(client.has_ended());
     }
     // The request line and headers may fill the buffer exactly, but not exceed it. The request
@@ -171,12 +171,12 @@ fn an_oversized_request_line_or_header_section_gets_431() {
     for (length, status) in [(padding.len(), 200), (padding.len() + 1, 431)] {
         let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", &padding[..length - 23]));
-        assert_eq!(client.answer().status, status);
+        assert_eq!(client.read_response().status, status);
     }
     let max_headers = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS - 1);
     let mut client = fixture.connect();
     client.send(format!("GET / HTTP/1.1\r\nHost: a\r\n{max_headers}\r\n"));
-    assert_eq!(client.answer().status, 200);
+    assert_eq!(client.read_response().status, 200);
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn incomplete_request_gets_408() {
     let mut slow = fixture.connect();
     slow.send("GET /metrics HTTP/1.1\r\nHo");
     let mut silent = fixture.connect();
-    let response = slow.answer();
+    let response = slow.read_response();
     assert!(start.elapsed() >= timeout);
     assert_eq!(response.status, 408);
     assert!(slow.has_ended());
@@ -207,5 +207,5 @@ fn a_request_may_arrive_byte_by_byte() {
         client.send([*byte]);
         thread::sleep(Duration::from_millis(1));
     }
-    assert_eq!(client.answer().status, 200);
+    assert_eq!(client.read_response().status, 200);
 }

@@ -119,9 +119,9 @@ fn scrapes_that_arrive_together_share_a_snapshot() {
     }
     resume.send(()).unwrap();
 
-    assert_eq!(first.answer().generation(), 1);
+    assert_eq!(first.read_response().generation(), 1);
     for client in &mut others {
-        assert_eq!(client.answer().value("events_total"), Some("1"));
+        assert_eq!(client.read_response().value("events_total"), Some("1"));
     }
     // The hundred scrapes normally share the second snapshot, but a busy system may deliver some
     // requests late.
@@ -137,10 +137,10 @@ fn records_requests_only_if_self_monitoring_is_on() {
         client.get(path);
     }
     client.send("POST /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
-    client.answer();
+    client.read_response();
     let mut malformed = fixture.connect();
     malformed.send("hello?\r\n\r\n");
-    malformed.answer();
+    malformed.read_response();
     let scrape = client.get("/metrics");
     let requests = |code: &str, path: &str| {
         let labels = format!("{{code=\"{code}\",path=\"{path}\"}}");

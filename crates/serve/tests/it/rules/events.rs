@@ -288,7 +288,7 @@ fn events_endpoint_requires_rules_and_accepts_get_and_head() {
         (200, Some("text/event-stream"))
     );
     client.send("POST /api/v1/events HTTP/1.1\r\nHost: test\r\n\r\n");
-    assert_eq!(client.answer().status, 405);
+    assert_eq!(client.read_response().status, 405);
     let without_rules = Listener::bind(&fixture.engine, "127.0.0.1:0").unwrap();
     for path in ["events", "rules", "alerts"] {
         assert_eq!(get(without_rules.local_addr(), &format!("/api/v1/{path}")).status, 404);
