@@ -101,8 +101,8 @@ impl Node {
             Node::Text(_) => Type::Text,
             Node::Selector(_) | Node::Aggregate(_) => Type::Vector,
             Node::Matrix(..) | Node::Subquery(_) => Type::Matrix,
-            Node::Paren(inner) | Node::Negate(inner) => inner.returns(),
-            Node::Binary(binary) => match (binary.lhs.returns(), binary.rhs.returns()) {
+            Node::Paren(inner) | Node::Negate(inner) => inner.value_type(),
+            Node::Binary(binary) => match (binary.lhs.value_type(), binary.rhs.value_type()) {
                 (Type::Scalar, Type::Scalar) => Type::Scalar,
                 _ => Type::Vector,
             },

@@ -186,7 +186,7 @@ impl Rules {
             for alert in rules.flat_map(|rule| rule.alerts.values_mut()) {
                 adjust_for_gap(alert, elapsed_ms);
             }
-            self.recorded.write().time_modifiers(elapsed_ms.min(0));
+            self.recorded.write().shift(elapsed_ms.min(0));
         }
     }
 

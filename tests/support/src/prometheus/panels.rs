@@ -45,7 +45,10 @@ pub struct PendingQueries(BTreeSet<String>);
 
 impl PendingQueries {
     /// Collects all queries of `dashboards`, with rates over `window`.
-    pub fn of<'a>(dashboards: impl IntoIterator<Item = &'a Value>, window: &str) -> PendingQueries {
+    pub fn from_dashboards<'a>(
+        dashboards: impl IntoIterator<Item = &'a Value>,
+        window: &str,
+    ) -> PendingQueries {
         PendingQueries(
             dashboards.into_iter().flat_map(|dashboard| queries(dashboard, window)).collect(),
         )
