@@ -108,8 +108,8 @@ pub(crate) fn load_segments(
 /// Returns the step (resolution) and span (retention) of each tier in milliseconds, finest first.
 /// Both come from the tier's newest segment. `segments` must be sorted by number.
 fn tiers(segments: &[SegmentReader]) -> Vec<(i64, i64)> {
-    let (step_ms, span_ms) = DEFAULT_HISTORY_TIERS[0];
-    let mut finest = (millis(step_ms), millis(span_ms));
+    let (step, span) = DEFAULT_HISTORY_TIERS[0];
+    let mut finest = (millis(step), millis(span));
     let mut coarser = BTreeMap::new();
     for SegmentReader { header, .. } in segments {
         if header.is_finest {

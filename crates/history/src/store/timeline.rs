@@ -168,6 +168,6 @@ pub(crate) fn duration_from_millis(time: i64) -> Duration {
     Duration::from_millis(time.max(0) as u64)
 }
 
-pub(crate) fn millis(span_ms: Duration) -> i64 {
-    i64::try_from(span_ms.as_millis()).unwrap_or(i64::MAX)
+pub(crate) fn millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

@@ -204,7 +204,7 @@ impl Mapping {
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
         // Check the memory allowance before the result, so that exceeding it is not reported as
-        // malformed input. Taking 0 bytes fails only if the allowance was already exceeded.
+        // malformed input. Charging 0 bytes fails only if the allowance was already exceeded.
         allowance.charge(0).map_err(exceeded_error)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
