@@ -129,8 +129,8 @@
 //! about 150 bytes for a series that has not changed, and 450 bytes for one that has. When the two
 //! thirds are used up, series that have ended are removed and further series are refused
 //! (`tachometer_history_refused_series_total`). A series has priority if the rules of a
-//! `RuleManager` select it. Such a series replaces other series, and the time range that the rules
-//! read is dropped last. Refused series are accepted when there is space again.
+//! `RuleManager` select it. Such a series is admitted by evicting other series, and the time range
+//! that the rules read is the last to be dropped. A refused series is accepted once there is space.
 //!
 //! Shortened retention, refused series and failed writes are logged when they start and end, and
 //! appear in health reports.

@@ -185,8 +185,8 @@ fn check_corrupted(index: u8, corruption: &Corruption) {
             segments[index][usize::from(*byte) % length] ^= mask;
             expect_damage = Some(*mask != 0);
         }
-        Corruption::Append(inserted) => {
-            segments[index].extend_from_slice(inserted);
+        Corruption::Append(appended) => {
+            segments[index].extend_from_slice(appended);
             expect_damage = Some(!is_intact(&segments[index]));
         }
         Corruption::Missing => drop(segments.remove(index)),

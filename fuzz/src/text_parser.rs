@@ -158,7 +158,7 @@ impl<'a> Line<'a> {
     }
 
     /// Parses a name of letters, digits, underscores and `extra_char`. Pass `':'` for a metric
-    /// name. A label name has no extra character, so pass `'_'` for a label name.
+    /// name. A label name has no extra character, so pass `'_'`, which is allowed anyway.
     fn parse_name(&mut self, extra_char: char) -> Result<String> {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
         let (name, rest) = self.0.split_at(self.0.find(|c| !is_allowed(c)).unwrap_or(self.0.len()));

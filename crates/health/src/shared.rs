@@ -32,8 +32,8 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Reads the engine's current state. Do not call this with a lock held: it briefly holds a
-    /// reference to the engine, and drops the engine if that reference is the last.
+    /// Reads the engine's current state. Do not call this with a lock held. The method briefly
+    /// holds a reference to the engine, and runs the engine's destructor if that is the last one.
     fn engine_state(&self) -> EngineState {
         match self.engine.if_alive() {
             Some(engine) if !engine.is_inherited() => EngineState::new(engine),
@@ -106,7 +106,7 @@ impl Shared {
         let engine = self.engine_state();
         let declared_components = self.rollup.lock().declared_components.clone();
         let mut failing_since = self.failing_since.lock();
-        // Do not hold the `rollup` lock here, because this is slow with thousands of alerts.
+        // Do not hold the `rollup` lock here: `summarize` is slow with thousands of alerts.
         let elapsed = engine.now.elapsed;
         let summary = summarize(rules, now_ms, elapsed, &declared_components, &mut failing_since);
         // The previous summary is freed after the lock has been released.

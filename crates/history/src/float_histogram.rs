@@ -32,7 +32,7 @@ pub(crate) fn count(delta: &BucketDelta, definition: &Definition) -> u64 {
     // A float histogram's HDR buckets count the same values again, so add only the explicit ones.
     let end = explicit_bucket_count(definition).unwrap_or(usize::MAX);
     let counted = delta.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
-    counted.fold(0, |count, (_, more)| count.wrapping_add(*more))
+    counted.fold(0, |total, (_, count)| total.wrapping_add(*count))
 }
 
 /// Converts the accumulated `sum` of the deltas back to the float whose bits it holds.
@@ -48,9 +48,9 @@ pub(crate) fn encode_sum(sum: f64) -> u128 {
 /// Returns the cumulative value of a histogram of either kind as a single delta.
 pub(crate) fn cumulative_delta(histogram: &HistogramSnapshot) -> BucketDelta {
     let mut delta = BucketDelta::whole(histogram);
-    if let Some(now) = histogram.explicit() {
-        prepend(&mut delta, now, per_bucket(now));
-        delta.sum = encode_sum(now.sum());
+    if let Some(explicit) = histogram.explicit() {
+        prepend(&mut delta, explicit, per_bucket(explicit));
+        delta.sum = encode_sum(explicit.sum());
     }
     delta
 }
@@ -128,8 +128,8 @@ impl SplitBuckets {
     /// Returns a histogram of the metric `definition` with these counts and this `sum`.
     pub(crate) fn histogram(&self, definition: &Definition, sum: f64) -> HistogramSnapshot {
         let mut count = 0_u64;
-        let running = self.counts.iter().map(|more| {
-            count = count.saturating_add(*more);
+        let running = self.counts.iter().map(|bucket_count| {
+            count = count.saturating_add(*bucket_count);
             count
         });
         let mut cumulative: Vec<u64> = running.collect();

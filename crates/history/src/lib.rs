@@ -27,8 +27,8 @@
 //!               └─▶ log     writes the row to disk
 //! ```
 //!
-//! A series that has not changed has neither a head nor chunks, only its value and the rows that
-//! contain it.
+//! A series that has not changed has neither a head nor chunks. It stores only its value and the
+//! ranges of rows in which the series exists.
 //!
 //! A window or a query collects the columns for its time range from all three in-memory stages
 //! (staged, head and chunk), and then reads the columns without holding a lock.
@@ -109,8 +109,8 @@ impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.throttle.record_due();
         // Values are cumulative, so skipping a snapshot loses nothing unless a series ends with it.
-        // While `throttle` throttles the history, a snapshot is therefore skipped if the set of
-        // series is unchanged. Only its slowest operations are kept, for the next row.
+        // While the history is throttled, a snapshot is therefore skipped if the set of series is
+        // unchanged. Only that snapshot's slowest operations are kept, for the next row.
         if !self.throttle.time_until_next_run().is_zero() {
             let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {

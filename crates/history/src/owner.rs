@@ -21,9 +21,9 @@ const BACKLOG_DIVISOR: usize = 8;
 /// When the backlog has this many snapshots, an engine with a manual clock waits for loading to
 /// finish.
 ///
-/// The log's thread queues the backlog's rows, up to one per snapshot and tier, before it starts to
-/// write. The backlog can fill up again meanwhile. The divisor of 4 lets two full backlogs fit into
-/// half of the queue.
+/// The log's thread adds the backlog's rows (up to one per snapshot and tier) to its write queue
+/// before it starts to write. Meanwhile the backlog can fill up a second time. A backlog is limited
+/// to a quarter of the queue, so that both together take at most half of it.
 const MAX_MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 
 #[derive(Debug, Default)]

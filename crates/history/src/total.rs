@@ -82,9 +82,9 @@ impl HistogramTotal {
     pub(crate) fn populated(&self) -> impl Iterator<Item = (usize, u64)> {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
-        let firsts = (self.used.start..).step_by(GROUP_SIZE);
-        let groups = firsts.zip(self.counts[self.used.clone()].chunks(GROUP_SIZE));
-        let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
+        let group_starts = (self.used.start..).step_by(GROUP_SIZE);
+        let groups = group_starts.zip(self.counts[self.used.clone()].chunks(GROUP_SIZE));
+        let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |bits, n| bits | n) > 0);
         let buckets = groups.flat_map(|(first, counts)| (first..).zip(counts.iter().copied()));
         buckets.filter(|(_, count)| *count > 0)
     }
@@ -110,8 +110,8 @@ impl HistogramTotal {
         delta.sum = std::mem::take(&mut self.sum);
     }
 
-    /// Converts the total from the definition `from` to a histogram of the definition `to`. The
-    /// error that this adds to a value is within the coarser of the two precisions.
+    /// Converts the total, which has the definition `from`, to a histogram with the definition
+    /// `to`. Each converted value is accurate to the coarser of the two precisions.
     ///
     /// If `from` is a float histogram, `to` must be one too, and its bounds must be a subset of
     /// those of `from`.

@@ -82,8 +82,8 @@ impl Window {
     /// of the snapshot just before the window's data, and the end is the time of its last snapshot.
     ///
     /// If the history does not reach back to the requested start, the window starts at the oldest
-    /// available snapshot. If series began with that snapshot, the window includes their values in
-    /// it.
+    /// available snapshot. For a series that began with that snapshot, the window also includes the
+    /// series' first value.
     pub fn bounds(&self) -> (Duration, Duration) {
         let since_epoch = |time: Option<i64>| duration_from_millis(time.unwrap_or_default());
         (since_epoch(self.times().next()), since_epoch(self.times().last()))
@@ -237,7 +237,7 @@ impl Window {
     /// In version 1 of the log format, a counter was stored as a series of whole numbers until its
     /// first fractional value, and as a separate series of billionths from then on. Neither series
     /// contains the increase between the two. The result is 0 unless `whole` is such a series of
-    /// whole numbers, and the change is later than `after`.
+    /// whole numbers and its unit changed later than `after`.
     fn increase_across_unit_change(&self, whole: &SeriesData, after: i64) -> f64 {
         let divisor = |data: &SeriesData| {
             (data.key.definition.kind == Kind::Counter).then(|| data.key.definition.unit.divisor())

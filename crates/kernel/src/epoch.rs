@@ -5,10 +5,11 @@
 
 use crate::sync::{AtomicU64, Ordering};
 
-/// Set while the cut closes the gates that enable the fast path, or keeps them closed. No gate may
-/// open.
+/// Set while the cut is closing the gates or keeping them closed. (An open gate lets a thread
+/// record on the fast path.) No gate may open while this flag is set.
 const CLOSING: u64 = 1;
-/// Set from the flip to this epoch until the cut has read the gauges and will not flip again.
+/// Set when the cut flips to this epoch. Cleared once the cut has read the gauges and will not flip
+/// again.
 const CUTTING: u64 = 2;
 /// The bits above the two flags count the flips.
 const NUMBER_SHIFT: u32 = 2;

@@ -20,9 +20,9 @@ pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 22 };
 /// The maximum number of histograms in a process, over all registries. The limit is lower if
 /// address space is scarce.
 pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 18 };
-/// With at least this many histograms, each thread's journal of histogram values is
-/// also read between snapshots. Otherwise a burst could fill the journal, and the thread's memory
-/// for buckets would be too small for the remaining values.
+/// With at least this many histograms, each thread's journal (its queue of recorded histogram
+/// values) is also drained between snapshots. Otherwise a burst could fill the journal. Further
+/// values would then go directly into buckets, for which the thread has too little memory.
 pub const MANY_HISTOGRAMS: usize = 128;
 /// The maximum number of values in a batch that are guaranteed to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;

@@ -37,7 +37,7 @@ impl<T> Publisher<T> {
     pub fn publish(&self, next: Arc<T>) {
         self.latest.store(next);
         // Take the lock, so that a waiter that has checked the value but is not yet waiting is
-        // still notified.
+        // still notified. Only a mutation test weakens (skips) this step.
         if !is_weakened(Site::WakeLock) {
             drop(self.wait_lock.lock().unwrap_or_else(PoisonError::into_inner));
         }

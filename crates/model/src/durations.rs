@@ -72,7 +72,7 @@ impl DurationScale {
         1 + usize::from(self.is_paired())
     }
 
-    /// The slot that holds the durations of the series at `slot`.
+    /// The slot that holds the durations of the series whose first slot is `slot`.
     #[inline(always)]
     pub fn slot(self, slot: u32) -> u32 {
         slot + u32::from(self.is_paired())

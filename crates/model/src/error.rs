@@ -154,10 +154,10 @@ impl fmt::Debug for Error {
 impl std::error::Error for Error {}
 
 impl From<AllocError> for Error {
-    fn from(full: AllocError) -> Error {
+    fn from(error: AllocError) -> Error {
         let advice = "drop registries and families that are no longer used, bound their labels, or \
                       let idle series expire";
-        match full {
+        match error {
             AllocError::TooMany { what, limit } => {
                 Error::TooMany { what: what.to_owned(), limit, advice }
             }

@@ -58,8 +58,8 @@ pub enum ValueSource {
     Callback(Arc<GaugeCallback>),
     /// An external series, whose value is stored in a [`ValueStore`](crate::external::ValueStore).
     External(Arc<ExternalSeries>),
-    /// A series that continues an earlier registration, given as the source of its value (see
-    /// [`ValueSource::storage`]) and that registration.
+    /// A series that continues an earlier registration. The pair holds the actual source of the
+    /// value (see [`ValueSource::storage`]) and the earlier registration.
     Resumed(Arc<(ValueSource, Predecessor)>),
 }
 
@@ -180,7 +180,7 @@ pub struct Changes {
     pub removed: Vec<Position>,
 }
 
-/// The series `families[family].series[at]` of a layout.
+/// The series `families[family].series[series]` of a layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     /// The index of the family.
@@ -261,7 +261,8 @@ impl SeriesLayout {
         Duration::from_nanos(self.created_ns)
     }
 
-    /// Returns the series' [`Identity`]. A series with a [`Predecessor`] inherits its identity.
+    /// Returns the series' [`Identity`]. A series with a [`Predecessor`] takes the predecessor's
+    /// identity.
     pub fn identity(&self) -> Identity {
         match self.source.predecessor() {
             Some(predecessor) => predecessor.identity,
@@ -279,8 +280,8 @@ impl SeriesLayout {
         Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }
     }
 
-    /// Returns a number that identifies, within this layout, the target that the series was scraped
-    /// from, or `None` if the series is not scraped.
+    /// Returns an ID for the target that the series was scraped from, or `None` if the series is
+    /// not scraped. The ID is unique only within this layout.
     pub fn scrape_target_id(&self) -> Option<usize> {
         let ValueSource::External(external) = &self.source else { return None };
         let store = crate::external::ValueStore::of(external);

@@ -24,7 +24,7 @@ pub(crate) struct BundleRules {
     registry: Registry,
     /// The application's own rules, which are evaluated with those of the bundles.
     app_files: Vec<RuleFile>,
-    /// The [`registered_flags`] from before the first conversion.
+    /// The result of [`registered_flags`] before the first call to `files`.
     initial_flags: Vec<bool>,
     /// The conditions that report invalid rules in the log and in health, by bundle ID. A bundle
     /// gets an entry when its rules are first found to be invalid.

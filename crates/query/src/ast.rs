@@ -122,8 +122,8 @@ impl Node {
     /// Returns `true` if evaluation cannot fail on any data, except by exceeding a limit.
     ///
     /// Evaluation can fail when an operator matches two vectors, or when dropping the metric name
-    /// creates duplicate series. This therefore requires that no operator has two vector operands,
-    /// and that each selector names a single metric. The check is conservative.
+    /// creates duplicate series. The expression therefore qualifies only if no operator has two
+    /// vector operands, and each selector names a single metric. The check is conservative.
     pub(crate) fn is_infallible(&self) -> bool {
         match self.unwrap_parens() {
             Node::Number(_) => true,

@@ -29,7 +29,7 @@ const OVERLAP_STEPS: usize = 2;
 /// What is known about the size of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SizeCheck {
-    /// A large result must be estimated before it is built.
+    /// Nothing is known yet, so the size of a large result must be estimated before it is built.
     Unknown,
     /// The evaluation is running under a small memory limit.
     Trial,
@@ -172,8 +172,8 @@ impl Evaluator<'_> {
             // To amortize it, the slice's other steps should use at least that much memory too.
             let target_bytes = SLICE_BYTES.max(peak_bytes);
             let cap_bytes = UNESTIMATED_BYTES.max(peak_bytes + target_bytes);
-            // Shorten the slice until it fits in `cap_bytes`. The shortest possible slice has no
-            // cap.
+            // Shorten the slice until it fits in `cap_bytes`. A slice that cannot be shortened any
+            // further is evaluated without the cap.
             let slice = loop {
                 count = count.clamp(OVERLAP_STEPS + 1, end);
                 let cap_bytes = if count > OVERLAP_STEPS + 1 { cap_bytes } else { usize::MAX };

@@ -190,8 +190,8 @@ impl Ord for Labels {
             return Ordering::Equal;
         }
         let pairs = self.pairs().iter().zip(other.pairs()).filter(|(a, b)| !a.ptr_eq(b));
-        let first = pairs.map(|(a, b)| a.compare(b)).find(|order| order.is_ne());
-        first.unwrap_or_else(|| self.len().cmp(&other.len()))
+        let first_difference = pairs.map(|(a, b)| a.compare(b)).find(|order| order.is_ne());
+        first_difference.unwrap_or_else(|| self.len().cmp(&other.len()))
     }
 }
 

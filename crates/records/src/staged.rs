@@ -95,8 +95,8 @@ impl StagedFile {
     /// Returns [`ErrorKind::AlreadyExists`], or another error of the operating system.
     pub fn commit_new(self) -> io::Result<()> {
         let Target::Staged(mut temporary) = self.0 else { return Ok(()) };
-        // Unlike a rename, creating a hard link fails if the destination exists. Dropping
-        // `temporary` then removes the temporary name.
+        // Unlike a rename, creating a hard link fails if the destination exists. Whether or not the
+        // link is created, dropping `temporary` removes the temporary name.
         match fs::hard_link(&temporary.path, &temporary.destination) {
             // Fall back to a rename on file systems without hard links.
             Err(_) if temporary.destination.symlink_metadata().is_err() => temporary.rename(),

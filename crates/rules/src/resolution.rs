@@ -30,7 +30,8 @@ type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 pub(crate) struct PresentSeries(Vec<ByLabelNames>);
 
 impl RuleContext<'_> {
-    /// Whether a restored alert may resolve only if its series are present.
+    /// Whether the grace period after a restart is still running. During that period, a restored
+    /// alert may resolve only if its series are present.
     ///
     /// Just after a restart, `query` may return nothing merely because samples are still missing.
     /// The grace period lasts until new samples can fill the query's ranges, but no longer than

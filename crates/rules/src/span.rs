@@ -58,14 +58,14 @@ impl std::str::FromStr for Span {
             }
             let unit = unit.to_lowercase();
             let entry = UNITS.iter().find(|(names, _)| names.contains(&&*unit));
-            let &(_, ns) = entry.ok_or_else(invalid)?;
+            let &(_, unit_ns) = entry.ok_or_else(invalid)?;
             let part = match number.parse::<u64>() {
-                Ok(whole) => whole.checked_mul(ns),
+                Ok(whole) => whole.checked_mul(unit_ns),
                 // A fractional number, as in `1.5s`.
                 Err(_) => number
                     .parse::<f64>()
                     .ok()
-                    .map(|count| (count * ns as f64).round())
+                    .map(|count| (count * unit_ns as f64).round())
                     .filter(|part_ns| *part_ns < u64::MAX as f64)
                     .map(|part_ns| part_ns as u64),
             };
@@ -85,8 +85,8 @@ impl std::fmt::Display for Span {
         let largest =
             UNITS.iter().take_while(|unit| unit.1 <= DAY_NS).filter(divides_evenly).last();
         match largest {
-            Some((names, ns)) if total_ns > 0 => {
-                write!(f, "{}{}", total_ns / u128::from(*ns), names[0])
+            Some((names, unit_ns)) if total_ns > 0 => {
+                write!(f, "{}{}", total_ns / u128::from(*unit_ns), names[0])
             }
             _ => write!(f, "0s"),
         }

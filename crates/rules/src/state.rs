@@ -70,7 +70,7 @@ fn to_map(labels: &Labels) -> BTreeMap<String, String> {
 }
 
 /// Adjusts an alert for a gap of `elapsed_ms` without evaluations, for example while the process
-/// was stopped or the machine suspended. The gap does not count towards `for`.
+/// was stopped or the machine suspended. The gap does not count towards the rule's `for` duration.
 ///
 /// A negative `elapsed_ms` means that the clock was set back. All of the alert's times then move
 /// back by the same amount, so that their ages stay the same.

@@ -47,8 +47,8 @@ impl Service {
 
     /// Handles a request on the current thread.
     ///
-    /// A listener does not use this method for scrapes, API calls or
-    /// event streams, because it batches scrapes and must never block on a call.
+    /// A listener does not use this method for scrapes, API calls or event streams, because the
+    /// listener batches scrapes and must never block on an API call.
     pub(crate) fn reply(&self, route: Route, cancel_token: CancelToken) -> Reply {
         match route {
             Route::Index => self.index(),
@@ -71,8 +71,8 @@ impl Service {
 
     /// Returns the snapshot for a scrape, or `None` once the engine has stopped.
     ///
-    /// If `allow_cached` is set, this is the engine's latest snapshot, if there is one. Otherwise
-    /// it is a fresh snapshot, which includes every update that happened before this call.
+    /// If `allow_cached` is set and the engine already has a snapshot, returns the latest one.
+    /// Otherwise takes a fresh snapshot, which includes every update made before this call.
     pub(crate) fn snapshot(&self, allow_cached: bool) -> Option<TimedSnapshot> {
         let latest = self.engine.latest();
         let is_usable =

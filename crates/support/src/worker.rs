@@ -270,8 +270,8 @@ impl Drop for LogThreadGuard {
 
 /// Calls `log`, which passes a message to the application's logger, on a detached thread.
 pub fn spawn_log_thread(log: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    // Relaxed: a thread that waits for this message either is the calling thread or has joined the
-    // calling thread, so it sees the increment.
+    // Relaxed: a thread that waits for this message sees the increment, because it is either the
+    // calling thread or a thread that has joined the calling thread.
     LOG_THREADS.fetch_add(1, Ordering::Relaxed);
     let guard = LogThreadGuard;
     let run = move || {

@@ -12,7 +12,7 @@ use super::measure::Sample;
 use super::workload::{WORKLOADS, Workload};
 use super::{Rival, machine};
 
-/// One cell of the table: the calls per lap, and one sample per round.
+/// One cell of the table: the calls per lap (one timed loop), and one sample per round.
 pub struct Cell {
     pub calls: usize,
     pub samples: Vec<Sample>,
@@ -24,7 +24,7 @@ impl Cell {
         median(self.samples.iter().map(Sample::mean_ns).collect())
     }
 
-    /// The median over the rounds of allocations per call.
+    /// The number of allocations per call, as the median over the rounds.
     pub fn allocations(&self) -> f64 {
         median(self.samples.iter().map(|sample| sample.allocations).collect())
     }

@@ -78,8 +78,8 @@ fn source_line(error: &str) -> Option<(String, usize)> {
         };
         Path::new(path).is_file().then_some((path, line, column))
     });
-    // Use the last position, because an error in a rule file follows the position of the setting
-    // that names the rule file.
+    // Use the last position. The message for a rule file can have two: first the setting that names
+    // the file, and then the error within the file.
     let (path, line, column): (_, usize, _) = positions.next_back()?;
     let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
     let text = decoded(&text).ok()?;

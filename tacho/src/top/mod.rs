@@ -1,6 +1,6 @@
 //! `tacho top`: shows a running process's health, alerts and panels in the terminal.
 //!
-//! `poller` polls the process, `view` holds its data, and `state` holds the user's selection.
+//! `poller` polls the process, `view` holds the results, and `state` holds the user's selection.
 //! `draw` renders the data and the selection, and `format` formats numbers. `bundles` describes the
 //! panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
 
@@ -29,7 +29,7 @@ use poller::Poller;
 use state::{Selection, State};
 use view::View;
 
-/// The interval between polls.
+/// The shortest interval between polls, used while queries are fast.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest interval between polls, used after slow queries.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -51,8 +51,8 @@ where
 /// A connection to one peer that records its RPCs.
 ///
 /// openraft enforces an RPC's timeout by dropping its future. An RPC that is dropped at its
-/// deadline is therefore counted as timed out. An RPC is dropped earlier if the caller is no longer
-/// the leader, and is then not counted.
+/// deadline is therefore counted as timed out. An RPC that is dropped before its deadline, because
+/// the caller is no longer the leader, is not counted.
 pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     link: N,
     /// `None` if the probe is off.

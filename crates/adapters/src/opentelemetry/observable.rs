@@ -33,9 +33,9 @@ pub(super) struct ObservableInstrument {
     registrar: Arc<Registrar>,
     kind: Kind,
     name: Cow<'static, str>,
-    /// Adds the collector that calls `collect` before each snapshot.
+    /// Ensures that the collector, which calls `collect` before each snapshot, is added only once.
     register_collector: Once,
-    /// Logs the warning about superseded callbacks.
+    /// Ensures that the warning about superseded callbacks is logged only once.
     warn_superseded: Once,
     callbacks: Mutex<Callbacks>,
     observations: Mutex<Observations>,

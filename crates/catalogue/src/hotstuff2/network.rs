@@ -12,8 +12,8 @@ use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bun
 ///   than ten messages in those 4 s. The two extra conditions prevent false alerts at startup,
 ///   after this machine was paused, and when traffic is low. Such a short window works only if
 ///   samples are at most a second or two apart.
-/// - It sent nothing for 30 s, while this replica was sending. If this replica sent nothing either,
-///   then the replica itself has stopped.
+/// - It sent nothing for 30 s, while this replica was sending. The extra condition prevents an
+///   alert about the peers when this replica itself has stopped.
 fn silent_peers_query() -> String {
     let received = |window: &str| {
         format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")

@@ -17,8 +17,8 @@ type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
 /// Where the values of a [`Table`] come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// The values were counted from zero in this process. A series that ends stays until a snapshot
-    /// has its last value.
+    /// The values were counted from zero in this process. After a series ends, it is kept until a
+    /// snapshot has included its last value.
     Collected,
     /// A callback of this process reports totals, which may include counts from before the series
     /// existed.

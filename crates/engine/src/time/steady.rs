@@ -96,8 +96,8 @@ impl State {
     /// Advances the time to a new reading. Returns whether the wall clock jumped.
     fn advance(&mut self, now: Reading) -> bool {
         let uptime_elapsed = now.uptime_ns.saturating_sub(self.reading.uptime_ns);
-        // After a long gap, the process may have migrated to a machine with a longer uptime, so the
-        // time advances by no more than the wall clock did.
+        // A large increase in uptime may mean that the process has migrated to a machine that
+        // booted earlier. In that case, advance by no more than the wall clock did.
         let elapsed = match now.wall_ns.checked_sub(self.reading.wall_ns) {
             Some(wall_elapsed) if uptime_elapsed > LASTING_JUMP_NS => {
                 uptime_elapsed.min(wall_elapsed)

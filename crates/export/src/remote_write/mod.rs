@@ -318,7 +318,7 @@ impl MessageEncoder {
         self.cursor.advance(snapshot);
         self.plan.clear_markers_and_resets();
         if !self.ended_series.is_empty() {
-            // Rebuild the plan, so that it includes the markers of the ended series.
+            // Invalidate the plan, so that it is rebuilt with the markers of the ended series.
             self.plan.format = None;
         }
     }

@@ -85,10 +85,11 @@ impl Symbols {
 
     /// Returns the symbol indexes of an exemplar's label names and values, sorted by name.
     pub(super) fn exemplar_labels(&mut self, plan: &SeriesPlan, exemplar: &Exemplar) -> [u64; 4] {
-        let [trace_id, span_id] = plan.exemplar_label_names.map(|name| self.index_of(plan, name));
-        let trace = self.index_of_id(plan, Id::Trace(exemplar.trace_id));
-        let span = self.index_of_id(plan, Id::Span(exemplar.span_id));
-        [span_id, span, trace_id, trace]
+        let [trace_name, span_name] =
+            plan.exemplar_label_names.map(|name| self.index_of(plan, name));
+        let trace_value = self.index_of_id(plan, Id::Trace(exemplar.trace_id));
+        let span_value = self.index_of_id(plan, Id::Span(exemplar.span_id));
+        [span_name, span_value, trace_name, trace_value]
     }
 
     /// Returns the index that `id` has in this request, and adds it if necessary.

@@ -276,16 +276,16 @@ impl Dialect {
         writer.write("g", 1, |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
     }
 
-    /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `current` is
-    /// the cumulative histogram.
+    /// Writes the lines for a histogram's increase. `octaves` yields the added counts of each
+    /// power-of-two bucket range, and `current` is the cumulative histogram.
     fn write_histogram<'a>(
         &self,
         current: &HistogramSnapshot,
         octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
         writer: &mut LineWriter<'_>,
     ) {
-        let detail = current.hdr_only();
-        let Some(extremes) = detail.min().zip(detail.max()) else { return };
+        let hdr = current.hdr_only();
+        let Some(extremes) = hdr.min().zip(hdr.max()) else { return };
         // The timers of plain StatsD are in milliseconds.
         let divisor = match current.unit() {
             Unit::Nanoseconds if self.is_plain => 1_000_000,

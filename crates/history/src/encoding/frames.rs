@@ -1,6 +1,6 @@
 //! An appendable list of scalars, compressed in short frames.
 //!
-//! A frame is quick to compress, and reading a number decodes only its frame. Frames take somewhat
+//! A frame is quick to compress, and reading a value decodes only its frame. Frames take somewhat
 //! more space than compressing the block as a whole. They are therefore used only while a block is
 //! still growing, and in the finest tier, whose blocks are read most often.
 
@@ -13,8 +13,8 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 /// The size of a frame's header, which has its number of values and its length in bytes.
 const HEADER_BYTES: usize = 4;
 
-/// A frame with this many numbers is not extended any more. Numbers mostly arrive in batches of up
-/// to [`MAX_STAGED_ROWS`], and a nearly full batch becomes a frame of its own.
+/// A frame with this many values is not extended any more. Values mostly arrive in batches of up to
+/// [`MAX_STAGED_ROWS`]. The threshold is lower, so that a nearly full batch also fills a frame.
 const FULL_FRAME: usize = MAX_STAGED_ROWS * 3 / 4;
 
 /// A growable list of numbers, stored as independently compressed frames.
@@ -50,8 +50,8 @@ impl FrameList {
     /// Adds and compresses `values`. `is_float` is whether they are the bits of floats.
     ///
     /// If there are only a few values and the last frame is short, they are merged into that frame.
-    /// Keeping them uncompressed until a frame is full would take more memory than all frames of a
-    /// slowly changing series.
+    /// They are not buffered until a frame is full, because for a slowly changing series the buffer
+    /// would take more memory than all of the frames.
     pub(crate) fn extend(&mut self, values: &[u64], is_float: bool) {
         debug_assert!(self.tail().is_empty(), "no frame may follow the uncompressed values");
         let offset = usize::from(self.last_offset);
@@ -148,7 +148,7 @@ pub(crate) fn values(compressed: &[u8], capacity: usize) -> Vec<u64> {
     values
 }
 
-/// Returns one number, and decodes only its frame.
+/// Returns the value at `index`, and decodes only its frame.
 pub(crate) fn value(compressed: &[u8], mut index: usize) -> Option<u64> {
     for (count, frame) in frames(compressed) {
         if index < count {

@@ -55,7 +55,7 @@ impl SeriesState {
             }
             count += u128::from(small.first_count) + u128::from(rest_count);
         } else {
-            input.delta(self.max_buckets, |_, more| count += u128::from(more))?;
+            input.delta(self.max_buckets, |_, bucket_count| count += u128::from(bucket_count))?;
         }
         self.bits = u64::try_from(count).map_err(|_| "a histogram has too many values")?;
         Ok(start..payload.len() - input.0.len())
@@ -212,11 +212,11 @@ impl Decoder {
         }
 
         let mut previous = -1;
-        let changes = input.count()?;
-        if changes > self.series.len() {
+        let change_count = input.count()?;
+        if change_count > self.series.len() {
             return Err("a row changes more series than exist");
         }
-        for _ in 0..changes {
+        for _ in 0..change_count {
             let number = self.read_number(input, &mut previous)?;
             let series = &mut self.series[number];
             if !series.is_present {
@@ -293,7 +293,7 @@ impl Decoder {
             self.read_number(input, previous)?
         };
 
-        let age = i64::try_from(input.varint()?).map_err(|_| "a timestamp is too large")?;
+        let age_ms = i64::try_from(input.varint()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
         series.is_present = true;
         let value = if series.value_type == ValueType::Histogram {
@@ -306,7 +306,7 @@ impl Decoder {
             FullValue::Scalar(series.bits)
         };
         let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
-        let start_time = self.time.saturating_sub(age);
+        let start_time = self.time.saturating_sub(age_ms);
         Ok(AddedSeries { number, origin, start_time, is_start_unknown, value })
     }
 }

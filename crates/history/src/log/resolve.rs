@@ -53,8 +53,8 @@ impl Resolver {
             })
         };
         // Try the series that came after `self.previous` last time, and then the next higher ID.
-        let expected = [encoded(self.previous).map_or(0, |name| name.next), self.previous + 1];
-        let id = match expected.into_iter().find(has_name) {
+        let predicted = [encoded(self.previous).map_or(0, |name| name.next), self.previous + 1];
+        let id = match predicted.into_iter().find(has_name) {
             Some(id) => id,
             None => self.find_or_admit(store, definition, labels)?,
         };

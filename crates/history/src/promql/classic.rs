@@ -41,8 +41,9 @@ pub(super) struct ClassicSelector {
 }
 
 impl ClassicSelector {
-    /// Returns `None` if `matchers` do not name a part, or if the query also selects the histogram
-    /// itself. A query such as `rate(x[1m]) or rate(x_bucket[1m])` thus gets only one of the forms.
+    /// Returns `None` if `matchers` do not name a derived series, or if the query also selects the
+    /// histogram itself. A query such as `rate(x[1m]) or rate(x_bucket[1m])` thus sees only the
+    /// native histogram `x`.
     pub(super) fn of(matchers: &[Matcher]) -> Option<ClassicSelector> {
         let derived = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
@@ -151,13 +152,13 @@ impl Histogram {
     /// Adds `delta` to `cumulative`.
     fn add(&self, cumulative: &mut Cumulative, delta: &BucketDelta) {
         let definition = &self.histogram.data.key.definition;
-        let explicit = float_histogram::explicit_bucket_count(definition);
+        let explicit_count = float_histogram::explicit_bucket_count(definition);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
         for &(bucket_index, count) in &delta.buckets {
             // Find the lowest bound that includes this bucket. A float histogram stores its
             // explicit buckets first. The HDR buckets after them count the same values again, so
             // they are skipped.
-            let first_bound = match explicit {
+            let first_bound = match explicit_count {
                 Some(buckets) if bucket_index as usize >= buckets => break,
                 Some(_) => self.bounds.len().min(bucket_index as usize),
                 None => {
@@ -188,7 +189,7 @@ impl Histogram {
         let add = |cumulative: &mut Cumulative, delta: &BucketDelta| self.add(cumulative, delta);
         self.histogram.for_each_cumulative(from_ms, to_ms, add, |time, cumulative| {
             // Stop collecting rows at the query's memory limit. The query fails later, when the
-            // evaluator charges for the result.
+            // evaluator counts the result towards the same limit.
             if is_within_limit {
                 is_within_limit =
                     charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();

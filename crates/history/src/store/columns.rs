@@ -150,9 +150,9 @@ impl Columns {
         self.value
     }
 
-    /// Adds rows to a scalar series in [`State::Idle`], up to the last of `changes`. Each change is
-    /// the index of a row in the open block, and the value from that row on. The changes must be
-    /// sorted by row.
+    /// Adds rows to a scalar series in [`State::Idle`], up to the row of the last change. Each of
+    /// `changes` is a pair: the index of a row in the open block, and the value from that row on.
+    /// The changes must be sorted by row.
     pub(crate) fn push_changes(
         &mut self,
         tier: &Tier,
@@ -272,6 +272,8 @@ impl Columns {
         if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
             && !self.chunks.last_mut().is_some_and(|last| last.try_extend(&chunk, rows))
         {
+            // Grow by a sixteenth instead of doubling, because spare capacity counts as used
+            // memory.
             if self.chunks.len() == self.chunks.capacity() {
                 self.chunks.reserve_exact(1 + self.chunks.len() / 16);
             }

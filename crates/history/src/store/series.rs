@@ -1,4 +1,4 @@
-//! One series: its name and labels, and its state. Each tier stores its [rows](super::storage).
+//! One series: its name and labels, and its state. Its [rows](super::storage) are in the tiers.
 
 use crate::column::{ALLOCATION_OVERHEAD, ARC_OVERHEAD};
 use crate::float_histogram;
@@ -91,8 +91,8 @@ pub(crate) struct Series {
     /// How far back rules read the series, in milliseconds. See
     /// [`Store::lookback_ms`](super::Store::lookback_ms).
     pub(crate) lookback_ms: u32,
-    /// Whether the history keeps the series' labels allocated, because the engine does not have the
-    /// series.
+    /// Whether only the history keeps the labels allocated. This is the case if the engine does not
+    /// have the series.
     pub(crate) owns_labels: bool,
     /// Whether the series is known to start at zero. This is `false` for a scraped series.
     pub(crate) starts_at_zero: bool,

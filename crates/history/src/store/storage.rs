@@ -163,8 +163,8 @@ impl TierStorage {
         *self.all[id as usize].next_origin_mut() = NextOrigin::restart(origin);
     }
 
-    /// Returns the origin of row `number`, which must be the series' next row, and whether the log
-    /// should record that origin.
+    /// Returns the origin of row `number`, and whether the log should record that origin. The row
+    /// must be the series' next row. Clears any pending restart.
     pub(super) fn take_origin(&mut self, id: u32, number: u64) -> (Origin, bool) {
         let is_adjacent = number > 0 && self.end(id) == number;
         let default_origin = if is_adjacent { Origin::Continues } else { Origin::New };

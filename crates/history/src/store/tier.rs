@@ -38,7 +38,7 @@ pub(crate) struct Tier {
     blocks: VecDeque<ClosedBlock>,
     /// The size of the closed blocks, in bytes.
     closed_bytes: usize,
-    /// The number of the oldest closed block.
+    /// The sequence number of the oldest closed block.
     pub(crate) first_block: u32,
     /// Times of the open block's rows.
     open_times: Vec<i64>,
@@ -156,13 +156,13 @@ impl Tier {
         tier
     }
 
-    /// Whether the rows are far enough apart to spread the work on a row's histograms over the
-    /// snapshots until the next row.
+    /// Whether to spread the work of storing a row's histograms over the following snapshots. This
+    /// requires enough snapshots between one row and the next.
     pub(crate) fn should_defer_histograms(&self) -> bool {
         self.snapshots_per_row >= MIN_DEFERRAL_SNAPSHOTS as u64
     }
 
-    /// The number of the open block.
+    /// The sequence number of the open block.
     pub(crate) fn open_block(&self) -> u32 {
         self.first_block + self.blocks.len() as u32
     }
@@ -334,7 +334,7 @@ impl Tier {
         }
     }
 
-    /// Appends the rows later than `after`, up to and including `to`, to `slices`, newest first. If
+    /// Appends to `slices` the rows with `after < time <= to`, newest block first. If
     /// `with_preceding` is set, also includes the last row at or before `after`. `tier` is the
     /// index of this tier in the store.
     pub(crate) fn slices(

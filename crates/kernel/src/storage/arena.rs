@@ -3,7 +3,7 @@
 //!
 //! Memory is committed before anything can refer to it, so an update never needs a system call to
 //! access it. The parts of an arena only grow, and committing is idempotent, so several threads may
-//! grow it at once.
+//! grow the same arena at once.
 
 use super::ArenaPtr;
 use super::layout::{
@@ -13,8 +13,8 @@ use super::layout::{
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
 
-/// The bytes at the start of an arena for its *owner*: the `Shard` or `Shared` that uses it. The
-/// owner's [scratch array](Arena::scratch) follows.
+/// The space at the start of an arena for its *owner*: the `Shard` or `Shared` that uses the arena.
+/// The owner's [scratch array](Arena::scratch) follows.
 const OWNER_BYTES: usize = 512;
 /// The space for the owning structure and its scratch array. It is always writable, so it is
 /// resident in a process that locks its memory.
@@ -23,7 +23,7 @@ const PREFIX_BYTES: usize = 32 << 10;
 /// The sizes of an arena's parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
-    /// The maximum number of slots of each class.
+    /// The maximum numbers of scalar slots and histogram slots.
     pub(crate) capacity: SlotCounts,
     /// How many *columns* follow the buffers. A column is an array with one word for each slot:
     /// `columns.scalars` columns have a word for each scalar, and `columns.histograms` columns have
@@ -164,8 +164,8 @@ impl Arena {
         self.pool_bytes.load(Ordering::Acquire)
     }
 
-    /// Commits the first slots of each class, up to the arena's capacity. Returns `false` if the
-    /// system has no memory.
+    /// Commits the given numbers of scalar and histogram slots, up to the arena's capacity. Returns
+    /// `false` if the system has no memory.
     pub(crate) fn commit_slots(&self, slots: SlotCounts) -> bool {
         let Plan { capacity, columns, has_journal, .. } = self.plan;
         let commit_columns =
@@ -193,8 +193,8 @@ impl Arena {
         })
     }
 
-    /// Commits the whole arena, which then takes only one of the process's limited number of memory
-    /// mappings.
+    /// Commits the whole arena, so that it takes a single memory mapping. The system limits the
+    /// number of mappings in a process.
     pub(crate) fn commit_all(&self) -> bool {
         self.base.commit(0..self.plan.bytes())
             && self.commit_slots(self.plan.capacity)

@@ -54,8 +54,8 @@ pub(crate) const GROUP_FLAGS: usize = 88;
 pub(crate) const JOURNAL_RING: usize = 96;
 
 // The nonzero states are greater than every gate and every route (the word in which a handle stores
-// its slot). So a fast path can check both the slot and the state by comparing their sum with the
-// gate.
+// its slot). A fast path therefore needs only one comparison: `state + route < gate` holds only if
+// the state is zero and the slot is below the gate.
 
 /// The thread is in the middle of an update.
 pub(crate) const UPDATING: u64 = 1 << 30;

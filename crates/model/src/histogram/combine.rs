@@ -64,9 +64,9 @@ impl HistogramSnapshot {
             if let (Some(left), Some(right)) = (self.count_up_to(bound), other.count_up_to(bound)) {
                 // A count from HDR buckets is approximate, and can exceed the exact count at the
                 // next bound. Cumulative counts must not decrease.
-                let below = cumulative.last().copied().unwrap_or(0);
+                let previous_count = cumulative.last().copied().unwrap_or(0);
                 bounds.push(bound);
-                cumulative.push(left.saturating_add(right).max(below));
+                cumulative.push(left.saturating_add(right).max(previous_count));
             }
         }
         let count = self.count().saturating_add(other.count());
@@ -74,7 +74,8 @@ impl HistogramSnapshot {
         Some(ExplicitBuckets::new(bounds.into(), cumulative.into(), count, sum))
     }
 
-    /// The number of values up to the exported value `bound`, if it is known.
+    /// The number of values up to `bound`, if that number is known. `bound` is in the exported
+    /// unit.
     fn count_up_to(&self, bound: f64) -> Option<u64> {
         if let Some(explicit) = self.explicit() {
             let index = explicit.bounds().partition_point(|other| *other < bound);
@@ -98,7 +99,8 @@ impl HistogramSnapshot {
     ///
     /// # Errors
     /// Returns an error if the precisions or the units differ, as for [`HistogramSnapshot::merge`].
-    /// The change of unit that a histogram's first duration causes is not an error.
+    /// A histogram may switch to a finer unit when it records its first duration, and that
+    /// difference is not an error.
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
         if let Some((now, then)) = self.explicit_pair(earlier) {
             self.check_compatible(earlier)?;

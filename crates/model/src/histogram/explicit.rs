@@ -124,6 +124,7 @@ impl ExplicitBuckets {
         let mut counts = Counts::new(precision.shape());
         let mut remaining_sum = self.recorded_sum(unit);
         for (value, count) in self.values_at_upper_bounds(unit) {
+            // The last bucket gets whatever is left of the sum, which keeps the total exact.
             let is_last = counts.count().saturating_add(count) >= self.count;
             let bucket_sum = if is_last {
                 remaining_sum

@@ -40,8 +40,8 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 ///
 /// A snapshot contains every update that happened before the call that took it, for example a call
 /// to `Engine::refresh`. If it [is complete](Snapshot::is_complete), it is also causally
-/// consistent: if one update happened before another, it never has the later one without the
-/// earlier one. This guarantee also covers gauges, except those that are read from a callback.
+/// consistent: if it contains an update, it also contains every update that happened before that
+/// one. This guarantee also covers gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
     header: Header,

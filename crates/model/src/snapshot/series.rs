@@ -17,7 +17,7 @@ pub struct SeriesView<'a> {
     /// The value.
     pub value: Value<'a>,
     /// The creation time of the series, since the Unix epoch: the time of the last snapshot that
-    /// did not have it, or of the engine's start.
+    /// lacked the series or, if there is no such snapshot, the time at which the engine started.
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],

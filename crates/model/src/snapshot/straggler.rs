@@ -58,8 +58,9 @@ fn thread_name(thread: u32) -> String {
 }
 
 impl Snapshot {
-    /// Returns the threads for which this snapshot timed out, longest delay first. The list has at
-    /// most `tachometer::limits::MAX_STRAGGLERS` of the [`Snapshot::moving_shards`] threads.
+    /// Returns the threads for which this snapshot timed out, longest delay first. The list is
+    /// truncated to `tachometer::limits::MAX_STRAGGLERS` threads; [`Snapshot::moving_shards`] gives
+    /// the full count.
     pub fn stragglers(&self) -> &[Straggler] {
         &self.header.stragglers
     }

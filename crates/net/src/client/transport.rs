@@ -193,7 +193,8 @@ impl Transport for Connection {
     }
 
     fn is_open(&mut self) -> bool {
-        // A connection to a proxy is not reused, because only its first request gets `origin`.
+        // A connection to a proxy is not reused, because `origin` is inserted only into the
+        // first request.
         self.route.dialer().and_then(Dialer::forwarding_proxy).is_none()
             && !self.has_write_failed
             && self.route.dialer().map_or(0, Dialer::failure_count) == self.failures_at_open

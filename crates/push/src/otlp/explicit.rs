@@ -86,8 +86,9 @@ impl Converter<'_> {
     ///
     /// A bound can fall inside an exponential bucket, whose count must then go to one side of it.
     /// With `has_full_resolution`, the count goes below the bound, where values equal to the bound
-    /// belong. Otherwise the count goes above the bound. Later requests with finer buckets can then
-    /// only move counts below the bound, so its cumulative count never decreases.
+    /// belong. Otherwise the count goes above the bound. A later request with finer buckets can
+    /// then only move counts downwards across the bound, so the cumulative count at the bound never
+    /// decreases.
     fn explicit_counts(&self, point: &ExponentialBuckets, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
@@ -129,7 +130,7 @@ impl Converter<'_> {
         let mut buckets = ExponentialBuckets::default();
         for field in Fields::new(point) {
             let value = field.value;
-            // Collect the buckets, and copy each other field to its number in the new message.
+            // Collect the buckets, and copy the other fields under their new field numbers.
             match field.number {
                 // `attributes`
                 1 => write_message(&mut out, 9, value.bytes().ok()?),

@@ -6,8 +6,8 @@ use jiff::civil::DateTime;
 /// 100,000 years, in seconds. Timestamps that are further from 1970 than this are out of range.
 const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 
-/// Extracts a calendar field, such as the month. The arguments are the two results of [`civil`].
-/// The year must be taken from the first argument, because the year of the `DateTime` is shifted.
+/// Extracts a calendar field, such as the month. The arguments are the two results of [`civil`]:
+/// the actual year, and a `DateTime` whose fields are correct except for its year.
 pub(crate) type Field = fn(i64, DateTime) -> i64;
 
 /// Looks up a date or time function by its PromQL name.

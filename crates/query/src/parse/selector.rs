@@ -116,16 +116,16 @@ impl<'a> Parser<'a> {
     /// Parses the argument of an `offset` or `@` modifier, and stores it in `node`. `start` is the
     /// modifier's token.
     pub(super) fn shift_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<()> {
-        let problem = |what| Err(start.error(format!("`{}` {what}", start.text)));
+        let fail = |what| Err(start.error(format!("`{}` {what}", start.text)));
         let time_modifiers = match node {
             Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.time_modifiers,
             Node::Subquery(subquery) => &mut subquery.time_modifiers,
-            _ => return problem("must follow a selector or a subquery"),
+            _ => return fail("must follow a selector or a subquery"),
         };
         let is_repeated =
             if start.is("@") { time_modifiers.at.is_some() } else { time_modifiers.offset_ms != 0 };
         if is_repeated {
-            return problem("cannot be specified twice");
+            return fail("cannot be specified twice");
         }
         if start.is("@") {
             time_modifiers.at = Some(self.at_argument()?);

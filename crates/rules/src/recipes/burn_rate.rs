@@ -13,11 +13,11 @@ use tachometer_support::limits::DEFAULT_HISTORY_TIERS;
 ///
 /// The error budget is the fraction of events that may fail: an objective of 99.9% leaves 0.1%. A
 /// burn rate of 1 consumes the budget in exactly the objective's period (30 days in the Site
-/// Reliability Workbook). A burn rate of 14.4 consumes 2% of it in an hour.
+/// Reliability Workbook). A burn rate of 14.4 consumes 2% of the budget in an hour.
 ///
-/// Each pair of windows produces one alert, which fires when the error ratio exceeds the burn rate
-/// times the budget in both windows. The long window shows that the errors are significant. The
-/// short window shows that they are still occurring, so the alert resolves soon after they stop.
+/// Each pair of windows produces one alert, which fires when the error ratio in both windows
+/// exceeds `burn rate × budget`. The long window shows that the errors are significant. The short
+/// window shows that they are still occurring, so the alert resolves soon after they stop.
 ///
 /// A window that is longer than the [retention](BurnRate::kept) would be only partly filled with
 /// data, so pairs with such windows are omitted. The default retention of one day fits three of the

@@ -7,7 +7,7 @@ use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {super::table::MaxAges, tachometer_query::Matcher};
 
-/// Once the table exceeds this size, it drops the samples that are older than any rule reads,
+/// Once the table exceeds this size, it drops the samples that are too old for any rule to read,
 /// provided that a history also stores them.
 const UNTRIMMED_TABLE_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
@@ -16,7 +16,7 @@ const SERIES_BYTES: usize = 256;
 impl RecordedTable {
     /// Records that a history also stores the float samples, so that the table only needs to keep
     /// the samples that rules read. `selectors` has the matchers of each selector in the rules, and
-    /// how many milliseconds it reads back.
+    /// how far into the past that selector reads, in milliseconds.
     #[cfg(feature = "history")]
     pub(crate) fn mark_stored_in_history(&mut self, selectors: &[(&[Matcher], i64)]) {
         let mut max_ages = MaxAges::default();

@@ -20,6 +20,7 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
 
 /// The selection of an [`Overlay`](super::Overlay).
 struct OverlaySelection {
+    /// The same selector, bound to the underlying source.
     base: Box<dyn Selection>,
     recorded: Recorded,
     matchers: Arc<[Matcher]>,
@@ -61,10 +62,10 @@ impl Selection for OverlaySelection {
         }
         let mut base_samples = Vec::with_capacity(self.union.members.len());
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
-        let base_shape = self.base.latest(from_ms, to_ms, &mut push)?.series_table;
-        let all_positions = || base_shape.iter().map(|(index, _)| index).collect();
-        let labels_at = |index| base_shape.get(index);
-        self.union.update(Layer::Base, base_shape.changes(), labels_at, all_positions);
+        let base_table = self.base.latest(from_ms, to_ms, &mut push)?.series_table;
+        let all_positions = || base_table.iter().map(|(index, _)| index).collect();
+        let labels_at = |index| base_table.get(index);
+        self.union.update(Layer::Base, base_table.changes(), labels_at, all_positions);
 
         let table = self.recorded.read();
         let mut has_data = false;
@@ -73,7 +74,7 @@ impl Selection for OverlaySelection {
         for member in &self.union.members {
             let base_index = member.position(Layer::Base);
             let base_sample = base_samples.next_if(|(index, _)| Some(*index) == base_index);
-            // A recorded sample takes precedence over the source's, which is older.
+            // A recorded sample takes precedence over the base's sample, which is older.
             let recorded = member.position(Layer::Recorded).and_then(|position| {
                 table.prefetch_after(position as usize);
                 table.series[position as usize].last_at_or_before(to_ms)

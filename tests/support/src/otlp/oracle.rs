@@ -294,8 +294,8 @@ impl Receiver {
         };
         // A series that was removed and added again has the same key, but restarts from zero.
         let state = self.series.get(&key).filter(|state| state.created == series.created);
-        // The value to which a delta is added. A delta starts at the previous request, and any
-        // other point starts when its series was created.
+        // `base` is the value to which a delta is added. A delta with a base starts at the previous
+        // request, and any other point starts when its series was created.
         let is_delta = expected_temporality == DELTA;
         let base = if is_delta { state.map(|state| state.value.clone()) } else { None };
         let created = nanoseconds(series.created).min(time);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use tachometer::query::{Content, Distribution, Labels, Matcher, QueryError, Series, Source};
 
-/// A series with all of its samples. Each has its time in milliseconds, in ascending order.
+/// A series with all of its samples, which are `(time in milliseconds, value)`, oldest first.
 #[derive(Clone, Debug, Default)]
 pub struct Stored {
     pub labels: Labels,

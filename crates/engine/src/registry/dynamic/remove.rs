@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 impl DynamicFamily {
-    /// Removes the member of `values`. Returns `false` if there is none.
+    /// Removes the member whose label values are `values`. Returns `false` if there is none.
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
         let Some(registry) = self.scope.registry() else { return false };
         registry.unregister_with(|tables, removed| {
@@ -100,15 +100,15 @@ impl DynamicFamily {
 
     /// Records an explicit removal. Call this before removing the member from the table.
     pub(super) fn count_removal(&self, hash: u64) {
-        // The hash lets a timer distinguish a removed series from an expired series. Only
-        // histograms with an expiry need it: other kinds have no timers, and without expiry a
-        // missing series can only have been removed.
+        // The hash lets a running timer find out whether its series was removed or has expired.
+        // Only histograms with an expiry need the hash: other kinds have no timers, and without
+        // expiry a missing series can only have been removed.
         let keeps_hash =
             self.definition.kind == Kind::Histogram && self.config.expire_after.is_some();
         self.removals.push(hash, keeps_hash);
     }
 
-    /// Removes the member of `values` from the family and returns it, without ending its series.
+    /// Removes and returns the member whose label values are `values`, without ending its series.
     fn take_member(&self, values: &[Packed<'_>]) -> Option<MemberState> {
         let mut members = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
@@ -130,7 +130,7 @@ impl DynamicFamily {
 }
 
 impl MemberState {
-    /// Ends the series of an entry that has left its family.
+    /// Ends the series of a member that has left its family.
     fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
         let (registration, _) = self.guard.series();
         // A series that was registered outside the family may be a member of other families too.

@@ -1,7 +1,8 @@
 //! Uses earlier values to predict how a sub-block's values are distributed over the buckets.
 //!
 //! Each bucket has a weight, and is expected to receive values in proportion to that weight. The
-//! [parent module](super) describes the encoding.
+//! [parent module](super) describes the encoding. To *code* a value means to encode or to decode
+//! it: the same functions do both, depending on the `Coder` that they are given.
 
 use crate::encoding::dense::counts::{
     ALWAYS_EMPTY, CountModel, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, RATIOS, class,
@@ -186,7 +187,8 @@ impl TotalsModel {
 
             // The weight of the buckets of this group that are not coded yet.
             let mut weight_in_group = group_weight;
-            // Twelve classes are a factor of eight in the expected count.
+            // `class` is logarithmic, with four classes per doubling. Each density class therefore
+            // spans a factor of eight in the expected count.
             let density_class = (class(expected) / 12).min(3);
             let observed = &self.observed[group * GROUP_BUCKETS..][..GROUP_BUCKETS];
             for (index, (entry, &weight)) in counts.iter_mut().zip(weights).enumerate() {
@@ -196,7 +198,7 @@ impl TotalsModel {
                     values_left
                 } else if is_empty_so_far {
                     // The group has a value, so code whether this is its first non-empty bucket.
-                    // The last bucket must be, if all earlier ones were empty.
+                    // The last bucket needs no such bit, because no other bucket is left.
                     let ratio = class(share.expected_count(weight_in_group))
                         .saturating_sub(class(predicted));
                     let probability =
