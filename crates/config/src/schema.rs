@@ -234,8 +234,8 @@ macro_rules! public_conversions {
     ($public:ident $keys:tt) => {};
     ($public:ident { $($key:ident)+ } $schema:ident) => {
         impl $schema {
-            // Only serializing a public struct through its schema calls this. `[rules]` is
-            // serialized directly, so the function is unused for that table.
+            // This is called only when a public struct is serialized through its schema. `[rules]`
+            // is serialized directly, so the function is unused for that table.
             #[allow(dead_code, reason = "unused for `[rules]`")]
             fn from_public(public: $public) -> Self {
                 $schema { $($key: public.$key,)+ ..Default::default() }

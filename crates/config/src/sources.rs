@@ -124,7 +124,8 @@ pub enum SourceMetricType {
 }
 
 impl SourceConfig {
-    /// Returns the connection keys. Keys that have no field are stored in the URL.
+    /// Returns the connection keys. Keys without a field in `SourceConfig`, such as `proxy`, are
+    /// stored in `url`.
     fn connection(&self) -> ConnectionKeys {
         let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
         let url_keys = ConnectionKeys::stored_in(&url);

@@ -27,8 +27,8 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// | `statistic` | `value`, or for a histogram `count`, `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999` or `hdr`; for a float histogram also a cumulative count for each bound, such as `le_0.5` |
 /// | `value` | A decimal number, exact for all counted values; `NaN`, `+Inf` or `-Inf` for a float that is not finite |
 ///
-/// A float histogram has no `min`, `max`, quantile or `hdr` rows if, for some of its values, only
-/// the bucket is known. An empty histogram has only `count` and `sum`. The `hdr` row contains all
+/// A float histogram has no `min`, `max`, quantile or `hdr` rows if some of its values are known
+/// only by their bucket. An empty histogram has only `count` and `sum`. The `hdr` row contains all
 /// buckets, and is written only if enabled with
 #[cfg_attr(feature = "json", doc = "[`CsvEncoder::with_hdr`].")]
 #[cfg_attr(not(feature = "json"), doc = "`CsvEncoder::with_hdr` (feature `json`).")]

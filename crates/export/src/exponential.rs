@@ -16,8 +16,8 @@ use once_cell::race::OnceBox;
 use tachometer_engine::columns::{Cells, HistogramExt as _, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
-/// Returns the schema for a precision: 8, 64 or 256 buckets per power of two, where HDR has 16, 128
-/// or 1024.
+/// Returns the schema for a precision. The three schemas have 8, 64 and 256 buckets per power of
+/// two, where HDR has 16, 128 and 1024.
 pub(crate) const fn schema(precision: Precision) -> i32 {
     match precision {
         Precision::One => 3,

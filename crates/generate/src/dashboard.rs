@@ -162,7 +162,7 @@ impl Dashboard {
 
     /// Returns the dashboard as JSON, for import or provisioning in Grafana.
     pub fn to_json(&self) -> Value {
-        // `y` is the top of the next row. A row's header is one unit high. It takes the ID
+        // `y` is the top of the next row. A row's header is one unit high and takes the ID
         // `last_id + 1`, and the row's panels take the following IDs.
         let mut y = 0;
         let mut last_id = 0;

@@ -19,7 +19,7 @@ pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 struct Candidate<'a> {
     state: HealthState,
     since_ms: i64,
-    /// The original position in the candidate's list, which keeps ties in rule order.
+    /// The candidate's index in its list before sorting. It keeps ties in rule order.
     position: usize,
     group: &'a Group,
     rule: &'a Rule,
@@ -98,8 +98,8 @@ pub(super) fn summarize(
         for (index, (rule, rule_state)) in group.rules().iter().zip(&group_state.rules).enumerate()
         {
             let status = &rule_state.status;
-            // List the rule's component even if it has no alerts. This is impossible if the label
-            // is a template (`{{ … }}`), so such a component is only listed through its alerts.
+            // List the rule's component even if it has no alerts. If the label is a template, the
+            // component's name is not known here, so it is listed only through its alerts.
             let component_label = rule.labels().find(|(name, _)| *name == "component");
             if let Some((_, name)) = component_label.filter(|(_, name)| !name.contains("{{")) {
                 let (component, _) =

@@ -63,8 +63,8 @@ pub(crate) struct Runs {
 #[derive(Clone, Debug, Default)]
 struct ExtraRuns {
     runs: Vec<Run>,
-    /// For each run of unknown origin, its first row and the histogram's value in that row. The
-    /// value is stored because it cannot be derived from the deltas of earlier rows.
+    /// For each run with `Origin::Unknown`, its first row and the histogram's value in that row.
+    /// The value is stored because it cannot be derived from the deltas of earlier rows.
     bases: Vec<(u16, Base)>,
 }
 

@@ -65,8 +65,8 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
     for index in 0..snapshot_count {
         let key = format!("{}", index * 7 / 100 % 9);
         counters.at([&key]).add(index * index % 1_009);
-        for more in 0..index % 4 {
-            sizes.at([&key]).record(index * 1_003 + more);
+        for nth in 0..index % 4 {
+            sizes.at([&key]).record(index * 1_003 + nth);
         }
         for (gauge, factor) in changing_gauges.iter().zip(1..) {
             gauge.set((index * index * factor % 1_013) as f64 / 4.0);
@@ -198,8 +198,8 @@ fn deferred_histograms_are_read_like_flushed_ones() {
         for (histogram, index) in sizes.iter().zip(0..) {
             // Every fifth histogram records a single value, at a step that depends on its index.
             let count = if index % 5 == 4 { u64::from(step == 40 * index) } else { step % 4 };
-            for more in 0..count {
-                histogram.record((step * 7_919 + more * 104_729 * index) % 60_000);
+            for nth in 0..count {
+                histogram.record((step * 7_919 + nth * 104_729 * index) % 60_000);
             }
         }
         // Add a series that expires while histograms are deferred. 97 is coprime to the coarse
@@ -246,8 +246,8 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
     let mut partial_snapshots = 0;
     for step in 0..700u64 {
         for (index, histogram) in sizes.iter().enumerate() {
-            for more in 0..60 {
-                histogram.record(1_000 + (step * 7_919 + more * 104_729) % (50_000 + index as u64));
+            for nth in 0..60 {
+                histogram.record(1_000 + (step * 7_919 + nth * 104_729) % (50_000 + index as u64));
             }
         }
         fixture.append(&mut store);
@@ -380,8 +380,9 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
     assert_eq!(run(1_200), [0, 2]);
 }
 
-/// The memory limit can drop only closed blocks one at a time. If loading left a large block of a
-/// coarser tier open, that block would displace the rows of the finest tier, which load later.
+/// The memory limit drops blocks individually only if they are closed. If loading left a large
+/// block of a coarser tier open, that block would displace the rows of the finest tier, which load
+/// later.
 #[test]
 fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let path = std::env::temp_dir().join(format!("tachometer-history-full-{}", std::process::id()));

@@ -78,10 +78,10 @@ fn capacity(arena_bytes: usize) -> SlotCounts {
     }
 }
 
-/// Calls `create` with the number of shards that other threads are creating, and that may not be
-/// listed yet.
+/// Calls `create` with the number of shards that other threads are creating. Those shards may not
+/// be in the list of shards yet.
 ///
-/// Those shards must count as existing. Otherwise, threads that start together would all reserve a
+/// `create` must count them as existing. Otherwise, threads that start together would all reserve a
 /// shard of the largest size.
 pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
     static CREATING: AtomicUsize = AtomicUsize::new(0);
@@ -91,8 +91,8 @@ pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
     result
 }
 
-/// The plan of a new shard, given the number of `existing` shards. Later shards are smaller, so
-/// that all shards and the shared storage fit in half of a 39-bit address space.
+/// Returns the memory layout of a new shard, given the number of `existing` shards. Later shards
+/// are smaller, so that all shards and the shared storage fit in half of a 39-bit address space.
 pub(crate) fn shard_plan(existing: usize) -> Plan {
     let bytes = arena_bytes().min(match existing {
         0..LARGE_SHARDS => ARENA_BYTES,

@@ -3,10 +3,10 @@
 //! A group is *staged* if it opens during a cut; see the [crate documentation](crate).
 //!
 //! Each shard has a small [`Log`]. A group that outgrows the small log moves to a large log. An
-//! update must not allocate memory, so the cut allocates the large log on request. The first large
-//! group of a thread therefore cannot be staged. It requests the large log and writes its buffer
-//! directly, which can make the cut switch epochs once more. The cut frees a large log that has not
-//! been used for [`MAX_IDLE_CUTS`] cuts.
+//! update must not allocate memory, so the cut allocates the large log on request. The first of a
+//! thread's groups to outgrow the small log therefore cannot be staged. That group requests the
+//! large log and writes directly to the thread's buffer, which can make the cut switch epochs once
+//! more. The cut frees a large log that has not been used for [`MAX_IDLE_CUTS`] cuts.
 
 mod log;
 #[cfg(all(test, not(tachometer_loom)))]
@@ -25,7 +25,7 @@ use std::cell::Cell;
 const IS_LOOM: bool = cfg!(tachometer_loom);
 
 // The sizes of the two logs in words. `*_INDEX` is the size of a log's hash index, and `*_WORDS` is
-// its total size, including the index. The small log fills the space that `Arena::scratch` has.
+// its total size, including the index. The small log takes up all of `Arena::scratch`.
 const SMALL_INDEX: usize = if IS_LOOM { 1 } else { 512 };
 const SMALL_WORDS: usize = SMALL_INDEX + if IS_LOOM { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;

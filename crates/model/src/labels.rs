@@ -54,8 +54,8 @@ impl Labels {
     /// Returns the labels in the order of their names.
     #[inline]
     pub fn iter(&self) -> LabelIter<'_> {
-        // The iterator merges at most three lists. A part that is itself a union and is not split
-        // here is dereferenced to a single slice.
+        // The iterator merges at most three lists, so only `first` is split into its parts. Any
+        // other nested union is dereferenced to a single slice.
         LabelIter(match &*self.0 {
             Node::List(pairs) => [pairs, &[], &[]],
             Node::Union { first, second, .. } => match &*first.0 {

@@ -26,7 +26,7 @@ struct State {
 }
 
 impl Caller {
-    /// Starts a thread called `name` that calls `call` repeatedly. Each call returns the delay
+    /// Starts a thread named `name` that runs `call` repeatedly. Each call returns the delay
     /// before the next call, or `None` to end the thread.
     ///
     /// If the thread cannot be spawned, the error reports that `operation` failed. `operation` has

@@ -1,6 +1,6 @@
 //! Runs the retry loop of one target on a dedicated thread, so that a slow server delays no other
-//! target. The target's spool stays on the pusher's thread, which passes the first payload to the
-//! loop and interprets each response.
+//! target. The target's spool (its queue of payloads) stays on the pusher's thread, which passes
+//! the first payload to the loop and interprets each response.
 
 use super::connect_order::{ConnectOrder, Ticket};
 use super::protocol::Payload;
@@ -78,7 +78,7 @@ impl Sender {
     }
 }
 
-/// Waits for the turn of `ticket`, and sends `payload`.
+/// Waits until `ticket` allows this request to connect to the server, and sends `payload`.
 fn make_attempt(
     transport: &Transport,
     payload: &Arc<Payload>,

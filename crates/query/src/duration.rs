@@ -37,19 +37,19 @@ pub(crate) fn parse_millis(text: &str) -> Option<u64> {
     let mut units = &UNITS[..];
     let mut total = 0u64;
     while !rest.is_empty() {
-        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let after = &rest[digits..];
-        let letters = after.bytes().take_while(u8::is_ascii_lowercase).count();
-        let unit = units.iter().position(|(unit, _)| *unit == &after[..letters])?;
+        let digit_count = rest.bytes().take_while(u8::is_ascii_digit).count();
+        let after_digits = &rest[digit_count..];
+        let letter_count = after_digits.bytes().take_while(u8::is_ascii_lowercase).count();
+        let unit = units.iter().position(|(unit, _)| *unit == &after_digits[..letter_count])?;
         // Saturate on overflow, so that the error is "too long" rather than a syntax error.
-        let number = match rest[..digits].parse::<u64>() {
+        let number = match rest[..digit_count].parse::<u64>() {
             Err(error) if *error.kind() == IntErrorKind::PosOverflow => u64::MAX,
             result => result.ok()?,
         };
         total = total.saturating_add(number.saturating_mul(units[unit].1));
         // Only shorter units may follow.
         units = &units[unit + 1..];
-        rest = &after[letters..];
+        rest = &after_digits[letter_count..];
     }
     Some(total)
 }

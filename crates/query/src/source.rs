@@ -124,7 +124,8 @@ pub trait Source: Send + Sync {
         Ok(values.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect())
     }
 
-    /// Returns the metadata of `metric`, or of all metrics sorted by name if it is `None`.
+    /// Returns the metadata of `metric`. If `metric` is `None`, returns the metadata of all
+    /// metrics, sorted by name.
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let _ = metric;
         Vec::new()
@@ -403,8 +404,8 @@ impl Increase {
         let mut delta = Distribution::clone(last);
         let was_reset = |pair: &&[(i64, Arc<Distribution>)]| pair[1].1.is_reset_of(&pair[0].1);
         // The increase is the last histogram minus the first, plus the histogram before each reset.
-        // If the second histogram is a reset, the first would be both subtracted and added. It is
-        // skipped instead, because it may have a different layout.
+        // If the second histogram is a reset, the first would be both subtracted and added. Skip
+        // both steps, because the first histogram may have a different layout.
         if !was_reset(&&histograms[..2]) {
             delta.sub(first);
         }

@@ -9,8 +9,8 @@ use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel, 
 
 type LabelSet<'a> = HashSet<&'a Labels, RandomState>;
 
-/// The label sets that a recording rule's expression returned, and those of the corresponding
-/// recorded series.
+/// The label sets of a recording rule's last evaluation. The expression returned `results[i]`, and
+/// that series was recorded as `recorded[i]`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutputLabels {
     results: Arc<[Labels]>,

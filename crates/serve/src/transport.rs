@@ -66,9 +66,9 @@ impl Socket {
                 if !allow_list.is_empty() && !allow_list.iter().any(|net| net.contains(peer.ip())) {
                     return Ok(None);
                 }
-                // Disable Nagle's algorithm. The headers and the body are separate writes, so it
-                // would make each scrape wait for a delayed ACK. An error is ignored, because the
-                // only consequence is that delay.
+                // Disable Nagle's algorithm. The headers and the body are separate writes, so the
+                // algorithm would make each scrape wait for a delayed ACK. An error is ignored,
+                // because the only consequence is that delay.
                 let _ = stream.set_nodelay(true);
                 registry.register(&mut stream, token, interests).map_err(aborted)?;
                 Ok(Some(Box::new(stream)))

@@ -13,8 +13,8 @@ use tachometer_engine::columns::{HistogramExt as _, shape_of};
 /// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
 /// `self`, so that assertions can be chained.
 ///
-/// For some values, such as negative ones, a float histogram keeps only the count of their bucket.
-/// If it has recorded such a value, assertions on the minimum, maximum and quantiles fail. Check
+/// A float histogram counts some values, such as negative ones, only in its explicit buckets. If it
+/// has recorded such a value, assertions on the minimum, maximum and quantiles fail. Check
 /// [`HistogramSnapshot::explicit`] instead.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {

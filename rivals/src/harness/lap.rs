@@ -50,8 +50,8 @@ pub struct LapResult {
     pub all_calls: u64,
 }
 
-/// One thread's share of a measurement. A rival runs the lap by calling exactly one of the methods
-/// that take a closure.
+/// One thread's share of a measurement. A rival (a benchmarked crate) runs the lap by calling
+/// exactly one of the methods that take a closure.
 pub struct Lap<'a> {
     sync: &'a LapSync,
     /// The number of timed calls.
@@ -138,7 +138,7 @@ impl<'a> Lap<'a> {
     }
 }
 
-/// Calls `call` in a loop, and returns it. This is the closure's only call site, so the closure is
+/// Calls the closure in a loop, and then returns the closure. This is its only call site, so it is
 /// inlined once. It is passed by value, so that its captured variables can stay in registers.
 #[inline(never)]
 fn repeat<F: FnMut(usize)>(mut call: F, calls: usize) -> F {

@@ -26,8 +26,8 @@ const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 100;
 /// The number of values that each thread records in each histogram per round.
 const VALUES_PER_ROUND: usize = 500;
-/// The number of initial rounds whose times are discarded. Two rounds fill both buffers, and two
-/// more let the aggregator's tables grow.
+/// The number of initial rounds whose times are discarded. The first two fill both buffers of each
+/// shard, and two more let the aggregator's tables grow.
 const WARM_UP_ROUNDS: usize = 4;
 
 /// For each row: its name, the description of its baseline, the percentage of series that change,

@@ -265,8 +265,8 @@ impl Watcher {
     }
 }
 
-/// Returns the contents of the configuration file, for comparison with earlier ones. Returns `None`
-/// if it cannot be read, or if it is not a regular file, because a pipe can be read only once.
+/// Returns the contents of the configuration file, to detect changes. Returns `None` if the file
+/// cannot be read or is not a regular file. A pipe, for example, can be read only once.
 pub(super) fn read_config_text(file: &Path) -> Option<Vec<u8>> {
     if !file.is_file() {
         return None;

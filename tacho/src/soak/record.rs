@@ -1,9 +1,10 @@
 //! The engine itself as a workload: short-lived threads use every recording path, and snapshots are
 //! verified.
 //!
-//! An operation is a batch of updates. A check every second verifies that no more batches finished
-//! than started, and that no group (updates that must appear together) is partly visible. At the
-//! end, counters and histograms must equal the threads' own tallies.
+//! An operation is a batch of updates. Every second, a check verifies that the count of finished
+//! batches does not exceed the count of started ones, and that no group (updates that must appear
+//! together) is partly visible. At the end, counters and histograms must equal the threads' own
+//! tallies.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -112,7 +113,7 @@ impl Handles {
     }
 }
 
-/// Checks that no more batches finished than started, and that the paired counters are equal.
+/// Checks that finished batches do not outnumber started ones, and that paired counters are equal.
 fn check_invariants(snapshot: &Snapshot) -> anyhow::Result<()> {
     let count = |name: &str| snapshot.counter(name).unwrap_or(0);
     let started = count("soak_batches_started_total");

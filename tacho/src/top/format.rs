@@ -52,7 +52,7 @@ fn format_scaled(value: f64, base: f64, units: &[&str]) -> String {
     }
     let is_unscaled_integer = unit == 0 && scaled.fract() == 0.0;
     let decimals = if is_unscaled_integer { 0 } else { decimals_for_three_figures(scaled) };
-    // A unit of bytes follows a space (`1.50 KiB`), but a bare prefix does not (`1.50k`).
+    // Put a space before a byte unit (`1.50 KiB`), but not before a bare prefix (`1.50k`).
     let gap = if units[unit].len() > 1 || units[unit] == "B" { " " } else { "" };
     format!("{scaled:.decimals$}{gap}{}", units[unit])
 }

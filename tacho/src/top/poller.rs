@@ -237,8 +237,8 @@ impl Poller {
                     if series_count > MAX_LINES {
                         total = total.max(series_count);
                     }
-                    // Beside other lines, an alert's series are normally hidden, so they do not
-                    // count as omitted.
+                    // If the panel has other lines, an alert's series are normally hidden anyway,
+                    // so they do not count as omitted.
                     if !is_alert || has_only_alerts {
                         panel.omitted_series += total - lines.len();
                     }
@@ -315,9 +315,9 @@ impl Poller {
             _ => Vec::new(),
         };
         // In a small timeline (a chart of states), keep only what each replica reports about
-        // itself. The caller passes `labels` only if there are more than `MAX_LINES` series. Such
-        // a large timeline is not filtered, because its worst series are often one replica's
-        // report about another.
+        // itself. A large timeline is not filtered, because its worst series are often one
+        // replica's report about another. Empty `labels` indicate a small timeline, because the
+        // caller passes labels only if there are more than `MAX_LINES` series.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut name_labels = differing_labels(&series);

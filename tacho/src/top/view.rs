@@ -152,13 +152,13 @@ pub struct Alert {
     pub other_alerts: usize,
     /// The number of consensus groups that are affected.
     pub groups: usize,
-    /// Whether any alert of the cause is pending.
+    /// Whether any of these alerts is pending.
     pub has_pending: bool,
     pub state: String,
     pub severity: String,
     pub summary: String,
     /// The labels that all the alerts share, apart from name, severity and component. Empty if
-    /// there is a node.
+    /// `node` is set.
     pub labels: String,
     /// The time since the oldest alert became active.
     pub age: Option<Duration>,

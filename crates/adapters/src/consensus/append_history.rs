@@ -1,9 +1,9 @@
 //! Tracks the append times and sizes of log entries in bounded memory.
 //!
 //! A Raft library reports how many entries a follower lacks. It does not report the age of those
-//! entries, the size of the log, or the time from append to commit. This module computes these
-//! values from summaries of runs of consecutive entries. A new run holds the entries that were
-//! appended within one millisecond.
+//! entries, the size of the log, or the time from append to commit. To compute these values, this
+//! module divides the log into *runs* of consecutive entries, and keeps a summary of each run. A
+//! new run holds the entries that were appended within one millisecond.
 //!
 //! When there are [`MAX_RUNS`] runs, adjacent runs are merged. A merged run may span only a small
 //! fraction of its own age, so the computed age of an entry has a small relative error, however old
@@ -92,7 +92,7 @@ impl Run {
 }
 
 impl AppendHistory {
-    /// Called when a node starts with the indexes `entries` in its log.
+    /// Called when a node starts. `entries` is the range of indexes in its log.
     ///
     /// The runs from before a restart are kept if they cover all of `entries`. Otherwise, the
     /// runs are discarded and `entries` become the preexisting entries. Until the first append,
@@ -120,8 +120,8 @@ impl AppendHistory {
         }
     }
 
-    /// Adds `entries` entries that were appended at `now`. They start at index `first`, and their
-    /// total size is `bytes`.
+    /// Records an append at `now`. `first` is the index of the first new entry, `entries` is the
+    /// number of new entries, and `bytes` is their total size.
     #[inline]
     pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
         self.appended_bytes += bytes;

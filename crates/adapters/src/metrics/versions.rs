@@ -11,7 +11,8 @@ use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 /// Implements a recorder's `describe_*` and `register_*` methods for one type of metric.
 ///
 /// `$store_field` names the field that stores the handles of that type. If it cannot provide a
-/// handle for a key, the function `$fallback` is tried. The described unit only affects histograms.
+/// handle for a key, the function `$fallback` is tried. The unit that is passed to `describe_*`
+/// only affects histograms.
 macro_rules! recorder_methods {
     ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {

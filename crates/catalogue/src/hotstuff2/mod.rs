@@ -165,7 +165,8 @@ impl HotStuffMetrics {
     }
 }
 
-/// Returns a counter for each value of `L`, which is the first label. `node` is the second label.
+/// Returns the counters of `node`, one for each value of `L`. The family's first label takes the
+/// values of `L`, and its second label identifies the node.
 fn counters_by<L: LabelEnum>(family: &Family<Counter, 2>, node: &str) -> Box<[Counter]> {
     L::VALUES.iter().map(|value| family.member([value, node])).collect()
 }

@@ -161,9 +161,9 @@ impl SelfMetrics {
         self.rejected_registrations.set(snapshot.rejected_records().len() as f64);
     }
 
-    /// Sets the gauge of each thread that made the cut time out to the thread's total delay, which
-    /// includes `waited`. Resets the gauges of threads that have resumed. `gauges` keeps the
-    /// non-zero gauges between calls, by thread name.
+    /// Records the stragglers, which are the threads that made the cut time out. A straggler's
+    /// gauge shows its total delay, including `waited`, and is reset once the thread has resumed.
+    /// `gauges` keeps the non-zero gauges between calls, by thread name.
     pub(crate) fn record_stragglers(
         &self,
         snapshot: &Snapshot,

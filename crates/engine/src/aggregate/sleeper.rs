@@ -2,7 +2,7 @@
 //!
 //! Each recording thread appends histogram values to a ring buffer, its journal. If the journal
 //! fills up, the thread switches to dense arrays of bucket counts. The aggregator sleeps between
-//! snapshots, but wakes up to drain the journals where that switch should be avoided.
+//! snapshots, but wakes up to drain the journals if it needs to prevent that switch.
 
 use crate::budget::cpu::{CpuGuard, Work};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Sleeper {
             }
         });
         // Poll from the start if the process has enough histograms to need it. Otherwise, the
-        // watcher is called once the process does.
+        // watcher is called when the number of histograms reaches that point.
         let mut slots = locks::setup();
         if slots.needs_polls() {
             watcher();
@@ -76,8 +76,8 @@ impl Sleeper {
     /// Returns whether journals are busy enough to be read during the next sleep.
     ///
     /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
-    /// histograms. Polling would prevent that switch. It therefore begins only after a snapshot has
-    /// discarded a thread's dense buckets because they were no faster than the journal.
+    /// histograms. Polling would prevent that switch, so polling begins only after a snapshot has
+    /// found a thread's dense buckets no faster than its journal, and has discarded them.
     fn check_journals_busy(&mut self) -> bool {
         let cutter = locks::cutter();
         let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());

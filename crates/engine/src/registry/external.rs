@@ -51,8 +51,8 @@ pub enum Cause {
     Duplicate,
     /// The registry has the same series, or a metric of that name of another kind.
     Conflict,
-    /// The series is a float histogram, and its bounds differ from those of the metric's existing
-    /// external series, or an external metric already has the name of its `_bucket` samples.
+    /// The series is a float histogram that conflicts with other external series. Either its bounds
+    /// differ from theirs, or they already use the name `NAME_bucket`.
     Bounds,
     /// The series is a histogram that must be converted to the bucket layout of the existing
     /// histogram with the same name.
@@ -106,8 +106,8 @@ impl Registry {
         };
         let checked: Vec<_> = added.into_iter().map(check).collect();
 
-        // The cutter's lock keeps snapshots from seeing a partial update, so the registry's lock
-        // can be released between series.
+        // No snapshot can be taken while the cutter's lock is held. The registry's lock can
+        // therefore be released between series without exposing a partial update.
         let _cutter = locks::cutter();
         set_values();
         for handle in removed {

@@ -3,12 +3,12 @@
 //! A series goes through three states:
 //!
 //! 1. It is live until it is unregistered.
-//! 2. It has then ended. Snapshots still include it, but a new registration does not find it.
+//! 2. It is then *ended*: snapshots still include it, but a new registration does not find it.
 //! 3. It is removed once a snapshot has its final value. That snapshot must have begun after the
 //!    series ended, and must include every update that had already looked up the series' slot.
 //!
-//! Handles keep the registration, and with it the slots, so an old handle cannot update a series
-//! that is registered later. The slots are reused once the series is removed and the last handle is
+//! A handle keeps its registration and slots alive, so an old handle cannot update a series that is
+//! registered later. The slots are reused once the series is removed and the last handle is
 //! dropped.
 
 use super::allocation::{NO_HDR_SLOT, width_of};
@@ -37,8 +37,8 @@ pub(super) struct RemovedItems {
 
 impl Registry {
     /// Unregisters everything that was registered through this [scope](Registry::scope), or through
-    /// any other view of the registry that has all of its labels: series, families, gauge callbacks
-    /// and [collectors](Registry::before_snapshots).
+    /// any other view of the registry that has all of this scope's labels: series, families, gauge
+    /// callbacks and [collectors](Registry::before_snapshots).
     ///
     /// The series appear with their final values in one more snapshot, and are then removed. Gauge
     /// callbacks are called once more for that snapshot, but collectors are not called again.
@@ -166,7 +166,7 @@ impl RegistryInner {
     /// Snapshots export only the oldest series with those labels, and the newer series wait behind
     /// it. Merging lets one snapshot show the sum of all that have ended.
     ///
-    /// Only the oldest `ended_count` ended registrations are considered.
+    /// Only the first `ended_count` entries in the queue of ended registrations are considered.
     pub(crate) fn merge_ended(&self, ended_count: usize, cutter: &mut Cutter) {
         for start in (0..ended_count).step_by(CHUNK_LEN) {
             let mut merges = Vec::new();
@@ -359,8 +359,8 @@ impl Registration {
             })
     }
 
-    /// Whether the series are live and may be unregistered. Only series that were registered
-    /// through a scope may be, and only if no `static` handle has pinned them.
+    /// Whether the series are live and may be unregistered. That requires that they were registered
+    /// through a scope, and are not pinned, for example by a `static` handle.
     fn can_end(&self) -> bool {
         self.scope.is_some() && !self.has(Flag::Ended) && !self.has(Flag::Pinned)
     }

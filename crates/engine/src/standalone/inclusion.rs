@@ -33,7 +33,7 @@ pub struct Description {
     pub help: String,
     /// The labels that all of its series have.
     pub constant_labels: Vec<(String, String)>,
-    /// The names of the labels whose values its series were created with.
+    /// The names of its variable labels. Each series has one value for each name.
     pub label_names: Vec<String>,
 }
 
@@ -109,7 +109,7 @@ impl Drop for Inclusion {
 #[derive(Debug)]
 pub(super) struct InclusionState {
     pub(super) registry: WeakRegistry,
-    /// The included series, if the inclusion is of a single series and not of a whole map.
+    /// The included series, or `None` if all series of a `Metric::Many` are included.
     only_series: Option<Weak<Series>>,
     definition: Definition,
     /// Whether `definition` passed validation. If not, every series is refused.

@@ -116,7 +116,8 @@ impl<'a> Rule<'a> {
             || self.worst_label().is_some_and(|label| has_any_label(family, &[label]))
     }
 
-    /// Whether a series with `labels` is part of a sum, which keeps its final value after it ends.
+    /// Whether a series with `labels` is part of a sum, so that the series' final value still
+    /// counts after the series ends.
     pub(super) fn keeps_final_value(&self, labels: &Labels) -> bool {
         !self.summed_labels.is_empty() || self.group(labels).is_some()
     }

@@ -257,10 +257,12 @@ impl OtlpEncoder {
     /// Without this call, the next request covers the same time span again, so a failed request
     /// loses no data. With [`Temporality::Cumulative`], the call is optional.
     ///
-    /// A sender that retries with the same bytes should commit as soon as it has stored them. Retry
-    /// in this way whenever it is unknown whether the receiver accepted a request. A sender that
-    /// discards a failed request and encodes a new one later should commit when the receiver
-    /// acknowledges the request.
+    /// When to commit depends on how the sender handles a failed request:
+    ///
+    /// - If it resends the same bytes, commit as soon as the bytes are stored. Always resend the
+    ///   same bytes if the receiver may already have accepted them.
+    /// - If it discards the request and encodes a new one later, commit when the receiver
+    ///   acknowledges a request.
     ///
     /// If a series expires before the next request is encoded, its updates since the last commit
     /// are lost.

@@ -146,7 +146,7 @@ const POINT_BYTES: usize = 64;
 const ATTRIBUTE_BYTES: usize = 16;
 /// A typical upper bound on the size of a bucket count.
 const COUNT_BYTES: usize = 3;
-/// The approximate size of an explicit bucket (bound and count) or a quantile (quantile and value).
+/// The approximate size of an explicit bucket (bound and count) or of a quantile and its value.
 const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {

@@ -140,7 +140,7 @@ pub(super) struct Scratch {
 pub(super) struct SplitPoint {
     /// The offset in the sink's buffer.
     pub(super) offset: usize,
-    /// The number of `RequestPlan::metrics` before `offset`.
+    /// How many of the plan's metrics were written before `offset`.
     pub(super) metric_count: usize,
 }
 

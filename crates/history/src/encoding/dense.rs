@@ -107,7 +107,8 @@ pub(crate) struct SumModel {
     is_in_range: Probability,
     /// Whether a sum outside that range needs more than 64 bits.
     is_wide: Probability,
-    /// For a sum outside the range: the six bits of the number of leading zeros in its low word.
+    /// For a sum outside the range, the number of leading zeros in its low word is coded in six
+    /// bits. Each of those bits has its own probability.
     lengths: [Probability; 6],
     /// The range is divided into equal slices. This codes the distance of the sum's slice from the
     /// middle slice.
@@ -243,7 +244,8 @@ impl Header {
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: Option<&BucketDelta>) {
         let exponent = u64::from(self.values.max(1).ilog2());
         let mut numbers = NumberModel::NEW;
-        // No valid block reaches this bound. It keeps damaged input from causing an overflow.
+        // Cap the exponent, so that damaged input cannot cause an overflow. A valid block has at
+        // most `MAX_BLOCK_VALUES` (2⁴⁰) values, so it never reaches the cap.
         self.values = 1 << numbers.code(coder, exponent).min(44);
         let mut base_groups = BucketGroups::default();
         base_groups.add(base.map_or(&[], |base| &base.buckets));

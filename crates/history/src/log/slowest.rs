@@ -20,12 +20,12 @@ use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES, MAX_STAGE
 
 /// Converts the time of a row from milliseconds to nanoseconds. Like the engine's clocks, the
 /// result wraps at 64 bits.
-fn millis_to_nanos(time: i64) -> u64 {
-    (time as u64).wrapping_mul(1_000_000)
+fn millis_to_nanos(time_ms: i64) -> u64 {
+    (time_ms as u64).wrapping_mul(1_000_000)
 }
 
-/// Appends the `operations` of the row at `time`, which is in milliseconds.
-pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation]) {
+/// Appends the `operations` of the row at `time_ms`.
+pub(super) fn encode(out: &mut Vec<u8>, time_ms: i64, operations: &[SlowOperation]) {
     if operations.is_empty() {
         return;
     }
@@ -43,8 +43,8 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
         for operation in operations {
             put_labels(out, &operation.labels);
             put_varint(out, operation.id);
-            let age = millis_to_nanos(time).wrapping_sub(operation.start.as_nanos() as u64);
-            put_signed(out, age as i64);
+            let age_ns = millis_to_nanos(time_ms).wrapping_sub(operation.start.as_nanos() as u64);
+            put_signed(out, age_ns as i64);
             for nanos in &operation.nanos[..stages.len()] {
                 put_varint(out, *nanos);
             }
@@ -52,10 +52,10 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
     }
 }
 
-/// Reads what [`encode`] wrote at the end of the row at `time`.
+/// Reads what [`encode`] wrote at the end of the row at `time_ms`.
 pub(super) fn decode(
     input: &mut Input<'_>,
-    time: i64,
+    time_ms: i64,
     names: &mut NameInterner,
 ) -> Result<Vec<SlowOperation>, &'static str> {
     let mut operations = Vec::new();
@@ -77,8 +77,8 @@ pub(super) fn decode(
             let metric = metric.clone();
             let labels = names.labels(input)?;
             let id = input.varint()?;
-            let age = input.signed()? as u64;
-            let start = Duration::from_nanos(millis_to_nanos(time).wrapping_sub(age));
+            let age_ns = input.signed()? as u64;
+            let start = Duration::from_nanos(millis_to_nanos(time_ms).wrapping_sub(age_ns));
             let mut nanos = [0; MAX_STAGES];
             for stage in &mut nanos[..stage_count] {
                 *stage = input.varint()?;

@@ -22,7 +22,7 @@ pub(crate) struct LogSettings {
     pub(crate) queue: Arc<Queue>,
 }
 
-/// The handle of the log's thread. Dropping it writes and syncs all queued rows.
+/// The handle of the log's thread. When it is dropped, all queued rows are written and synced.
 #[derive(Debug)]
 pub(crate) struct LogThread {
     pub(crate) queue: Arc<Queue>,

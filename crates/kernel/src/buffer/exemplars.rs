@@ -1,8 +1,8 @@
 //! The last exemplar that a thread recorded in each power-of-two range of a histogram's values.
 //!
 //! A histogram's descriptor in the [pool](super::pool) points to a linked list of its exemplars.
-//! The cut reads exemplars only when it drains a buffer, which no thread is then writing. So it
-//! never sees a partly written exemplar. Shared buffers store no exemplars.
+//! The cut reads exemplars only while draining a buffer. No thread writes the buffer at that time,
+//! so the cut never sees a partly written exemplar. Shared buffers store no exemplars.
 
 use super::pool::{EXEMPLARS, Pool, resolve_link};
 use crate::storage::ArenaPtr;

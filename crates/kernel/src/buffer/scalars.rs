@@ -70,23 +70,23 @@ pub(crate) fn for_each_marked(
     mut each: impl FnMut(usize),
 ) {
     // Each step reads one 8-byte word of marks.
-    for first in (0..scalars).step_by(SLOTS_PER_LINE * 8 / MARK_BYTES) {
-        let marks = read_mode.read(buffer, mark_offset(first));
+    for first_slot in (0..scalars).step_by(SLOTS_PER_LINE * 8 / MARK_BYTES) {
+        let marks = read_mode.read(buffer, mark_offset(first_slot));
         // Put the first line's mark in the lowest byte. Under loom, a word holds only one mark.
         let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
         while marks != 0 {
-            each(first + marks.trailing_zeros() as usize / 8 * SLOTS_PER_LINE);
+            each(first_slot + marks.trailing_zeros() as usize / 8 * SLOTS_PER_LINE);
             marks &= marks - 1;
         }
     }
 }
 
-/// The deltas of the line that begins at the slot `first`.
+/// The deltas of the line that begins at `first_slot`.
 #[inline]
 pub(crate) fn read_line(
     buffer: ArenaPtr,
-    first: usize,
+    first_slot: usize,
     read_mode: ReadMode,
 ) -> [u64; SLOTS_PER_LINE] {
-    std::array::from_fn(|index| read_mode.read(buffer, cell_offset(first + index)))
+    std::array::from_fn(|index| read_mode.read(buffer, cell_offset(first_slot + index)))
 }

@@ -66,14 +66,18 @@ impl SharedCounts {
         SharedCounts { inner, len: 0, merged: OnceLock::new() }
     }
 
-    /// Creates an empty histogram that is sized for batches of about `values` values.
-    pub(crate) fn for_batches_of(shape: Shape, values: usize) -> Self {
-        SharedCounts::sized_for(Counts::new(shape), values)
+    /// Creates an empty histogram that is sized for batches of about `batch_len` values.
+    pub(crate) fn for_batches_of(shape: Shape, batch_len: usize) -> Self {
+        SharedCounts::sized_for(Counts::new(shape), batch_len)
     }
 
-    /// Wraps `counts`, and allocates a log only if two batches of `values` values would fit in it.
-    fn sized_for(counts: Counts, values: usize) -> Self {
-        if values <= LOG_VALUES / 2 { Self::with_log::<LOG_VALUES>(counts) } else { counts.into() }
+    /// Wraps `counts`, and allocates a log only if two batches of `batch_len` values would fit.
+    fn sized_for(counts: Counts, batch_len: usize) -> Self {
+        if batch_len <= LOG_VALUES / 2 {
+            Self::with_log::<LOG_VALUES>(counts)
+        } else {
+            counts.into()
+        }
     }
 
     /// The bucket layout.
@@ -170,7 +174,7 @@ impl SharedCounts {
 
     /// Returns the merged buckets for modification, after copying them if they are shared.
     pub fn make_mut(&mut self) -> &mut Counts {
-        // With the largest batch size, a copy gets no log.
+        // Pass a batch length that no log can hold, so that a copy is made without a log.
         &mut self.unshare(usize::MAX).counts
     }
 
@@ -230,10 +234,10 @@ impl SharedCounts {
     }
 
     /// Copies the buckets if they are shared, merges the log into them and closes the log. A copy
-    /// is sized for batches of `values` values.
-    fn unshare(&mut self, values: usize) -> &mut Inner {
+    /// is sized for batches of `batch_len` values.
+    fn unshare(&mut self, batch_len: usize) -> &mut Inner {
         if Arc::get_mut(&mut self.inner).is_none() {
-            *self = SharedCounts::sized_for(self.to_counts().into_owned(), values);
+            *self = SharedCounts::sized_for(self.to_counts().into_owned(), batch_len);
         }
         self.merged.take();
         let inner = Arc::get_mut(&mut self.inner).expect("the counts have just been unshared");

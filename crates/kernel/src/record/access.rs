@@ -44,12 +44,11 @@ impl Access {
         Access::enter_for(SectionKind::Update)
     }
 
-    /// Like [`Access::enter`]. If the thread enters as a shardless writer, `section` tells the cut
-    /// whether it is waiting for a single update or for a group.
+    /// Like [`Access::enter`]. If the thread enters as a shardless writer, `section` specifies
+    /// whether a cut would be waiting for a single update or for a group.
     pub(super) fn enter_for(section: SectionKind) -> Access {
         LOCAL.with(|local| {
-            // A thread that has a group open as a shardless writer stays in the epoch of that
-            // group.
+            // A shardless writer with an open group stays in that group's epoch.
             if let ShardlessGroups { depth: 1.., epoch } = local.shardless_groups.get() {
                 return Access::new(None, epoch, Exit::Nothing);
             }
@@ -149,8 +148,8 @@ pub fn gauge(slot: u32) -> u64 {
     change.map_or(bits, |change| change.apply(bits))
 }
 
-/// The destination of the updates of a thread that is inside an epoch: its own buffer if that has
-/// capacity, and otherwise the shared buffer.
+/// Where a thread writes its updates while it is inside an epoch: to its own buffer if that has
+/// capacity, and otherwise to the shared buffer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Target {
     /// The thread's own buffer, or `None` for a shardless writer.
@@ -159,7 +158,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Writes the updates that the thread of `from` has staged.
+    /// Writes the staged updates of the shard that the buffer `from` belongs to.
     ///
     /// `ends_staged_group` must be set if the group is closing. In that case no later step checks
     /// whether a flip happened during the writes, so each gauge write makes that check itself.

@@ -5,9 +5,9 @@
 //! the new epoch. So the group reports its buffer as *torn*, and the cut flips again to include
 //! those updates. The [crate documentation](crate) defines the other terms.
 //!
-//! With threads that are nearly always inside groups, the cut could flip forever. So a group that
-//! opens during a cut is *staged*: its updates are held back, and when it closes, they are written
-//! as one update to the epoch that is current then.
+//! If threads are nearly always inside groups, every flip could tear another group, and the cut
+//! would never end. So a group that opens during a cut is *staged*: its updates are held back until
+//! it closes, and are then written as one update to the current epoch.
 
 use super::access::{Access, Exit, Target};
 use super::fast;
@@ -114,7 +114,8 @@ impl Group {
         is_admitted
     }
 
-    /// Closes the group. Nested groups can be closed in any order, and end when the last closes.
+    /// Closes the group. Nested groups can be closed in any order. They all end together, when the
+    /// last of them is closed.
     ///
     /// # Safety
     /// This must be called exactly once for each group, and not while the thread has an [`Access`].

@@ -229,7 +229,7 @@ impl FamilyDraft {
         FamilyDraft { definition, bounds: bounds.into(), series, ended: Vec::new() }
     }
 
-    /// Adds the `constant` labels to all series, and sorts the series by their new labels.
+    /// Adds the `constant` labels to all series, and sorts the series by the resulting labels.
     fn finish(self, constant: &Labels) -> FamilyLayout {
         let FamilyDraft { definition, bounds, mut series, ended } = self;
         series.extend(ended);
@@ -254,9 +254,9 @@ fn is_internal_counter(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
-/// Removes the series of an internal counter that are still zero, except those that were registered
-/// alone. The series for each reason, status or path are registered together, and so share a
-/// registration ID.
+/// Removes an internal counter's zero-valued series for each reason, status or path. Such series
+/// are registered together, so they are recognized by their shared registration ID. A series that
+/// was registered alone is kept.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
     let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
     for member in &family.series {
@@ -363,9 +363,9 @@ impl FinalValue {
         }
 
         let live = series.binary_search_by(|member| member.labels.cmp(&self.series.labels));
-        // A removed series that accumulates displaces a live series with the same labels. So does a
-        // removed quantile, so that a new summary's quantiles are deferred together with its sum
-        // and count.
+        // A removed series that accumulates displaces a live series with the same labels. A removed
+        // quantile does too, because a new summary's quantiles must be deferred together with its
+        // sum and count.
         let displaces = self.accumulates || is_summary(definition) && !is_final;
         if live.is_ok() && !displaces {
             return false;

@@ -159,8 +159,8 @@ impl Evaluator {
         self.conditions.report_panic();
     }
 
-    /// Takes a snapshot and waits at most `timeout` for all groups to be evaluated for it. Call
-    /// this just before the engine stops.
+    /// Takes a snapshot and waits at most `timeout` until all rule groups have been evaluated
+    /// against it. Call this just before the engine stops.
     ///
     /// The history stores the results of an evaluation only when the next snapshot arrives, so the
     /// results for the engine's final snapshot are never stored. This method evaluates the rules
@@ -175,9 +175,9 @@ impl Evaluator {
         }
     }
 
-    /// Passes the selectors of `rules` to the history, which prioritizes their series, and to the
-    /// table of recorded series, which may then drop samples that no rule reads. Also reports the
-    /// rules that read further back than the history's retention.
+    /// Passes the selectors of `rules` to the history and to the table of recorded series. The
+    /// history prioritizes the selected series, and the table may drop samples that no rule reads.
+    /// Also reports the rules that read further back than the history's retention.
     pub(super) fn configure_history(&self, rules: &mut Rules) {
         let Some(history) = &self.history else { return };
         let retention = Duration::from_millis(retention_ms(history).unsigned_abs());

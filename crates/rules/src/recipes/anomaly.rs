@@ -15,7 +15,7 @@ use std::time::Duration;
 /// unless a [`floor`](Anomaly::floor) is set.
 ///
 /// A lasting anomaly eventually becomes part of the window and stops being anomalous. Near that
-/// point noise can make the alert flap, so set [`keep_firing`](super::Recipe::keep_firing) on the
+/// point, noise can make the alert flap, so set [`keep_firing`](super::Recipe::keep_firing) on the
 /// recipe. The return to normal is then itself an anomaly in the opposite direction.
 ///
 /// ```

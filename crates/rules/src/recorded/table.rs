@@ -45,8 +45,8 @@ impl MaxAges {
 #[derive(Debug, Default)]
 pub(crate) struct RecordedTable {
     pub(super) series: LabelMap<RecordedSeries>,
-    /// The positions of the series of each metric name. Nearly all queries select a single name,
-    /// and usually no rule records that name, so this index avoids most scans.
+    /// Maps each metric name to the positions of its series. Nearly all queries select a single
+    /// name, and usually no rule records that name, so this index avoids most scans.
     by_name: HashMap<Box<str>, HashSet<usize, RandomState>, RandomState>,
     /// The positions at which a series was added or removed.
     pub(super) changes: ChangeLog,

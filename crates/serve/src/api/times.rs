@@ -33,8 +33,8 @@ fn seconds_to_ms(seconds: f64) -> Option<i64> {
     if !seconds.is_finite() || seconds.abs() > 1e15 {
         return None;
     }
-    let milliseconds = (seconds.fract() * 1000.0).round() as i64;
-    Some(seconds.trunc() as i64 * 1000 + milliseconds)
+    let fraction_ms = (seconds.fract() * 1000.0).round() as i64;
+    Some(seconds.trunc() as i64 * 1000 + fraction_ms)
 }
 
 /// Parses seconds (`0.5`) or a duration with units (`1h30m`) into nanoseconds, up to 292 years.

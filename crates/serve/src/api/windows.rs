@@ -60,8 +60,8 @@ impl Api {
                 let external_spacing = window::max_spacing(&*self.source, query, from_ms, end_ms);
                 spacing.max(external_spacing.unwrap_or_default())
             };
-            let is_column = name == "heatmap" || endpoint == Endpoint::Heatmap;
-            let chart = if is_column { Chart::Column } else { Chart::Line };
+            let is_heatmap = name == "heatmap" || endpoint == Endpoint::Heatmap;
+            let chart = if is_heatmap { Chart::Column } else { Chart::Line };
             let text = duration::format(window::fit_window(spacing_from, start_ms, step, chart));
             // Pad to the placeholder's width, so that errors report positions in the original
             // query.
@@ -85,9 +85,9 @@ impl Api {
                 .is_ok_and(|series| !series.is_empty())
     }
 
-    /// Returns the time between samples in the given period, estimated
-    /// from a few of the engine's series or by the remote backend. Falls back to the engine's
-    /// snapshot interval.
+    /// Returns the time between samples in the given period. The estimate comes from the remote
+    /// backend if there is one, and otherwise from a few of the engine's series. Falls back to the
+    /// engine's snapshot interval.
     fn spacing(&self, from_ms: i64, to_ms: i64) -> Duration {
         let measured_spacing = if let Some(remote) = &self.remote {
             remote.spacing(&self.engine, self.now_ms())

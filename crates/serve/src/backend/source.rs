@@ -13,8 +13,8 @@ use tachometer_support::limits::MAX_BACKEND_WINDOW_MS;
 
 impl Source for Backend {
     /// Fetches all samples of the matching series from `from_ms` to `to_ms`, going back at most
-    /// [`MAX_BACKEND_WINDOW_MS`] from `to_ms`. The response has no staleness markers, which show
-    /// that a series has ended, so a second request finds the series that are present at `to_ms`.
+    /// [`MAX_BACKEND_WINDOW_MS`] from `to_ms`. The response has no staleness markers, so it does
+    /// not show which series have ended. A second request finds those still present at `to_ms`.
     fn select(
         &self,
         matchers: &[Matcher],

@@ -115,8 +115,8 @@ fn read_output(
     Ok((output, stderr_tail))
 }
 
-/// Waits until one of `pipes` is readable or closed, and returns for each pipe whether it is. Waits
-/// for at most `timeout` or one minute, whichever is shorter.
+/// Waits until one of `pipes` is ready (readable or closed), and returns which pipes are ready.
+/// Waits for at most `timeout` or one minute, whichever is shorter.
 fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [bool; 2] {
     let timeout = Timespec::try_from(timeout.min(Duration::from_secs(60))).expect("a minute fits");
     let open = pipes.iter().flatten().map(|pipe| PollFd::from_borrowed_fd(*pipe, PollFlags::IN));

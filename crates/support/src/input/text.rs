@@ -36,9 +36,9 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
 ///
 /// Text without a UTF-16 mark is not validated, so the result may be invalid UTF-8.
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let utf16 = |unit: fn([u8; 2]) -> u16, bytes: &[u8]| {
+    let utf16 = |decode: fn([u8; 2]) -> u16, bytes: &[u8]| {
         let units: Vec<u16> =
-            bytes.chunks(2).map(|pair| unit([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
+            bytes.chunks(2).map(|pair| decode([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
         Cow::Owned(String::from_utf16_lossy(&units).into_bytes())
     };
     let text = match bytes {

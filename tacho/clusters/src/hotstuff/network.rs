@@ -30,7 +30,7 @@ use super::priority;
 use super::probe::{Connection, ConnectionError, Disconnection, MessageKind, Probe};
 use crate::clock::Stamp;
 
-/// How long [`Endpoint::recv`] waits for a message. A replica's shutdown can be delayed by as much.
+/// How long [`Endpoint::recv`] waits for a message. This wait can delay a replica's shutdown.
 const RECEIVE_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// A message in flight.

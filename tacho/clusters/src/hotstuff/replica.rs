@@ -40,7 +40,7 @@ pub struct Progress {
     pub view: u64,
     /// The height of the last committed block, or `None` before the first commit.
     pub committed_height: Option<u64>,
-    /// The highest view in which the replica has seen a quorum vote for a block.
+    /// The highest view in which the replica has seen a block receive a quorum of votes.
     pub certified_view: u64,
 }
 
@@ -140,7 +140,7 @@ impl ReplicaState {
 
     /// Updates the gauges from the replica's current state.
     pub fn update_gauges(&self) {
-        let _section = enter_hook();
+        let _profiler_section = enter_hook();
         if self.probe.is_recording() {
             self.probe.set_sampled_gauges(&GaugeValues {
                 size: self.store.size(),

@@ -1,6 +1,6 @@
 use super::*;
 
-/// Returns a log whose entries of 10 bytes were appended one by one, `RESOLUTION_NS` apart.
+/// Returns a history of 10-byte entries that were appended one by one, `RESOLUTION_NS` apart.
 fn history_with_entries(entries: u64) -> AppendHistory {
     let mut history = AppendHistory::default();
     for index in 1..=entries {

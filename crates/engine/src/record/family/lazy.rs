@@ -19,8 +19,8 @@ use tachometer_kernel::sync::reentrancy::Busy;
 pub(super) struct LazyFamily<K> {
     /// Set when the family is registered.
     family: OnceBox<Arc<DynamicFamily>>,
-    /// A setter that is called after registration moves `family` here, so that the next use takes
-    /// the slow path and logs a warning.
+    /// Holds the family if a setter was called after registration. That setter leaves `family`
+    /// empty, so that the next use takes the slow path and logs a warning.
     awaiting_warning: OnceBox<Arc<DynamicFamily>>,
     /// Whether `family` is set. This is a separate flag because a `const fn` cannot read a
     /// `OnceBox`.
@@ -126,8 +126,8 @@ impl<K: AsRef<[&'static str]>> LazyFamily<K> {
         Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
     }
 
-    /// Sets `family` by registering the family. If an ignored setter has moved it to
-    /// `awaiting_warning`, logs the warning and restores `family` from `awaiting_warning` instead.
+    /// Registers the family and stores it in `self.family`. If an ignored setter has moved the
+    /// family to `awaiting_warning`, logs the warning and reuses that family instead.
     #[cold]
     #[inline(never)]
     fn bind(&self) -> &Arc<DynamicFamily> {

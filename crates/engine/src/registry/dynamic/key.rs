@@ -30,7 +30,7 @@ const NUMBER: u8 = 0xFE;
 /// erase the hash of the earlier values.
 const SEEDS: [u64; 2] = [0xD1B5_4A32_D192_ED03, 0x9E37_79B9_7F4A_7C9D];
 
-/// A label value and its field.
+/// A label value, together with the field that represents it in a key.
 #[derive(Clone, Copy)]
 pub struct Packed<'a> {
     /// The field, as little-endian words.
@@ -72,7 +72,7 @@ impl<'a> Packed<'a> {
         self.text
     }
 
-    /// Returns the number of a value that was packed from a number.
+    /// Returns the integer that was passed to `Packed::number`.
     pub(super) fn as_number(self) -> u64 {
         self.words[1]
     }

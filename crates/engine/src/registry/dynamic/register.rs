@@ -125,8 +125,8 @@ impl DynamicFamily {
 
         let overflow =
             new_series(shared_definition, allocation, &scope, &constant_labels, overflow_labels);
-        // The overflow series counts the label values beyond the limit. Pin it, so that it can be
-        // unregistered only together with its family.
+        // The overflow series receives the updates for label values beyond the limit. Pin it, so
+        // that it can be unregistered only together with its family.
         overflow.registration().set(Flag::Pinned);
         scope.request_sweep();
         let dynamic_family = Arc::new(DynamicFamily::new(scope, constant_labels, config, overflow));
@@ -172,8 +172,8 @@ impl DynamicFamily {
         let registry = Registry::global();
         let error = match Self::register(registry, Vec::new(), definition, label_names, options) {
             Ok(dynamic_family) if dynamic_family.pin() => return dynamic_family,
-            // Pinning prevents unregistration, but another thread has already unregistered the
-            // family. Register it again.
+            // Another thread unregistered the family before `pin` could prevent that, so register
+            // the family again.
             Ok(_) => return Self::register_static(definition, label_names, options),
             Err(error) => error,
         };

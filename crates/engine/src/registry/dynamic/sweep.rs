@@ -35,7 +35,7 @@ impl DynamicFamily {
         if self.lacks_slots.load(Ordering::Relaxed)
             && self.lacks_slots.swap(false, Ordering::Acquire)
         {
-            // Other metrics may have freed slots, so the next new label tries again.
+            // Other metrics may have freed slots, so let the family try to add members again.
             self.is_full.store(false, Ordering::Relaxed);
         }
 
@@ -43,7 +43,8 @@ impl DynamicFamily {
         let pending_removals = self.pending_removals.load(Ordering::Relaxed);
         let dropped_handles = self.scope.dropped_handles();
         // Without expiry, skip the sweep if no member waits for removal, or if all waiting members
-        // had handles at the last sweep and no handle has been dropped since.
+        // had handles at the last sweep and no handle has been dropped since. In the second case,
+        // the last sweep stored `dropped_handles` in `pending_removals`, and the two still match.
         if self.config.expire_after.is_none()
             && [NO_REMOVALS, dropped_handles].contains(&pending_removals)
         {

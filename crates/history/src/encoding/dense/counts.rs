@@ -9,8 +9,8 @@ use crate::encoding::bits::{unzigzag, zigzag};
 use crate::encoding::dense::range::{Coder, NumberModel, Probability, code_length, code_mantissa};
 use std::ops::RangeInclusive;
 
-/// The smallest expected count is 2 to this power, in units of 2⁻¹⁶. That is a count of 2⁻¹⁰, and
-/// lower expectations are rounded up to it.
+/// The base-2 logarithm of the smallest expected count. Expected counts are in units of 2⁻¹⁶, so
+/// the smallest is 2⁶ units, or a count of 2⁻¹⁰. Lower expectations are rounded up to it.
 const MIN_EXPONENT: u32 = 6;
 /// The number of [classes](class) of small expectations, which are those below a count of six.
 const SMALL_CLASSES: usize = 50;
@@ -51,8 +51,8 @@ const fn exp_neg(x: f64) -> f64 {
     1.0 / sum
 }
 
-/// Converts a `fraction` between 0 and 1 to a probability. The more `observations` it is given, the
-/// more slowly it adapts.
+/// Converts a `fraction` between 0 and 1 to a probability. The higher `observations` is, the more
+/// slowly the probability adapts.
 const fn probability(fraction: f64, observations: u32) -> Probability {
     Probability::new((fraction * 65_536.0) as u32, observations)
 }
@@ -70,8 +70,8 @@ pub(crate) const ALWAYS_EMPTY: usize = PHASES;
 const PHASE_FRACTIONS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
 
-/// The phase of a row that takes `taken` of its sub-block's `rest` remaining values: 0 below an
-/// eighth, 1 below three eighths, and otherwise 2.
+/// Returns the phase of a row that has `taken` values, out of the `rest` that remain in its
+/// sub-block. The phase is 0 if that fraction is below 1/8, 1 if it is below 3/8, and otherwise 2.
 pub(crate) fn phase(taken: u64, rest: u64) -> usize {
     match (8 * u128::from(taken), u128::from(rest)) {
         (taken, rest) if taken < rest => 0,
@@ -82,21 +82,21 @@ pub(crate) fn phase(taken: u64, rest: u64) -> usize {
 
 /// For each phase, class and `n`, the probability that a count of at least `n` exceeds `n`.
 const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1] = {
-    let mut all = [[[Probability::EVEN; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1];
+    let mut table = [[[Probability::EVEN; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1];
     let mut index = 0;
-    while index < all.len() * SMALL_CLASSES {
+    while index < table.len() * SMALL_CLASSES {
         let (phase, class) = (index / SMALL_CLASSES, index % SMALL_CLASSES);
-        all[phase][class] = probabilities_of(class, phase);
+        table[phase][class] = probabilities_of(class, phase);
         index += 1;
     }
-    all
+    table
 };
 
 /// The entry of [`SMALL_PROBABILITIES`] for one class and phase.
 const fn probabilities_of(class: usize, phase: usize) -> [Probability; UNARY_COUNTS] {
     let expected = class_middle(class);
     let (fraction, neg_log) = PHASE_FRACTIONS[phase];
-    let mut all = [Probability::EVEN; UNARY_COUNTS];
+    let mut table = [Probability::EVEN; UNARY_COUNTS];
     let is_poisson = fraction == 0.0;
 
     // The probabilities that the count is exactly `index`, and that it is at least `index`. The
@@ -105,20 +105,20 @@ const fn probabilities_of(class: usize, phase: usize) -> [Probability; UNARY_COU
     let mut at_least = 1.0;
     let mut index = 0;
     while index < UNARY_COUNTS {
-        let more = 1.0 - exactly / at_least;
-        all[index] = probability(if more > 0.0 { more } else { 0.0 }, 12);
+        let exceeds = 1.0 - exactly / at_least;
+        table[index] = probability(if exceeds > 0.0 { exceeds } else { 0.0 }, 12);
         at_least = if at_least - exactly > 1e-9 { at_least - exactly } else { 1e-9 };
-        let last = index as f64;
+        let previous = index as f64;
         index += 1;
         exactly = if is_poisson {
             exactly * expected / index as f64
-        } else if expected / fraction > last {
-            exactly * (expected / fraction - last) / index as f64 * fraction / (1.0 - fraction)
+        } else if expected / fraction > previous {
+            exactly * (expected / fraction - previous) / index as f64 * fraction / (1.0 - fraction)
         } else {
             0.0
         };
     }
-    all
+    table
 }
 
 /// A bucket group with a low expected count starts with a flag for whether it has any values. If
@@ -129,29 +129,30 @@ pub(crate) const RATIOS: usize = 40;
 
 /// For each phase and class, the probability that a bucket group is not empty.
 pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES] = {
-    let mut all = [[Probability::EVEN; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES];
+    let mut table = [[Probability::EVEN; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES];
     let mut index = 0;
-    while index < PHASES * all[0].len() {
-        let (phase, class) = (index / all[0].len(), index % all[0].len());
-        all[phase][class] = probabilities_of(class, phase)[0];
+    while index < PHASES * table[0].len() {
+        let (phase, class) = (index / table[0].len(), index % table[0].len());
+        table[phase][class] = probabilities_of(class, phase)[0];
         index += 1;
     }
-    all
+    table
 };
 
 /// The probability that a bucket is the first non-empty one of its group. The outer index grows
-/// with the group's expected count. The inner index is the class of the rest of the group,
-/// including the bucket, minus the bucket's class. It measures the ratio of their expected counts.
+/// with the group's expected count. The inner index is `class(rest) - class(bucket)`, where
+/// `bucket` is the bucket's expected count, and `rest` is that of this and all later buckets in the
+/// group. Classes are logarithmic, so the difference measures the ratio of the two counts.
 pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
-    let mut all = [[Probability::EVEN; RATIOS]; 4];
+    let mut table = [[Probability::EVEN; RATIOS]; 4];
     let mut index = 0;
     while index < 4 * RATIOS {
         let ratio = class_middle(0) / class_middle(index % RATIOS);
-        all[index / RATIOS][index % RATIOS] =
+        table[index / RATIOS][index % RATIOS] =
             probability(if ratio < 0.98 { ratio } else { 0.98 }, 4);
         index += 1;
     }
-    all
+    table
 };
 
 /// The adaptive probabilities for counts.
@@ -163,7 +164,7 @@ pub(crate) struct CountModel {
     escaped: NumberModel,
     /// For a large expectation: the bit length of the count's distance from it, by phase and class.
     large: [[[Probability; 24]; LARGE_CLASSES]; PHASES + 1],
-    /// The two bits after the leading one of that distance, by bit length.
+    /// The two bits after the leading 1 bit of that distance, by bit length.
     top_bits: [[Probability; 3]; 65],
 }
 
@@ -212,7 +213,7 @@ impl CountModel {
         if lower_bound == max {
             return max;
         }
-        let more = self.escaped.code(coder, count.wrapping_sub(lower_bound));
-        lower_bound.saturating_add(more).min(max)
+        let excess = self.escaped.code(coder, count.wrapping_sub(lower_bound));
+        lower_bound.saturating_add(excess).min(max)
     }
 }
