@@ -43,8 +43,8 @@ struct Metric {
 struct Round {
     /// How far the clock advances before the updates.
     elapsed_ms: u16,
-    /// The updates: the index of a metric, the amount, and for an exemplar the byte that fills its
-    /// trace ID.
+    /// Each update has the index of a metric, the amount, and an optional exemplar. The exemplar is
+    /// given as one byte, which is repeated to form its trace ID.
     updates: Vec<(u8, Amount, Option<u8>)>,
     /// Whether to register another series.
     adds_series: bool,
@@ -155,7 +155,8 @@ pub fn run(plan: &Plan) {
 }
 
 impl Metric {
-    /// Returns `None` if the registry rejects the metric, which this target does not check.
+    /// Returns `None` if the registry rejects the metric, because this target does not test
+    /// registration errors.
     fn register(&self, registry: &Registry, index: usize) -> Option<Handle> {
         let (unit, suffix) = UNITS[usize::from(self.unit) % UNITS.len()];
         let metric = registry.metric(format!("metric{index}{suffix}"), &self.help.0).unit(unit);

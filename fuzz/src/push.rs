@@ -150,8 +150,8 @@ pub fn spool(plan: &Spool) {
                 (pending, *end)
             );
         }
-        // The damage is in the header. The file must be read as empty or, only if bits were
-        // flipped, be rejected.
+        // The damage is in the header. The file must be read as empty. If bits were flipped, it may
+        // be rejected instead.
         (None, Some((actual, actual_end))) => assert!(actual.is_empty() && actual_end == 0),
         (None, None) => assert!(matches!(plan.corruption, Corruption::Flip(..))),
         (Some(_), None) => panic!("a file with an intact magic number was rejected"),

@@ -2,8 +2,8 @@
 
 /// The number of handles of each type that a thread caches for the macros of the `metrics` crate.
 pub const METRICS_THREAD_HANDLES: usize = 2_048;
-/// The maximum number of runs of consecutive entries whose append time and size are tracked for a
-/// Raft node's log.
+/// The maximum number of runs that are tracked for a Raft node's log. A run is a range of
+/// consecutive entries whose append times and sizes are summarized together.
 ///
 /// This many runs take 20 KiB. The age of an entry is estimated from its run. The estimate is never
 /// too high, and at most an eighth too low.

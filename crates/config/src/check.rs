@@ -30,7 +30,7 @@ impl Config {
     ///
     /// # Errors
     /// Returns an error if a value is invalid, a secret or a referenced file is missing or invalid,
-    /// or a section needs the history while that is disabled.
+    /// or a section needs the history but the history is disabled.
     pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
         self.check()?;
         self.check_startup_requirements(shared).map_err(KeyError::without_position)

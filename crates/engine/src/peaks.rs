@@ -53,8 +53,8 @@ impl Peaks {
     }
 
     crate::setters! {
-        /// Sets how long a peak is exported. A peak can outlast the window by up to 1/16 of its
-        /// length. Use at least the longest scrape or push interval.
+        /// Sets how long a peak is exported. A peak can stay for an extra 1/16 of the window. Use
+        /// at least the longest scrape or push interval.
         ///
         /// A history extends the window to twice the time between the samples of its coarsest
         /// tier, so that every peak is stored at every resolution.

@@ -7,8 +7,8 @@ use std::time::Duration;
 /// step, which limits the number of entries.
 const STEPS: u128 = 16;
 
-/// The largest of the values that were recorded recently. A value counts for the length of the
-/// window, and for at most a sixteenth longer.
+/// The largest of the values that were recorded recently. A value is kept for the length of the
+/// window, plus up to 1/16 of that length.
 ///
 /// Each entry is a value and its expiry time in nanoseconds. From front to back, the values descend
 /// and the times ascend. There is at most one entry for each step.

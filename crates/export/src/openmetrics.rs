@@ -70,8 +70,8 @@ pub struct OpenMetricsEncoder {
     summaries: Summaries,
     /// The indexes of the families that the template renders as `unknown` because of their values.
     invalid_families: Vec<usize>,
-    /// The header of the metric that counts updates through `static` handles that could not be
-    /// registered.
+    /// The header of the counter of rejected updates. An update is rejected if its `static` handle
+    /// could not be registered.
     rejected_header: Option<Header>,
 }
 

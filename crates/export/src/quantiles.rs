@@ -83,7 +83,7 @@ impl Quantiles {
             None => write("sum", Statistic::Fraction(histogram.sum(), divisor)),
         }
 
-        // Snapshots share a histogram only if it is unchanged, so it has no new values to describe.
+        // If both snapshots point to the same histogram, no values were recorded between them.
         if earlier.is_some_and(|earlier| std::ptr::eq(earlier, histogram)) {
             return;
         }

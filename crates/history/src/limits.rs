@@ -35,7 +35,7 @@ pub(crate) const MIN_COMPRESSION_WORK: usize = 4 << 10;
 pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 /// The number of slowest operations that a row of a coarser tier keeps per metric.
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
-/// The slowest operations take at most the memory limit divided by this number.
+/// The stored slowest operations may use at most `1 / SLOWEST_DIVISOR` of the memory limit.
 pub(crate) const SLOWEST_DIVISOR: usize = 8;
 /// The maximum number of slowest operations that are read from a row of the log. No valid row has
 /// more, because the number of histograms in a process is limited.

@@ -15,9 +15,9 @@
 //! # Correctness
 //!
 //! - **No two operations share a slot.** A claim is a compare-and-swap, which reads the newest
-//!   value of the word, so at most one claim succeeds between two ends. The store that frees a slot
-//!   follows the claim in the word's modification order, because handing the ticket to the ending
-//!   thread synchronizes the two threads.
+//!   value of the word, so after one claim succeeds, all others fail until the slot is freed. The
+//!   store that frees a slot follows the claim in the word's modification order, because handing
+//!   the ticket to the ending thread synchronizes the two threads.
 //! - **An operation that is open throughout a reading is counted exactly once.** It never moves, no
 //!   other operation writes its slot, and the reader loads each slot once.
 //! - **An operation that ended before a reading is not counted**, because the reader's load of the

@@ -1,6 +1,6 @@
 //! Tracks which alerts have been reported, and determines the notifications that are due after an
-//! evaluation. The tracker runs on the thread that evaluates rules and must not delay it, so it
-//! only inspects and copies alerts.
+//! evaluation. The tracker only inspects and copies alerts, because it runs on the thread that
+//! evaluates rules and must not delay that thread.
 //!
 //! Alertmanager handlers follow Prometheus's `rules/alerting.go`: an alert is sent as soon as it
 //! fires or resolves, and again after each resend delay until the rule manager discards it. Other
@@ -315,8 +315,8 @@ impl RuleContext<'_> {
     }
 
     fn postable_alert(&self, alert: &Alert, resend_delay_ms: i64) -> PostableAlert {
-        // Alertmanager resolves the alert at `ends_ms` unless it is resent. As in Prometheus, four
-        // periods leave time for two evaluations or deliveries to fail.
+        // Alertmanager resolves the alert at `ends_ms` unless it is resent. The factor 4 comes from
+        // Prometheus, and keeps the alert valid even if two evaluations or deliveries fail.
         let validity_ms = 4_i64.saturating_mul(resend_delay_ms.max(self.interval_ms));
         let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(validity_ms));
         PostableAlert {

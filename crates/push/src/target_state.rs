@@ -127,8 +127,8 @@ impl TargetState {
         state
     }
 
-    /// Schedules the next push, and prepares the current one from the latest snapshot and the
-    /// series that were removed since the previous push.
+    /// Prepares the current push, and schedules the next. `removed` has the series that were
+    /// removed since the previous push.
     pub(super) fn start_push(&mut self, now: Instant, latest: DueSnapshot, removed: RemovedSeries) {
         let Some(due_at) = self.next_push_at else { return };
         let interval = self.target.settings.interval;

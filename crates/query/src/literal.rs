@@ -1,17 +1,17 @@
 //! Parses Go string literals, which are used in PromQL and in templates.
 
-/// Parses the string literal at the start of `rest`. Returns its value, and the number of bytes
-/// that it occupies in `rest`, including the quotes. Escape sequences are not interpreted between
+/// Parses the string literal at the start of `input`. Returns its value, and the number of bytes
+/// that it occupies in `input`, including the quotes. Escape sequences are not interpreted between
 /// backticks.
-pub fn unquote(rest: &str) -> Result<(String, usize), String> {
+pub fn unquote(input: &str) -> Result<(String, usize), String> {
     let unterminated = || "unterminated quoted string".to_owned();
-    let quote = rest.chars().next().ok_or_else(unterminated)?;
+    let quote = input.chars().next().ok_or_else(unterminated)?;
     if quote == '`' {
-        let end = rest[1..].find('`').ok_or_else(unterminated)?;
-        return Ok((rest[1..=end].to_owned(), end + 2));
+        let end = input[1..].find('`').ok_or_else(unterminated)?;
+        return Ok((input[1..=end].to_owned(), end + 2));
     }
     let mut out = Vec::new();
-    let mut chars = rest.char_indices().skip(1);
+    let mut chars = input.char_indices().skip(1);
     while let Some((offset, c)) = chars.next() {
         match c {
             '\n' => break,

@@ -16,7 +16,8 @@ use tachometer_support::sync::Mutex;
 /// ID.
 ///
 /// The lock is released when the process exits, or when this value is dropped, which also removes
-/// the lock file. The lock file alone does not hold the lock, so a copy of it locks nothing.
+/// the lock file. The operating system tracks the lock, so a leftover or copied lock file blocks no
+/// writer.
 #[derive(Debug)]
 pub struct WriteLock {
     lock: LockedFile,
@@ -60,7 +61,7 @@ impl Drop for WriteLock {
     }
 }
 
-/// Returns `true` if a write error may be temporary because the disk is full or read-only.
+/// Returns `true` for write errors that may be temporary: a full or read-only disk.
 pub fn is_transient(error: ErrorKind) -> bool {
     use ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error, QuotaExceeded | ReadOnlyFilesystem | StorageFull)

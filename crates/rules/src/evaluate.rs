@@ -51,8 +51,8 @@ pub(crate) struct RuleOutput {
 impl RuleContext<'_> {
     /// Evaluates `rule` and updates its alerts.
     ///
-    /// If there are `binding_inputs`, the query uses the rule's bindings, which cache the series
-    /// that it selects between evaluations. Pass `None` if the source does not support bindings.
+    /// If there are `binding_inputs`, the query uses the rule's bindings, which cache the selected
+    /// series from one evaluation to the next. Pass `None` if the source does not support bindings.
     pub(crate) fn evaluate(
         &self,
         rule: &Rule,

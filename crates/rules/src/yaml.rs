@@ -175,7 +175,7 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
 
     let mut pairs: Vec<(Node, Node)> = Vec::with_capacity(items.len() / 2);
     let mut first_line_by_key: HashMap<Rc<str>, usize> = HashMap::new();
-    let mut merged = None;
+    let mut to_merge = None;
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
         let Kind::Scalar { text, is_plain } = &key.kind else {
@@ -185,11 +185,11 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
         if let Some(first) = first_line_by_key.insert(text.clone(), key.position.line) {
             return Err((key.position, format!("the key {text:?} is already set in line {first}")));
         }
-        if *is_plain && &**text == "<<" { merged = Some(value) } else { pairs.push((key, value)) }
+        if *is_plain && &**text == "<<" { to_merge = Some(value) } else { pairs.push((key, value)) }
     }
 
     // A mapping's own keys take precedence, followed by the merged mappings in order.
-    let mappings = match &merged {
+    let mappings = match &to_merge {
         Some(Node { kind: Kind::List(mappings), .. }) => mappings,
         other => other.as_slice(),
     };

@@ -166,7 +166,8 @@ pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     round_spacing(*gaps.get(gaps.len() / 2)?)
 }
 
-/// Rounds a measured gap like a configured interval: to seconds or, below a second, to tenths.
+/// Rounds a measured gap to the interval that was probably configured: to whole seconds, or to
+/// tenths of a second if the gap is below one second.
 fn round_spacing(gap_ms: i64) -> Option<Duration> {
     let unit_ms = if gap_ms < 1_000 { 100 } else { 1_000 };
     let ms = ((gap_ms + unit_ms / 2) / unit_ms * unit_ms).max(unit_ms);

@@ -48,8 +48,8 @@ pub struct PageSourceBuilder {
 const DEFAULT_FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
 
-/// The number of polls for which JSON is not requested after an invalid JSON response. A server
-/// whose JSON is never a tachometer snapshot receives one extra request in this many polls.
+/// The number of polls for which JSON is not requested after an invalid JSON response. If the
+/// server's JSON is never a tachometer snapshot, each retry costs one extra request.
 const JSON_RETRY_POLLS: u32 = 20;
 
 impl PageSource {

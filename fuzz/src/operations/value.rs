@@ -24,7 +24,7 @@ impl Value {
         Value::Histogram(Box::new(NaiveHistogram::new(figures)))
     }
 
-    /// The zero value of the members of the family at `index` in `metrics::FAMILIES`.
+    /// The initial value of each series in the family `metrics::FAMILIES[index]`.
     pub fn zero_of_family(index: usize) -> Value {
         match index {
             2 => Value::UpDown(0),

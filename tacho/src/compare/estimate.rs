@@ -45,7 +45,8 @@ impl Estimate {
 ///
 /// This uses the distribution of Wilcoxon's signed-rank statistic. Rank the values by magnitude. If
 /// they are symmetric about zero, each rank belongs to a positive value with probability one half.
-/// The sum of those ranks equals the number of positive means.
+/// The statistic is the sum of the ranks of the positive values, which equals the number of
+/// positive pairwise means.
 fn means_per_tail(count: usize) -> Option<usize> {
     // `probabilities[sum]` is the probability that the ranks of the positive values add up to
     // `sum`.

@@ -95,8 +95,9 @@ impl RecordedState {
         let rules = || user_rules.iter().flat_map(RuleFile::groups).flat_map(|group| group.rules());
         let mut alerts = self.alerts.clone();
         alerts.retain(|alert| rules().all(|rule| rule.name() != alert.name()));
-        // An alert is shown only if a rule has its name, and the first such rule is used. Add a
-        // placeholder for each name after the bundles' rules, to cover alerts that no bundle has.
+        // An alert is shown only if a rule has its name, and the first such rule is used. So append
+        // a placeholder rule for each name, which takes effect only if no bundle defines that
+        // alert.
         let placeholder = |name: &str| -> anyhow::Result<_> {
             let expression =
                 format!("ALERTS{{{:?}}}", Matcher::new("alertname", MatchOp::Equal, name)?);
@@ -161,8 +162,8 @@ impl RecordedState {
     }
 }
 
-/// Returns recording rules for the derived series of `bundles` that the history lacks, because the
-/// bundles' panels query those series.
+/// Returns a recording rule for each derived series of `bundles` that the history lacks. The
+/// bundles' panels need those series.
 pub(super) fn rules_for_missing_series(
     bundles: &[Bundle],
     stored_names: &[String],

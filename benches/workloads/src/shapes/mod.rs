@@ -3,8 +3,8 @@
 //! look up their labels. A group is a set of series with the same label values.
 //!
 //! One step records 3 counters, 2 histograms and a gauge of one group. The column `cpu_ns` is the
-//! mean duration of a step plus the other threads' CPU time per step, so work that is moved to a
-//! background thread counts.
+//! mean duration of a step plus the other threads' CPU time per step, so it includes any work that
+//! a library moves to a background thread.
 //!
 //! These workloads are a reference for changes to the recording core. Do not change them to improve
 //! a result.
@@ -58,9 +58,9 @@ pub const SHAPES: [Shape; 5] = [
     Shape { looks_up: true, ..shape("labels-2000", 2_000, 16, 10, 300_000) },
 ];
 
-/// The table's columns, each with its number of decimal places: three quantiles of the steps, the
-/// CPU time per step of other threads and of all threads, the recording thread's page faults, and
-/// the growth of peak resident memory.
+/// The table's columns, each with its number of decimal places: three quantiles of the step
+/// duration, the CPU time per step of other threads and of all threads, the recording thread's page
+/// faults, and the growth of peak resident memory.
 const COLUMNS: Columns = [
     ("p50_ns", 0),
     ("p99_ns", 0),

@@ -105,8 +105,8 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
         // An open connection holds a clone of the `Arc`, so a count of 1 means no connection.
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
-        // Take the write lock only if a member has left, because it blocks the threads that are
-        // recording.
+        // The write lock blocks the threads that are recording, so take it only if a member has
+        // left.
         if self.list.read().iter().any(has_left) {
             self.list.write().retain(|entry| !has_left(entry));
             // Drop the cached counter, which could keep a series of a removed member registered.

@@ -16,7 +16,8 @@ use tachometer_engine::Stamp;
 /// equals TiKV's tick interval, which is longer than the tick interval of most applications.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A response does not reset the timer if its call began at most this long after the last reset.
+/// The timer's resolution. If a call begins within this time of the last reset, its response need
+/// not reset the timer again.
 const RESOLUTION_NS: u64 = 10_000_000;
 
 /// The value of `requested_at` while no request is open.

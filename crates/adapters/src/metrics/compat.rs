@@ -30,10 +30,11 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 ///   exact counts at the bucket bounds.
 /// - Values can be negative or of any size. NaN and infinite values are rejected.
 ///
-/// Label names, series limits and rejected updates are as in the [default mode](super), and a
-/// summary's own `quantile` label becomes `exported_quantile`. Summaries are recorded in atomics
-/// that all threads share, so they are slower than histograms. A snapshot also does not read
-/// summaries at the same instant as the other metrics.
+/// Label names, series limits and rejected updates are as in the [default mode](super). If the
+/// application gives a summary a label named `quantile`, that label is renamed to
+/// `exported_quantile`. Summaries are recorded in atomics that all threads share, so they are
+/// slower than histograms. A snapshot also does not read summaries at the same instant as the other
+/// metrics.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct PrometheusCompat {

@@ -45,7 +45,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         shared.on_append_received(request.vote.leader_id().node_id());
         let prev_log_id = request.prev_log_id.clone();
         let response = self.raft.append_entries(request).await?;
-        // `None` stands for the request's last log ID, which is irrelevant to a rejection.
+        // Pass `None` as the request's last log ID, because a rejection does not depend on that ID.
         count_rejection::<C, K>(shared, &response.clone().into_stream_result(prev_log_id, None));
         Ok(response)
     }

@@ -21,7 +21,8 @@ use tachometer_support::sync::Mutex;
 ///
 /// The hooks run with cold CPU caches, so the fields are ordered to minimize cache misses. The
 /// read-only fields come first, and fit in one cache line if `Id` and `K` are one word each. The
-/// fields that hooks write are on later cache lines, so that writes do not invalidate the first.
+/// fields that hooks write are on later cache lines, so that writes do not invalidate the first
+/// line.
 #[repr(C, align(64))]
 pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
@@ -187,11 +188,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Returns when and at which log index the node became the leader of `term`. The first call in
-    /// a term records the current time and `last`, the last index of the log.
-    pub fn get_or_start_leadership(&self, term: u64, last: u64) -> Leadership {
+    /// a term records the current time and `last_index`, the last index of the log.
+    pub fn get_or_start_leadership(&self, term: u64, last_index: u64) -> Leadership {
         let mut leadership = self.leadership.lock();
         leadership.take_if(|leadership| leadership.term != term);
-        let start = || Leadership { term, last_index_at_election: last, elected_at: Stamp::now() };
+        let start =
+            || Leadership { term, last_index_at_election: last_index, elected_at: Stamp::now() };
         *leadership.get_or_insert_with(start)
     }
 
@@ -212,8 +214,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 }
 
-/// Maps the identity of each running node that the probes of one scope observe to the index of its
-/// last entry that was counted as committed.
+/// For each running node, the index of the last entry that was counted as committed. The key is the
+/// node's identity. All probes of one scope share this map.
 #[derive(Default)]
 struct CountedCommits(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 

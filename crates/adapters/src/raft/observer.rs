@@ -207,8 +207,8 @@ impl Observer {
         self.current_ready = None;
         let is_done = |ready: &UnpersistedReady| match ready.last_entry {
             Some(last) => last <= log.persisted,
-            // The `Ready` has a snapshot, which ends at the index `self.purged_index`. The
-            // snapshot must be persisted if an entry after that index is persisted.
+            // The `Ready` has a snapshot, which ends at the index `self.purged_index`. If a later
+            // entry has been persisted, then so has the snapshot.
             None => self.purged_index < log.persisted,
         };
         let done_count = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();

@@ -50,7 +50,8 @@ impl Conversion {
         const TWO_POW_64: f64 = 18_446_744_073_709_551_616.0;
         self.to_integer_fast(value).or_else(|| {
             let scaled = value * self.scale;
-            // The cast saturates, which is only acceptable if the value is not scaled.
+            // The cast saturates. That is acceptable only for a scale of 1, where
+            // `scaled == value`.
             let fits = scaled < TWO_POW_64 || scaled == value;
             ((0.0..f64::INFINITY).contains(&value) && fits).then_some(scaled as u64)
         })

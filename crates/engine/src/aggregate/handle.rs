@@ -17,8 +17,8 @@ use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
 /// A weak handle to an engine. After the engine is dropped,
-/// [`current_status`](EngineHandle::current_status) returns [`EngineStatus::Stopped`] and its final
-/// snapshot remains available.
+/// [`current_status`](EngineHandle::current_status) returns [`EngineStatus::Stopped`] and the
+/// engine's final snapshot remains available.
 #[derive(Clone, Debug)]
 pub struct EngineHandle {
     core: Weak<Core>,

@@ -69,7 +69,8 @@ impl Budget {
     /// are evaluated less often, and then histories store fewer rows. Rules are still evaluated,
     /// and rows are still stored, at least once every
     /// [`LONGEST_STEP`](crate::limits::LONGEST_STEP). Snapshots, scrapes and pushes are not
-    /// throttled. Throttling is reported as degraded monitoring, in the log and in health.
+    /// throttled. Throttling is reported as degraded monitoring, in the log and in the health
+    /// report.
     pub fn processor(mut self, share: f64) -> Budget {
         self.processor = Some(share);
         self

@@ -40,7 +40,7 @@ pub enum PanelUnit {
     Ratio,
 }
 
-/// An additional panel of a series, for expressions with a different unit.
+/// An additional panel of a series, for expressions whose unit differs from the main panel's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Apart {
     /// The title.

@@ -83,7 +83,7 @@ impl Publisher {
         self.with_state(|_, state| state.collected.table.interrupt(|_| ()));
     }
 
-    /// Ends all series. Later calls have no effect.
+    /// Ends all series. Afterwards, no method of this publisher has any effect.
     pub fn close(&self) {
         self.with_state(|_, state| {
             state.collected.table.end();

@@ -68,9 +68,9 @@ fn to_hdr(
     let last = last.filter(|last| last.explicit().is_none() && last.precision() == precision);
     let Some(last) = last else { return converted };
     let Some(added) = converted.counts().since(last.counts()) else { return converted };
-    // Add the new values to `last` instead of returning `converted`. A reader that subtracts two
-    // snapshots subtracts the sum of each power-of-two range separately. The increase in the total
-    // sum must therefore go to the ranges that received the new values.
+    // Add the new values to `last` instead of returning `converted`. Each power-of-two range has
+    // its own sum, and the difference between two snapshots is computed range by range. The
+    // increase in the total sum must therefore go to the ranges that received the new values.
     let added: Vec<_> =
         HistogramSnapshot::new(precision, unit, added).bucket_counts().ordinals().collect();
     let mut next = last.clone();

@@ -40,8 +40,8 @@ use tachometer_kernel::operations::{Table, Ticket};
 ///
 /// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
 /// power of two, and each unit of capacity takes 8 bytes. Further operations are counted but have
-/// no age, so the reported age of the oldest operation can be too low. The first snapshot that
-/// finds an operation without an age in a registered tracker logs a warning.
+/// no age, so the reported age of the oldest operation can be too low. A registered tracker logs a
+/// warning the first time that a snapshot finds such an operation.
 #[derive(Clone)]
 pub struct Operations(Arc<Table>);
 

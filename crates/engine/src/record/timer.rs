@@ -120,9 +120,9 @@ impl Drop for Timer<'_> {
 /// the first call is as likely to be sampled as any other. The count and sum are therefore unbiased
 /// estimates, even for a timer that is rarely started.
 ///
-/// N is capped at [`MAX_SAMPLE_EVERY`]. Every call is timed, instead of a sample, on a thread that
-/// has no recording storage of its own. Every call is also timed in a simulation, whether under
-/// madsim or with a [`TimerClock`](crate::TimerClock).
+/// N is capped at [`MAX_SAMPLE_EVERY`]. A thread that has no recording storage of its own cannot
+/// sample, so it times every call. Every call is also timed in a simulation, whether under madsim
+/// or with a [`TimerClock`](crate::TimerClock).
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct SampledTimer<'a> {
@@ -232,7 +232,8 @@ pub(super) fn first_gap(random: u64, n: u64) -> u64 {
 fn random() -> u64 {
     thread_local!(static STATE: Cell<u64> = const { Cell::new(0) });
     let mut x = match STATE.get() {
-        // Zero means unseeded. Seed from this thread's address and the clock, and avoid zero.
+        // Zero means unseeded. Seed from the address of this thread's `STATE` and the clock, and
+        // avoid zero.
         0 => {
             (STATE.with(|state| state.as_ptr().addr()) as u64 ^ clock::ticks().rotate_left(32)) | 1
         }

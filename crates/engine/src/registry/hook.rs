@@ -1,4 +1,4 @@
-//! The application's functions that a registry stores.
+//! Callbacks that the application adds to a registry.
 
 use std::any::Any;
 use std::sync::{Arc, Weak};

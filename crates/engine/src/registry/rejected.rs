@@ -1,4 +1,4 @@
-//! The record of a `static` handle that a registry has rejected.
+//! Describes a `static` handle that a registry has rejected.
 
 use super::registration::SlotGuard;
 use tachometer_model::{Error, Kind};

@@ -25,15 +25,17 @@ use tachometer_kernel::record::{
 /// To detect that an unsharded series is updated often, one in this many of its updates is sampled.
 const SAMPLE_EVERY: u32 = 16;
 
-/// A shared reference to a series. Callers must use only the methods that apply to its type.
+/// A shared reference to a series. Callers must use only the methods that match the series' metric
+/// type.
 pub struct Handle {
     series: Arc<Series>,
     /// A copy of the series' route: its slot, plus [`UNSHARDED`] if it is not updated in the
-    /// shards. The copy may still have that flag after it was cleared in the series. Release and
-    /// acquire, so that the change of the series' route happens before each update of a shard.
+    /// shards. The copy may still have that flag after it was cleared in the series. Accesses use
+    /// release and acquire ordering, so that the flag is cleared in the series before any thread
+    /// updates a shard.
     route: AtomicU32,
     /// A copy of the slot of a histogram's HDR buckets, or [`NO_HDR_SLOT`] if that slot is not
-    /// known yet. Release and acquire, like the field of the series.
+    /// known yet. Accesses use release and acquire ordering, as they do for `Series::hdr_slot`.
     hdr_slot: AtomicU32,
 }
 
@@ -129,8 +131,8 @@ impl Handle {
         }
     }
 
-    /// Applies `updates` to a series that has no slots, and keeps its values behind a mutex. The
-    /// slot of each update is [`NO_SLOT`] plus the index of the value.
+    /// Applies `updates` to a series that has no slots. Such a series keeps its values behind a
+    /// mutex. The slot of each update is [`NO_SLOT`] plus the index of the value.
     #[cold]
     fn apply_locked(&self, updates: impl Iterator<Item = Update>) {
         let Some(mut words) = self.series.lock_values() else { return };

@@ -121,7 +121,8 @@ impl Chunk {
     }
 
     /// Extends this chunk to cover the block of `next`, if the series is present and unchanged in
-    /// all `rows` rows of that block. Returns `true` if so, and `next` is then redundant.
+    /// all `rows` rows of that block. Returns `true` if the chunk was extended, in which case
+    /// `next` can be dropped.
     pub(crate) fn try_extend(&mut self, next: &Chunk, rows: usize) -> bool {
         let is_unchanged = match (&self.data, &next.data) {
             (ChunkData::Constant(current), ChunkData::Constant(next)) => current == next,

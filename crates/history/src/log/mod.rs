@@ -121,8 +121,8 @@ impl Log {
         }
     }
 
-    /// Forgets the series that were loaded, so that a store with other IDs and values can write to
-    /// the log.
+    /// Forgets the series that were loaded, so that the log can be used by another store, whose
+    /// series have different IDs and values.
     pub(super) fn for_another_store(mut self) -> Log {
         self.encoders.fill_with(Encoder::default);
         self

@@ -1,8 +1,8 @@
 //! Loads the history directory of another process, running or not, without locking or writing.
 //!
-//! The other process may keep writing during the load. Rows that it appends to a segment file after
-//! that segment was opened here are ignored. So are segments that it deletes before they are
-//! opened.
+//! The other process may keep writing during the load. The loader reads each segment file only up
+//! to the length that the file had when it was opened. A segment that is deleted before the loader
+//! opens it is skipped.
 
 use super::directory::invalid_directory;
 use super::format::{self, HeaderError};
@@ -50,7 +50,7 @@ pub(crate) fn load_read_only(
         match SegmentReader::new(&path, file, length).map_err(|error| io_error(&path, &error))? {
             Ok(segment) => segments.push(segment),
             Err(error @ HeaderError::Version(_)) => return Err(invalid_directory(&path, error)),
-            // The process is still creating the file.
+            // The other process is still creating the file.
             Err(HeaderError::Torn) => {}
             Err(error) => report.record_damage(&path, 0, length, &error),
         }
@@ -92,11 +92,11 @@ pub(crate) fn load_segments(
 ) -> u64 {
     segments.retain(|segment| segment.tier(store).is_some());
     let total = segments.iter().map(|segment| segment.length).sum();
-    let mut proceed = |bytes_read| {
+    let mut report_progress = |bytes_read| {
         progress(bytes_read, total);
         true
     };
-    let Some(mut replay) = replay(store, segments, &mut proceed) else { return 0 };
+    let Some(mut replay) = replay(store, segments, &mut report_progress) else { return 0 };
     replay.finish();
     let rows = replay.rows;
     drop(replay);

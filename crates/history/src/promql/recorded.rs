@@ -45,7 +45,7 @@ struct Entry {
 }
 
 impl RecordedSeries {
-    /// Marks the series that the store has evicted as refused.
+    /// Marks a series as refused if the store has evicted it, according to `is_removed`.
     pub(crate) fn refuse(&mut self, is_removed: impl Fn(u32) -> bool) {
         let entries = self.entries.iter_mut().map(|(_, entry)| entry);
         for entry in entries.filter(|entry| entry.id != REFUSED && is_removed(entry.id)) {
@@ -146,8 +146,9 @@ impl Store {
         if let Some(id) = self.find(&key) {
             return Some(id);
         }
-        // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so that
-        // rules with unbounded labels cannot displace the application's series.
+        // Recorded series may use only a quarter of the memory limit, so that rules with unbounded
+        // labels cannot displace the application's series. Series of alerts may use an extra
+        // reserve.
         if self.recorded.bytes > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) {
             self.stats.refused += 1;
             return None;

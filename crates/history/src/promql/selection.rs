@@ -107,8 +107,9 @@ impl SelectedSeries {
         series_table.reserve(added.len());
         for (series, labels) in added {
             let position = entries.partition_point(|entry| series_table[entry.index] <= labels);
-            // A series whose definition changed has the same labels as the entry before it, which
-            // is either an existing entry or the last new one. Such entries share their index.
+            // If a series' definition changed, it has two adjacent entries with the same labels,
+            // and they must share one index. So compare the labels with those of the preceding
+            // entry, which is either in `entries` or at the end of `new`.
             let previous =
                 entries[..position].last().into_iter().chain(new.last().map(|new| &new.1));
             let existing_index =

@@ -25,8 +25,9 @@ use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The maximum number of flips that a cut makes to find a moment at which no group is open. Flips
-/// that tear a group are counted separately, against the same limit.
+/// The maximum number of flips that a cut makes to find a moment at which no group is open. A flip
+/// *tears* a group if the group writes both before and after it. Such flips have their own count,
+/// with the same limit.
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
@@ -43,8 +44,8 @@ const SATURATED_VALUES: u64 = 1 << 20;
 /// The outcome of a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
-    /// The number of stragglers: threads that the cut stopped waiting for, or whose groups the last
-    /// flip tore. All shardless writers count as one.
+    /// The number of stragglers. A thread is a straggler if the cut stopped waiting for it, or if
+    /// its group was torn by the last flip. All shardless writers count as one.
     pub stragglers: usize,
     /// The thread IDs of the first stragglers. Zero stands for the shardless writers.
     pub threads: [u32; MAX_STRAGGLERS],
@@ -215,7 +216,7 @@ impl Cutter {
     ///
     /// A cut that flips twice is likely to flip many times, so from the second round on the gates
     /// stay closed, and the next round needs no barrier. Closed gates send every update down the
-    /// slow path, so they are allowed to open again if the wait is long.
+    /// slow path, so the gates are allowed to open again if the wait is long.
     fn run_round(&mut self, round_number: u32, timeout: Duration, cut: &mut Cut) -> Round {
         let began = Instant::now();
         let epoch_cell = &domain().epoch;
@@ -499,7 +500,8 @@ fn close_all_gates(epoch: u64, cut: &mut Cut) {
 /// Returns the capacity that a journal should have in its next epoch.
 ///
 /// In the last epoch, the journal had a size of `capacity` bytes, of which at most `backlog` were
-/// in use at once. Another `values` values went to dense buckets, which took `bucket_bytes`.
+/// in use at once. `values` is the number of values that went to dense buckets instead, and
+/// `bucket_bytes` is the size of those buckets.
 ///
 /// A burst that is spread over thousands of histograms fills each block with a few values. Such
 /// blocks take much more memory than journal entries, and much longer to read. So after such a

@@ -18,7 +18,8 @@ fn changes_are_known_for_the_last_eight_cuts() {
     }
     assert_eq!((last(&changes, 8), last(&changes, 9)), (Some((2..10).collect()), None));
 
-    // Bring the last cut to exactly `MAX_CHANGES` (2¹⁶) changes. One more makes it untracked.
+    // Bring the last cut to exactly `MAX_CHANGES` (2¹⁶) changes. With one more, that cut's changes
+    // are no longer tracked.
     for slot in 1..1 << 16 {
         changes.push(slot);
     }

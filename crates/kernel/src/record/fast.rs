@@ -36,7 +36,8 @@ fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(ArenaPtr
     let state = buffer.load(STATE);
     buffer.store(STATE, UPDATING);
     barrier::light();
-    // Every nonzero state is greater than every gate, so comparing `slot + state` checks both.
+    // Every nonzero state is greater than every gate, so comparing `slot + state` with the gate
+    // also checks that the state was zero.
     let slot = u64::from(slot());
     if buffer.gate_admits::<GATE>(slot + state) {
         // Return `slot`, not `slot + state`. They are equal here, but the sum would make the

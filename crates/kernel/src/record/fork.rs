@@ -85,8 +85,8 @@ extern "C" fn after_fork_in_child() {
             scalars::set_mark(shared.buffer(epoch), slot);
         }
     }
-    // Put the gauges back. If the handlers were installed twice, this function runs again, wipes
-    // the gauges, and must restore them again.
+    // Save the gauges in `GAUGES_AT_FORK` again. If the handlers were installed twice, this
+    // function runs again, wipes the gauges, and must restore them again.
     replace_gauges(gauges);
 
     LOCAL.with(|local| {

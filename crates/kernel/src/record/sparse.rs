@@ -22,11 +22,11 @@ use crate::update::Update;
 /// updates back until it closes, and then writes them to the thread's own buffer.
 #[inline]
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
-    // Enter by the fast path (`entry`) if possible, and otherwise by the slow path (`access`).
+    // Enter by the fast path (`fast_access`) if possible, and otherwise by the slow path (`access`).
     // Either guard keeps the thread inside the update until this function returns.
-    let entry = FastAccess::try_enter();
-    let active = entry.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
-    let entry = entry.filter(|_| active.is_some());
+    let fast_access = FastAccess::try_enter();
+    let active = fast_access.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
+    let fast_access = fast_access.filter(|_| active.is_some());
     let mut access = None;
     let target = match active {
         Some(active) => Target { active: Some(active), epoch: active.epoch() },
@@ -47,7 +47,7 @@ pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
                 scalars::add_float_shared(buffer, slot as usize, value);
             }
             // Other updates are applied as usual.
-            _ if entry.as_ref().is_some_and(|entry| entry.try_apply(update)) => {}
+            _ if fast_access.as_ref().is_some_and(|fast_access| fast_access.try_apply(update)) => {}
             _ => target.write(update, /* ends_staged_group */ false),
         }
     }

@@ -65,8 +65,8 @@ pub enum Site {
     RollBack,
     /// Adding all values that were read from journals before a cut ends.
     Flush,
-    /// Merging a histogram into the target's saved counts as well as its current counts. After an
-    /// incomplete cut, the next cut restores the saved counts.
+    /// Updating both the current and the saved counts of a histogram when another histogram is
+    /// merged into it. After an incomplete cut, the next cut restores the saved counts.
     MergeSaved,
     /// The extra flip by which a cut reaches a shared buffer that an earlier cut could not drain.
     SharedPending,
@@ -74,7 +74,8 @@ pub enum Site {
     Lease,
     /// The release that publishes an entry of a lookup table.
     TablePublish,
-    /// Checking that a counter's version is unchanged after the counter was read without a cut.
+    /// Checking that a counter's version is unchanged after reading the counter directly, outside a
+    /// cut.
     ReadVersion,
     /// The release and acquire by which a new snapshot is published.
     Publish,

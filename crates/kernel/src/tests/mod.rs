@@ -60,7 +60,8 @@ fn in_new_process(test: fn()) {
     assert!(output.status.success() && out.contains(" 1 passed"), "{}{out}{err}", output.status);
 }
 
-/// Keeps a test that hangs from outliving the test run.
+/// Arranges for this process to be killed when its parent exits, so that a hung test does not
+/// outlive the test run.
 #[cfg(target_os = "linux")]
 fn end_with_parent() {
     // SAFETY: takes no pointers.

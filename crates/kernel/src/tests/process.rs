@@ -154,13 +154,13 @@ fn forbid_membarrier() -> bool {
 fn a_process_that_loses_membarrier_continues_with_fences() {
     in_new_process(|| {
         let slot = new_scalar();
-        let is_lost = has_fast_paths() && forbid_membarrier();
+        let is_barrier_lost = has_fast_paths() && forbid_membarrier();
         // No thread has recorded yet, so this cut needs no barrier.
         assert!(!cut().lost_barrier);
         add(slot, 1);
-        assert_eq!(cut().lost_barrier, is_lost);
+        assert_eq!(cut().lost_barrier, is_barrier_lost);
         add(slot, 1);
-        assert!(!(is_lost && (has_fast_paths() || record::try_add(slot, 1))));
+        assert!(!(is_barrier_lost && (has_fast_paths() || record::try_add(slot, 1))));
         assert_eq!((cut().lost_barrier, total(slot)), (false, 2));
     });
 }
@@ -175,9 +175,9 @@ fn a_thread_without_address_space_gets_an_error() {
         sizes::configure(None, 8);
         // The child has no other thread that could need memory.
         in_child(|| {
-            let none = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-            // SAFETY: reads only `none`.
-            assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_AS, &none) }, 0);
+            let zero_limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+            // SAFETY: reads only `zero_limit`.
+            assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_AS, &zero_limit) }, 0);
             assert_eq!(locks::setup().prepare_thread(), Err(crate::slots::AllocError::NoMemory));
         });
     });

@@ -201,7 +201,8 @@ fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
 fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
     in_new_process(|| {
         let slot = allocate(Class::Histogram(3), 1);
-        // A large pool is kept from 2²⁰ values on. Each case records `n` values in 32 blocks.
+        // A large pool is kept if it received at least 2²⁰ values. The test records `n` values in
+        // each of 32 blocks.
         for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
             let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
             with_full_journal(|| (10..42).for_each(record));
@@ -261,7 +262,8 @@ fn the_smallest_shard_uses_the_shared_buffer_beyond_its_capacity() {
             ),
             (1, 1, 1.0, (1, 1))
         );
-        // The counter and the histogram overflowed. Gauges are always shared, and are not counted.
+        // The counter and the histogram overflowed. Gauges always use shared storage, so they never
+        // count as overflow.
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
     });
 }

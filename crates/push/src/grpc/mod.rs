@@ -68,7 +68,8 @@ pub(super) struct Client {
 /// The context needed to interpret the response to one call.
 struct CallContext {
     redactor: Redactor,
-    /// Whether credentials come from a file, so that a rejected call may succeed later.
+    /// Whether credentials come from a file. If so, a rejected call may succeed once the file is
+    /// updated.
     credentials_can_change: bool,
 }
 

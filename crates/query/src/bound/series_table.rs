@@ -12,7 +12,7 @@ const MAX_IGNORED_GAPS: usize = 64;
 /// removed, so results that refer to the index stay valid while other sets are added and removed.
 ///
 /// Cloning is cheap, but changing a table while a clone exists copies the whole table. Between
-/// evaluations, readers therefore keep only their position in [`SeriesTable::changes`], and no
+/// evaluations, readers therefore keep only their position in [`SeriesTable::changes`] instead of a
 /// clone.
 #[derive(Clone, Debug, Default)]
 pub struct SeriesTable(Arc<Table>);

@@ -43,12 +43,12 @@ impl Distribution {
             cumulative += bucket.count;
             cumulative >= target_rank
         };
-        let (found, end) = if from_below {
+        let (target_bucket, end) = if from_below {
             (self.buckets.iter().find(&mut reaches_target), self.buckets.last())
         } else {
             (self.buckets.iter().rev().find(&mut reaches_target), self.buckets.first())
         };
-        let Some(bucket) = found.or(end).copied() else { return f64::NAN };
+        let Some(bucket) = target_bucket.or(end).copied() else { return f64::NAN };
         let Some(bucket) = self.interpolation_range(bucket) else {
             return if bucket.upper.is_infinite() { bucket.lower } else { bucket.upper };
         };
@@ -83,7 +83,7 @@ impl Distribution {
     /// Returns `true` if NaN was observed. Such observations are counted but are in no bucket.
     pub(crate) fn has_nan(&self) -> bool {
         let counts = self.buckets.iter().map(|bucket| bucket.count);
-        // The factor allows for rounding error in scaled counts.
+        // The tolerance of 1e-9 allows for rounding error in scaled counts.
         self.sum.is_nan() && counts.sum::<f64>() < self.count * (1.0 - 1e-9)
     }
 

@@ -170,20 +170,20 @@ impl SampledPeriod {
     fn extrapolation_factor(self, span: Span, periods_since_zero: Option<f64>) -> f64 {
         let SampledPeriod { first_ms, last_ms, samples } = self;
         let seconds = |ms: i64| ms as f64 / 1000.0;
-        let sampled = seconds(last_ms - first_ms);
-        let interval = sampled / (samples - 1) as f64;
+        let sampled_seconds = seconds(last_ms - first_ms);
+        let interval = sampled_seconds / (samples - 1) as f64;
         let extension = |gap: f64| if gap < interval * 1.1 { gap } else { interval / 2.0 };
         let seconds_since_zero =
-            periods_since_zero.map_or(f64::INFINITY, |periods| sampled * periods);
+            periods_since_zero.map_or(f64::INFINITY, |periods| sampled_seconds * periods);
         let to_start = seconds(first_ms.saturating_sub(span.from_ms));
         let to_end = seconds(span.to_ms.saturating_sub(last_ms));
-        // Prometheus 2 extends by half an interval even if that passes the counter's zero.
+        // Prometheus 2 extends by half an interval even if the counter would then start below zero.
         let to_start = if span.is_prometheus_2 {
             extension(to_start.min(seconds_since_zero))
         } else {
             extension(to_start).min(seconds_since_zero)
         };
-        (sampled + to_start + extension(to_end)) / sampled
+        (sampled_seconds + to_start + extension(to_end)) / sampled_seconds
     }
 }
 

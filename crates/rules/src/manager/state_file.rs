@@ -3,7 +3,7 @@
 //!
 //! Only one process writes the file. A process that finds the file locked, or whose disk is full,
 //! read-only or unavailable, continues in memory and retries. When that process later acquires the
-//! file, it restores the saved alerts and silences before it overwrites them.
+//! file, it restores the saved alerts and silences before it overwrites the file.
 //!
 //! A damaged state file is renamed so that it can be inspected. An unrelated file is an error, and
 //! is left unchanged.
@@ -126,7 +126,8 @@ impl StateFile {
     }
 
     /// Tries to lock the file, and returns its saved state or a description of its damage. Reads
-    /// nothing if the file is already locked, by this process or another, or was read before.
+    /// nothing if the file was read before, or if any process, including this one, already holds
+    /// the lock.
     ///
     /// Fails only if the file is not a supported state file. Other problems are reported through
     /// [`StateFile::write_status`].

@@ -1,5 +1,5 @@
 //! A replica's in-memory store for the block tree and the application's state. Every operation is
-//! counted, and a sample is timed.
+//! counted, but only some are timed.
 //!
 //! Like a disk, the store survives a restart of its replica. hotstuff_rs leaves pruning to the
 //! store, so committing the block at height `h` removes the block at `h - RETAINED_BLOCKS`.
@@ -23,7 +23,7 @@ use crate::profiler::profile_as_hook;
 /// One in this many reads is timed.
 pub const READ_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
-/// One written key in this many is timed. Every batch is timed.
+/// One in this many writes of a single key is timed. Every batch is timed.
 pub const WRITE_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {

@@ -36,9 +36,9 @@ const MAX_GROUPS_WITH_METRICS: u64 =
 /// The interval at which a group is replaced.
 const REPLACE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The number of groups that can use the configured heartbeat interval. More groups use a multiple
-/// of that interval, so that heartbeats leave CPU time for writes: 21 to 40 groups use twice the
-/// interval, 41 to 60 three times, and so on.
+/// Up to this many groups run with the configured heartbeat interval. With more groups, all of them
+/// use a multiple of that interval, so that heartbeats leave CPU time for writes: 21 to 40 groups
+/// use twice the interval, 41 to 60 three times, and so on.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
 /// The longest heartbeat interval. It keeps healthy followers well within the thresholds of the lag

@@ -102,7 +102,8 @@ impl Node {
             let raft = if hooks.metrics().is_some() {
                 let log = match config.log {
                     LogKind::Memory => hooks.log(log),
-                    // An append to disk completes after `append` has returned, so the log times it.
+                    // An append to disk completes after `append` has returned, so the log must time
+                    // its own appends.
                     LogKind::Disk => hooks.log(log).times_itself(),
                 };
                 let (network, machine) = (hooks.network(network), hooks.state_machine(machine));

@@ -98,7 +98,7 @@ pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Sn
         SummarySettings::new().quantiles(&[0.0, 1.0]).window(Duration::from_secs(1 << 20));
     let mut waits = BTreeMap::<String, (Registry, Summary)>::new();
     // `live` has the existing series. `total` has everything that was ever recorded in the counter
-    // and the histogram, even in removed series, as a receiver that adds up deltas does.
+    // and the histogram, even in removed series. A receiver that adds up deltas must match `total`.
     let (mut live, mut total) = (Model::default(), Model::default());
     let mut receivers: Vec<Receiver> = receivers();
     let mut send = |live: &Model, total: &Model, is_delivered: bool| {

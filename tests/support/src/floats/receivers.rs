@@ -9,8 +9,8 @@ use tachometer::{
     Temporality, TextEncoder,
 };
 
-/// Encodes a snapshot, reports to the encoder whether it was delivered (the `bool`), and decodes
-/// the output.
+/// Encodes a snapshot and decodes the output. The `bool` is whether the encoder should treat the
+/// output as delivered.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Vec<(SampleId, Point)>>;
 
 /// A simulated receiver of one format.

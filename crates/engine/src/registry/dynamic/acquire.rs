@@ -22,18 +22,18 @@ impl DynamicFamily {
     pub(crate) fn acquire(&self, values: &[Packed<'_>]) -> SlotGuard {
         let hash = hash_of(values);
         let guard =
-            FastAccess::try_enter().and_then(|entry| self.acquire_existing(&entry, hash, values));
+            FastAccess::try_enter().and_then(|access| self.acquire_existing(&access, hash, values));
         guard.unwrap_or_else(|| self.acquire_slowly(hash, values))
     }
 
     #[inline(always)]
     fn acquire_existing(
         &self,
-        inside: &impl InUpdate,
+        access: &impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<SlotGuard> {
-        let member = self.claim_existing(inside, hash, values)?;
+        let member = self.claim_existing(access, hash, values)?;
         member.touch();
         member.registration.upgrade().map(SlotGuard::new)
     }
@@ -42,11 +42,11 @@ impl DynamicFamily {
     #[inline(always)]
     fn claim_existing<'a>(
         &'a self,
-        inside: &'a impl InUpdate,
+        access: &'a impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<&'a Member> {
-        self.get(inside, hash, values).filter(|member| member.lease.claim().is_some())
+        self.get(access, hash, values).filter(|member| member.lease.claim().is_some())
     }
 
     #[cold]
@@ -76,7 +76,7 @@ impl DynamicFamily {
     pub(crate) fn reserve(&self, hash: u64, values: &[Packed<'_>]) -> SeriesReservation {
         let removals = self.removals.count();
         let exists = FastAccess::try_enter()
-            .is_some_and(|entry| self.claim_existing(&entry, hash, values).is_some())
+            .is_some_and(|access| self.claim_existing(&access, hash, values).is_some())
             || self.reserve_slowly(hash, values);
         SeriesReservation(exists.then_some(removals))
     }
@@ -88,7 +88,8 @@ impl DynamicFamily {
         if self.claim_existing(&Access::enter(), hash, values).is_some() {
             return true;
         }
-        // Relaxed: if the family has capacity after all, the later update creates the series.
+        // Relaxed: if a stale `is_full` wrongly reports the family as full, the later update
+        // creates the series.
         let has_capacity = !self.is_full.load(Ordering::Relaxed) && self.are_valid(values);
         has_capacity
             && Busy::begin()

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub(super) struct BloomFilter([AtomicU64; BloomFilter::WORDS]);
 
-// Relaxed is enough: an update inserts its hash first, so a snapshot that includes the update also
-// sees the insertion.
+// Relaxed is enough: an update inserts its hash before it changes the overflow series, so a
+// snapshot that includes the update also sees the insertion.
 impl BloomFilter {
     const WORDS: usize = 128;
 

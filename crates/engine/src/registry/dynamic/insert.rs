@@ -47,7 +47,7 @@ pub(super) fn new_series(
 
 impl DynamicFamily {
     /// Returns the slot of `values`, creating the series if necessary. Returns the slot of the
-    /// overflow series if the family is full, and `None` if it has ended.
+    /// overflow series if the family is full, and `None` if the family has ended.
     pub(crate) fn get_or_overflow(
         &self,
         values: &[Packed<'_>],
@@ -66,8 +66,9 @@ impl DynamicFamily {
         Some(self.overflow.clone())
     }
 
-    /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
-    /// removal if one is pending. Returns `None` if the member cannot be created.
+    /// Returns the member for `values`. If the member exists, any pending removal is cancelled.
+    /// Otherwise it is created if the family has capacity. Returns `None` if the member cannot be
+    /// created.
     pub(super) fn get_or_insert(
         &self,
         values: &[Packed<'_>],

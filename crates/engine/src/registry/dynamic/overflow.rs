@@ -1,9 +1,10 @@
 //! The overflow series of a family, which counts the updates of label values that cannot become
 //! members.
 //!
-//! A label value can be counted there and get a series of its own later. For an up-down counter,
-//! the increment is then in one series and the decrement in the other. [`DynamicFamily::balance`]
-//! moves such increments to the label value's own series during each snapshot.
+//! A label value that overflows at first can get a series of its own later. An up-down counter can
+//! then have an increment in the overflow series, and the matching decrement in the new series.
+//! [`DynamicFamily::balance`] moves such increments to the label value's own series during each
+//! snapshot.
 
 use super::DynamicFamily;
 use super::bloom_filter::BloomFilter;
@@ -50,13 +51,14 @@ impl DynamicFamily {
         let (registration, labels) = self.overflow.series();
         let family = &tables.families[&self.definition.name];
         if self.definition.kind == Kind::UpDownCounter {
-            // Prepare for `balance`: track which label values overflow, and list the family.
+            // Prepare for `balance`: track which label values overflow, and add the family to the
+            // list that `balance_overflows` visits.
             self.overflowed_hashes.get_or_init(|| Box::new(BloomFilter::new()));
             let entry =
                 family.dynamic_families.get(self.constant_labels()).expect("it has not ended");
             tables.overflowed_families.push(std::sync::Arc::downgrade(&entry.family));
         }
-        // The overflow series replaces any series that was registered with these labels.
+        // The overflow series replaces any series that was registered with the same labels.
         if let Some(other) = family.live_series(labels).map(|series| series.registration.clone()) {
             tables.remove(&other, labels);
         }

@@ -30,8 +30,9 @@ impl Removals {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Records the removal of the member with `hash`. Call this before removing it from the table.
-    /// If `keeps_hash` is `false`, the removal is only counted, and matches every hash.
+    /// Records the removal of the member with `hash`. Call this before removing the member from the
+    /// table. If `keeps_hash` is `false`, the removal is only counted, so `may_include` reports it
+    /// for every hash.
     pub(super) fn push(&self, hash: u64, keeps_hash: bool) {
         let count = self.count();
         if keeps_hash {

@@ -36,7 +36,7 @@ impl BucketArray {
     }
 
     /// Replaces the contents of `buckets` with the non-zero counts, and resets those counts to
-    /// zero. Calls `each` with the index in `self.counts` and the value of every count it moves.
+    /// zero. For every such count, calls `each` with its index in `self.counts` and its value.
     #[inline]
     pub(super) fn drain(
         &mut self,

@@ -14,7 +14,8 @@ use crate::encoding::dense::{BucketArray, BucketGroups, GROUP_BUCKETS, Share, Su
 use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
 
-/// The counts that remain for a sub-block's later rows, and the model adapted to the earlier ones.
+/// The coding state of a sub-block: the counts that are not coded yet, and probability models that
+/// adapt to each coded row.
 #[derive(Debug)]
 pub(crate) struct SubBlock<'a> {
     precision: Precision,
@@ -26,7 +27,7 @@ pub(crate) struct SubBlock<'a> {
     bucket_remainders: Vec<u64>,
     group_remainders: Vec<u64>,
     values_left: u64,
-    /// The row's counts. Empty between rows.
+    /// The counts of the row that is being coded. Empty between rows.
     array: BucketArray,
     /// Codes the number of empty rows before a row.
     gaps: NumberModel,
@@ -146,7 +147,7 @@ impl<'a> SubBlock<'a> {
                 continue;
             }
 
-            // Twelve classes are a factor of eight in the expected count.
+            // `class` is logarithmic: it rises by 12 when the expected count grows eightfold.
             let density_class = (class(expected) / 12).min(3);
             let mut left_in_group = group_total;
             let mut is_empty_so_far = has_flag;
@@ -163,8 +164,9 @@ impl<'a> SubBlock<'a> {
                 let count = if min == max {
                     min
                 } else if is_empty_so_far && min == 0 {
-                    // The group has a value, so code whether this is its first non-empty bucket. It
-                    // must be, if no later bucket of the group has a remainder.
+                    // The group has a value, so code whether this is its first non-empty bucket. No
+                    // bit is needed if no later bucket of the group has a remainder, because the
+                    // value must then be in this bucket.
                     let ratio =
                         class(share.expected_count(left_in_group)).saturating_sub(class(predicted));
                     let probability =

@@ -1,11 +1,11 @@
 //! The journal, which stores the changes to a Raft log as records in a sequence of segment files.
 //!
-//! Records are appended to the last segment. When [`Journal::commit`] returns, the records added
-//! before it are on disk, in order.
+//! Records are appended to the last segment. When [`Journal::commit`] returns, all records added so
+//! far are on disk, in order.
 //!
 //! Each segment starts with a record of the vote and the last purged entry, so that this state
-//! outlives older segments. A segment is deleted only when all its entries are purged, and a later
-//! segment has synced both its own first record and the purge.
+//! outlives older segments. A segment is deleted only when all its entries are purged, and both the
+//! purge record and a later segment's first record have been synced.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
