@@ -22,7 +22,7 @@ use crate::update::Update;
 /// updates back until it closes, and then writes them to the thread's own buffer.
 #[inline]
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
-    // Enter by the fast path (`fast_access`) if possible, and otherwise by the slow path (`access`).
+    // Enter by the fast path (`fast_access`) if possible, or else by the slow path (`access`).
     // Either guard keeps the thread inside the update until this function returns.
     let fast_access = FastAccess::try_enter();
     let active = fast_access.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
