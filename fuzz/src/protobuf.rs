@@ -285,9 +285,9 @@ fn check_remote_write(
         // The series that must get a stale marker. The loop below removes each received series from
         // `ended` or `expected`, so both must end up empty.
         let mut ended: BTreeSet<_> = previous_keys.difference(&current_keys).cloned().collect();
-        let mut histograms_by_labels = BTreeMap::new();
+        let mut views_by_labels = BTreeMap::new();
         for view in snapshot.series() {
-            histograms_by_labels.entry(stored_labels(&view, "", None)).or_insert(view);
+            views_by_labels.entry(stored_labels(&view, "", None)).or_insert(view);
         }
         for item in series {
             let (samples, histograms) = (&item.samples[..], &item.histograms[..]);
@@ -299,7 +299,7 @@ fn check_remote_write(
                 ([], [histogram]) if histogram.sum.to_bits() != STALE_BITS => {
                     // Consecutive snapshots come from different registries, so every exemplar must
                     // be sent. Their times start at the snapshot's, and are 1 ms apart.
-                    let series = &histograms_by_labels[&item.labels];
+                    let series = &views_by_labels[&item.labels];
                     let mut by_value = item.exemplars.clone();
                     by_value.sort_by(|a, b| a.value.total_cmp(&b.value));
                     let snapshot_ms = snapshot.unix_time().as_millis() as u64;

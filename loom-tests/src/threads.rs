@@ -20,8 +20,8 @@ pub enum Start {
     Shardless,
 }
 
-/// A thread that has not been spawned yet. Models prepare their threads before spawning any,
-/// because loom has only one interleaving to explore until then.
+/// A thread that has not been spawned yet. Models prepare all threads before the first spawn, while
+/// loom has only one interleaving to explore.
 #[derive(Debug)]
 pub struct Thread(ThreadState);
 

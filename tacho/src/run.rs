@@ -164,7 +164,8 @@ impl<'a> StatusLine<'a> {
     fn update_p99(&mut self, histogram: &str) -> Option<Duration> {
         let latest = self.monitor?.snapshot();
         let previous = self.snapshot.replace(latest.clone())?;
-        // Keep the previous value if there is no new snapshot yet. The engine has its own timer.
+        // The engine takes snapshots on its own timer, so there may be no new snapshot yet. In that
+        // case, keep the previous value.
         if previous.generation() < latest.generation() {
             self.p99 = report::p99(&previous, &latest, histogram);
         }

@@ -81,7 +81,7 @@ enum Placeholder {
     Scalar(usize, Kind, Unit),
     /// The series of the histogram family with this index. The preceding bytes are its header.
     Histograms(usize),
-    /// Nothing. In a histogram family, a separator ends the labels of each series, and another ends
+    /// Inserts no data. Each histogram series has one separator after its labels, and another after
     /// its creation time.
     Separator,
     /// The points of the summary with this index. The preceding bytes are its header.

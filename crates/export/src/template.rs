@@ -74,7 +74,7 @@ impl<P: Copy> Template<P> {
 pub(crate) enum Number {
     Scalar(usize, Kind, Unit),
     /// The index of a histogram and of a bound. The number is the cumulative count at that bound,
-    /// or the total count if the index is past the last bound.
+    /// or the total count if the second index is past the last bound.
     Bucket(usize, usize),
     Count(usize),
     Sum(usize),

@@ -27,57 +27,57 @@ pub trait Wire {
 
     /// Writes an integer field, unless it is zero (as in proto3).
     #[inline]
-    fn uint(&mut self, number: u32, value: u64) {
+    fn uint(&mut self, field: u32, value: u64) {
         if value != 0 {
-            self.uint_always(number, value);
+            self.uint_always(field, value);
         }
     }
 
     /// Writes an integer field even if it is zero, as `oneof` and proto2 require.
     #[inline]
-    fn uint_always(&mut self, number: u32, value: u64) {
-        self.varint((number << 3 | VARINT).into());
+    fn uint_always(&mut self, field: u32, value: u64) {
+        self.varint((field << 3 | VARINT).into());
         self.varint(value);
     }
 
     /// Writes a zigzag-encoded `sint32` or `sint64` field, unless it is zero.
     #[inline]
-    fn sint(&mut self, number: u32, value: i64) {
-        self.uint(number, zigzag(value));
+    fn sint(&mut self, field: u32, value: i64) {
+        self.uint(field, zigzag(value));
     }
 
     /// Writes a `fixed64` field, even if it is zero.
     #[inline]
-    fn fixed64(&mut self, number: u32, value: u64) {
-        self.varint((number << 3 | I64).into());
+    fn fixed64(&mut self, field: u32, value: u64) {
+        self.varint((field << 3 | I64).into());
         self.buffer().extend_from_slice(&value.to_le_bytes());
     }
 
     /// Writes a `double` field, even if it is zero.
     #[inline]
-    fn double(&mut self, number: u32, value: f64) {
-        self.fixed64(number, value.to_bits());
+    fn double(&mut self, field: u32, value: f64) {
+        self.fixed64(field, value.to_bits());
     }
 
     /// Writes a bytes or string field, unless it is empty.
     #[inline]
-    fn bytes(&mut self, number: u32, value: &[u8]) {
+    fn bytes(&mut self, field: u32, value: &[u8]) {
         if !value.is_empty() {
-            self.length(number, value.len());
+            self.length(field, value.len());
             self.buffer().extend_from_slice(value);
         }
     }
 
     /// Writes the tag and length of a field. The caller appends `len` bytes of payload.
     #[inline]
-    fn length(&mut self, number: u32, len: usize) {
-        self.varint((number << 3 | LEN).into());
+    fn length(&mut self, field: u32, len: usize) {
+        self.varint((field << 3 | LEN).into());
         self.varint(len as u64);
     }
 
     /// Writes a Prometheus label: a message with strings in fields 1 and 2.
-    fn pair(&mut self, number: u32, name: &[u8], value: &[u8]) {
-        self.message(number, |out| {
+    fn pair(&mut self, field: u32, name: &[u8], value: &[u8]) {
+        self.message(field, |out| {
             out.bytes(1, name);
             out.bytes(2, value);
         });
@@ -85,15 +85,15 @@ pub trait Wire {
 
     /// Writes a message or packed field whose payload `write` produces.
     #[inline]
-    fn message(&mut self, number: u32, write: impl FnOnce(&mut Vec<u8>)) {
-        self.message_with_hint(number, 0, write);
+    fn message(&mut self, field: u32, write: impl FnOnce(&mut Vec<u8>)) {
+        self.message_with_hint(field, 0, write);
     }
 
     /// Like [`Wire::message`], but reserves a length prefix for a payload of about `len` bytes. A
     /// good estimate avoids moving the payload.
     #[inline]
-    fn message_with_hint(&mut self, number: u32, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
-        self.varint((number << 3 | LEN).into());
+    fn message_with_hint(&mut self, field: u32, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
+        self.varint((field << 3 | LEN).into());
         self.delimited_with_hint(len, write);
     }
 

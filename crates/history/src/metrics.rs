@@ -92,7 +92,8 @@ impl SelfMetrics {
         Ok(metrics?.unwrap_or_default())
     }
 
-    /// Updates the metrics after a snapshot, which took `elapsed` to append.
+    /// Updates the metrics after a snapshot, which took `elapsed` to append. `before` holds the
+    /// store's counts from before the append.
     pub(super) fn record_append(&self, store: &Store, before: StoreStats, elapsed: Duration) {
         let Some(metrics) = &self.in_memory else { return };
         metrics.bytes.set(store.bytes() as f64);

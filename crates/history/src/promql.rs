@@ -268,7 +268,7 @@ impl History {
     ///
     /// A stored series with such a name hides the one derived from the HDR histogram `x`, because
     /// both may hold the same values with different bounds. If `x` is a float histogram, both are
-    /// selected, because version 1 of the log format may have stored the older samples of `x` in a
+    /// selected instead: version 1 of the log format may have stored the older samples of `x` in a
     /// series named `x_bucket`.
     fn classic_selector(
         &self,

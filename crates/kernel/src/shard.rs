@@ -118,8 +118,8 @@ impl Shard {
     }
 
     /// Makes the histogram storage of each buffer resident: the first `bytes` bytes of the pool
-    /// from which buckets are allocated, and the links into that pool of the first `histograms`
-    /// slots.
+    /// from which buckets are allocated, and the links from the first `histograms` slots into that
+    /// pool.
     ///
     /// Also marks the shard as prepared, so its memory is not released while the owner is alive.
     pub(crate) fn prefault_pools(&self, histograms: usize, bytes: usize) {

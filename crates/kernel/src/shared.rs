@@ -7,8 +7,9 @@
 //! A writer cannot use a shard if its thread has none, or if it is a signal handler that
 //! interrupted an update. Such writers are counted, separately for even and odd epochs. A writer
 //! increments the count for its epoch's parity, passes a fence, and checks that the epoch has not
-//! changed. The cut flips, passes a fence, and waits for the old parity's count to reach zero. So
-//! either the writer sees the flip and tries again, or the cut waits for it.
+//! changed. The cut *flips* to the next epoch, passes a fence, and waits for the old parity's count
+//! to reach zero. So either the writer sees the flip and tries again, or the cut waits for the
+//! writer.
 //!
 //! # Gauges
 //!
@@ -213,8 +214,9 @@ impl Shared {
         let epoch_before = epoch_cell.load();
         // During a cut, save the gauge first, except for an ungrouped update of an earlier epoch.
         // Saving would hide such an update from the cut that waits for it. Saving also marks the
-        // shared buffer of the current epoch, so a shardless writer that a cut has given up on
-        // would write that buffer while the next cut drains it.
+        // shared buffer of the current epoch, in which the writer is not counted. If a cut has
+        // stopped waiting for a shardless writer, that writer could set the mark while the next cut
+        // drains the buffer.
         if epoch_before.is_cutting() && (epoch_before.number() == epoch || must_be_in_epoch) {
             self.save(epoch_before.number(), slot);
         }

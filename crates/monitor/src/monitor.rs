@@ -19,8 +19,8 @@ use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// Dropping a monitor within this time of its start is probably a mistake. After such a drop, a
-/// warning is delayed by the same time, and is logged only if the process is still running.
+/// Dropping a monitor within this time of its start is probably a mistake. A warning is logged if
+/// the process is still running this long after the drop.
 const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
@@ -43,7 +43,7 @@ pub struct Monitor {
     pub(crate) config: Config,
     pub(crate) clock: Option<ManualClock>,
     /// When [`MonitorBuilder::start`] succeeded. `None` with a manual clock, and after
-    /// [`MonitorBuilder::start_without_listener`]. An early drop then logs no warning.
+    /// [`MonitorBuilder::start_without_listener`]. In those cases, an early drop logs no warning.
     pub(crate) started_at: Option<Instant>,
     /// The result of the first call of [`Monitor::stop`].
     pub(crate) stop_result: OnceLock<bool>,

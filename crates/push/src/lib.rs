@@ -201,8 +201,8 @@ impl Inner {
     /// See [`Pusher::stop`].
     fn stop(&self) -> Flush {
         if self.thread.is_forked() || self.thread.is_current() {
-            // The pusher's thread cannot be joined in either case. It does not exist in a forked
-            // child. If a `Protocol` calls `stop`, it is the current thread.
+            // The pusher's thread cannot be joined: either this is a forked child, which has no
+            // such thread, or a `Protocol` has called `stop` on that very thread.
             return Flush::default();
         }
         let stop = || {
@@ -366,7 +366,7 @@ impl PusherBuilder {
         let flush = OnceLock::new();
         let inner = Arc::new(Inner { engine: self.engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&inner);
-        // The pusher does not need snapshots to precompute each histogram's increase.
+        // The engine can precompute each histogram's increase, but the pusher does not need that.
         inner.engine.subscribe_without_increases(subscriber);
         // Pick up a snapshot that was published before the subscription began.
         inner.shared.record_snapshot(inner.engine.latest());

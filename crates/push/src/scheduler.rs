@@ -73,7 +73,7 @@ impl Shared {
 /// An event that wakes the pusher's thread.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// An attempt of the target with this index has ended.
+    /// An attempt to send to the target with this index has ended.
     Finished(usize, Attempt),
     /// The final snapshot has been recorded, so the thread flushes and exits.
     Stop,
@@ -104,7 +104,7 @@ impl Scheduler {
                 wake_at.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
             let event = self.events.recv_timeout(timeout);
 
-            let _cpu_timer = CpuGuard::begin(Work::Pushes);
+            let _cpu_guard = CpuGuard::begin(Work::Pushes);
             match event {
                 Ok(Event::Finished(index, attempt)) => self.finish_attempt(index, attempt),
                 Ok(Event::Stop) => flush_deadline = Some(self.begin_flush()),

@@ -193,6 +193,6 @@ fn prune_resolved(alerts: &mut BTreeMap<Labels, Alert>) {
         alerts.values().filter_map(|alert| alert.resolved_at_ms).collect();
     if let Some(cutoff_index) = resolved_times.len().checked_sub(MAX_RULE_ALERTS + 1) {
         let (_, cutoff_ms, _) = resolved_times.select_nth_unstable(cutoff_index);
-        alerts.retain(|_, alert| alert.resolved_at_ms.is_none_or(|end| end > *cutoff_ms));
+        alerts.retain(|_, alert| alert.resolved_at_ms.is_none_or(|time_ms| time_ms > *cutoff_ms));
     }
 }

@@ -7,7 +7,7 @@
 //! does not time out because this thread was slow. Each iteration calls [`Connection::step`] at
 //! most once for each connection.
 //!
-//! A few connections are accepted beyond the connection limit, so that a listener at its
+//! A few *excess* connections are accepted beyond the connection limit, so that a listener at its
 //! limit still answers health probes.
 
 use crate::connection::{Connection, Progress};
@@ -53,7 +53,7 @@ pub(crate) struct EventLoop {
     /// Keyed by ID, which is the connection's token. IDs increase, and are never reused.
     connections: HashMap<usize, Connection>,
     next_token: usize,
-    /// Connections to step in the next iteration without an event.
+    /// Connections to step in the next iteration, even if they get no readiness event.
     runnable_ids: Vec<usize>,
     /// The pending scrapes, oldest first.
     scrapes: Vec<ScrapeBatch>,

@@ -94,8 +94,8 @@ fn to_collected_family(family: SampleFamily) -> CollectedFamily {
         for (name, _) in &mut labels {
             *name = escape_label_name(name);
         }
-        // Escaping can change the order of the labels, so sort them again. A series needs the same
-        // order in every snapshot, which `prometheus-client` does not guarantee.
+        // A series needs the same label order in every snapshot, which `prometheus-client` does not
+        // guarantee. Sort after escaping, because escaping can change the order.
         labels.sort_unstable();
         Some((labels, to_collected_value(kind, value)?))
     };

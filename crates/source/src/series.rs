@@ -83,7 +83,7 @@ struct SourceInfo {
 }
 
 impl SourceSeries {
-    /// Creates the series of the source `name`, initially none. `is_distinct` is the result of
+    /// Creates an empty set of series for the source `name`. `is_distinct` is the result of
     /// [`Source::is_distinct`](super::Source::is_distinct).
     pub(super) fn new(
         registry: &Registry,

@@ -19,7 +19,8 @@ pub struct FamilyModel {
     limit: usize,
     expire_after: Option<Duration>,
     members: BTreeMap<Labels, Member>,
-    /// These series never expire, because their handles are never dropped.
+    /// The series that were registered directly, not through the family. They never expire, because
+    /// their handles are never dropped.
     registered_individually: BTreeSet<Labels>,
 }
 

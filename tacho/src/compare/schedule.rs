@@ -237,8 +237,8 @@ impl<'a, S: System> TrialRunner<'a, S> {
             self.rules.clone(),
             S::DESCRIPTOR.built_in_rules,
         )?;
-        // Clear the process-wide settings for the next monitor. They stay in effect, and applying
-        // them a second time is an error.
+        // Remove the process-wide settings from the next monitor's configuration. They are now in
+        // effect, and applying them a second time is an error.
         self.config.process = ProcessConfig::default();
         Ok(monitor)
     }

@@ -30,7 +30,7 @@ pub(super) fn from_metadata(source: &dyn Source, catalogue_bundles: &[Bundle]) -
         let name = &metric.metric;
         let mut catalogue_series = catalogue_bundles.iter().flat_map(Bundle::series);
         let is_in_catalogue = catalogue_series.any(|series| series.full_name() == name);
-        // Skip the results of recording rules, whose names have only one word or a colon.
+        // Skip the results of recording rules, whose names are a single word or contain a colon.
         let Some((first_word, _)) = name.split_once('_') else { continue };
         let is_plain = name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
         // Series such as `ALERTS_FOR_STATE` hold the state of alerts.

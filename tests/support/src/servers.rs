@@ -144,10 +144,10 @@ impl Drop for Server {
 
 /// Starts a real VictoriaMetrics server.
 pub fn victoria_metrics() -> Server {
-    Server::start("victoria-metrics", 1, |folder, ports| {
+    Server::start("victoria-metrics", 1, |folder, addresses| {
         let mut command = Command::new("victoria-metrics");
         command
-            .arg(format!("-httpListenAddr={}", ports[0]))
+            .arg(format!("-httpListenAddr={}", addresses[0]))
             .arg(format!("-storageDataPath={}", folder.join("data").display()))
             .args(["-search.latencyOffset=0s", "-memory.allowedBytes=64MB"]);
         command

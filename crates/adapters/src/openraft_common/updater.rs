@@ -1,4 +1,4 @@
-//! Decides which thread copies the state that an openraft node reports into the node's gauges.
+//! Decides which thread updates an openraft node's gauges from the state that the node reports.
 //!
 //! Normally, a thread updates the gauges just before it takes a snapshot of the registry. In a
 //! single-threaded build of openraft, node IDs need not be `Send` or `Sync`, so only the node's own

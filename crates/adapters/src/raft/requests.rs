@@ -32,7 +32,7 @@ pub(super) struct Requests {
 
 struct Request {
     key: Key,
-    /// For an append, the index of the entry that precedes its entries.
+    /// For an append, the log index just before its first entry.
     prev_log_index: u64,
     /// The node's tick count when the request was sent.
     tick: u64,
@@ -138,7 +138,7 @@ impl Requests {
         }
     }
 
-    /// Guesses the sequence number of the request for a response that echoes no index.
+    /// Guesses the sequence number of the request for a response that does not echo its index.
     ///
     /// There are three such responses:
     ///

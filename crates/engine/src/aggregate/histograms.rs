@@ -98,7 +98,8 @@ pub(super) fn read(
             ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
                 changed.push(ChangedRow { index, hdr_slot: *slot, first_cell: None, family });
             }
-            // A float histogram. Its cells have no version, so compare them with the row.
+            // A float histogram. Its cells (the sum and the bucket counts) have no version, so
+            // compare them with the row.
             ValueSource::Buckets { slot, hdr_slot } => {
                 if let Some(upcoming) = columns.histograms.get(index + prefetch::BATCH) {
                     prefetch::shared(upcoming);
@@ -216,8 +217,8 @@ fn read_external(
     columns: &mut Columns,
 ) {
     // The row can be stale even if its version is unchanged: the metric's unit changes when one of
-    // its native series records a duration, and another source may have added bucket bounds to the
-    // metric.
+    // its in-process series records a duration, and another source may have added bucket bounds to
+    // the metric.
     let is_up_to_date = columns.versions[index] == external.version
         && columns.histograms[index].unit() == family.definition.unit
         && columns.cumulative[index].get().is_none_or(|counts| counts.len() == family.bounds.len());

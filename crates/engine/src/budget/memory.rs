@@ -126,7 +126,7 @@ fn try_reserve(counter: &AtomicU64, steps: u64, limit: usize) -> bool {
 }
 
 /// Releases the `steps` that the process with the tag `owner_tag` reserved in `counter`. Does
-/// nothing if the account now has another tag.
+/// nothing if `counter` now has another tag.
 fn unreserve(counter: &AtomicU64, steps: u64, owner_tag: u64) {
     let subtract_steps = |word| (word >> TAG_SHIFT == owner_tag >> TAG_SHIFT).then(|| word - steps);
     let _ = counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract_steps);
@@ -203,8 +203,8 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Grows the reservation to a total of `bytes`, releasing caches if necessary. If that exceeds
-    /// the limit, the error is the limit in bytes.
+    /// Grows the reservation to a total of `bytes`, releasing caches if necessary. If the memory is
+    /// not available, returns the request's limit in bytes as the error.
     ///
     /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. A
     /// scrape may use the whole pool. A query succeeds only if all queries together fit in

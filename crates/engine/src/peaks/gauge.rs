@@ -2,7 +2,7 @@
 //!
 //! Each new value is also recorded in a histogram that no engine exports, as an integer that sorts
 //! like the float. Each snapshot finds the exact minimum and maximum of that histogram's new
-//! values. The gauge's [`Sweep`] hook then adds them to the gauge's sliding window.
+//! values. The gauge's [`Sweep`] hook then adds these two extremes to its sliding window.
 //!
 //! The current value is one atomic word that publishes no other data, so all accesses to it are
 //! relaxed.

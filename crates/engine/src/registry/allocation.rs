@@ -74,7 +74,7 @@ impl Allocation {
 }
 
 /// Allocates the slot for the HDR buckets of a float histogram. Returns [`NO_HDR_SLOT`] if no slot
-/// is available. The histogram then still counts exactly at its bounds.
+/// is available. The buckets of the histogram's declared bounds are then still exact.
 pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u32 {
     let range = slots.allocate_unprepared(Class::Histogram(definition.precision.figures()), 1);
     range.map_or(NO_HDR_SLOT, |range| slot_to_u32(range.slot))

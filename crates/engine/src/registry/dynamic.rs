@@ -105,7 +105,7 @@ struct Config {
     expire_after: Option<Duration>,
 }
 
-/// The part of a series' state that updates access.
+/// The part of a series' state that is needed to record an update.
 #[derive(Debug)]
 pub(crate) struct Member {
     hash: u64,
@@ -171,7 +171,7 @@ struct MemberList {
     sweep_requests: u64,
 }
 
-/// The part of a series' state that registration and expiry access.
+/// The part of a series' state that is needed for registration and expiry.
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
@@ -214,16 +214,16 @@ impl DynamicFamily {
         self.has_ended.load(Ordering::Acquire)
     }
 
-    /// The member of `values`, whose hash is `hash`.
+    /// Returns the member with the label values `values`. `hash` is the hash of those values.
     #[inline(always)]
     pub(crate) fn get<'a>(
         &'a self,
-        inside: &'a impl InUpdate,
+        access: &'a impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<&'a Member> {
         self.table.get(
-            inside,
+            access,
             hash,
             #[inline(always)]
             |member| is_key(&member.key, values),

@@ -17,7 +17,8 @@ pub(crate) struct MetricFamily {
     /// The series that snapshots include. A series that was unregistered stays here until its final
     /// value has been published.
     pub(super) series: SortedList<Series>,
-    /// The series that wait for an ended series with the same labels to be removed, oldest first.
+    /// New series whose labels are still taken by an ended series, oldest first. They wait here
+    /// until the ended series is removed.
     pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
     /// The lookup tables for labels whose values are only known at run time. There is one for each
     /// set of constant labels that the metric was registered with.

@@ -1,8 +1,8 @@
 //! Tracks how long a series has been idle, and decides when it [expires](super::expiry).
 //!
-//! Updates reach such a series through a [lease](tachometer_kernel::lease), a revocable claim on
-//! its storage slot. An idle series first has its lease revoked, and is removed if a later snapshot
-//! finds it still unused.
+//! If a series can expire, updates reach it through a [lease](tachometer_kernel::lease), a
+//! revocable claim on its storage slot. An idle series first has its lease revoked, and is removed
+//! if a later snapshot finds it still unused.
 
 use super::allocation::width_of;
 use super::registration::SlotGuard;

@@ -13,7 +13,7 @@ use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
 
 /// The number of records in a table. The records beyond [`SLOWEST_OPERATIONS`] are spares for
 /// concurrent insertions.
-const RECORDS: usize = 64;
+const TABLE_CAPACITY: usize = 64;
 
 /// An operation as a table holds it: the slot of its histogram, its ID, its start time, and the
 /// duration of each of its stages in nanoseconds.
@@ -77,7 +77,7 @@ impl SlowestTables {
         let stages = stages.iter().map(|stage| (*stage).to_owned()).collect();
         let slowest = Arc::new(SlowestTable {
             metric: Arc::new(StagedMetric { name: name.to_owned(), stages }),
-            table: Table::new(SLOWEST_OPERATIONS, RECORDS),
+            table: Table::new(SLOWEST_OPERATIONS, TABLE_CAPACITY),
             warning: Once::new(),
         });
         self.0.push(slowest.clone());
@@ -112,7 +112,7 @@ impl DrainedOperations {
             let missed = slowest.table.take(|record| records.push(record));
             if missed > 0 {
                 let name = &slowest.metric.name;
-                let threads = RECORDS - SLOWEST_OPERATIONS;
+                let threads = TABLE_CAPACITY - SLOWEST_OPERATIONS;
                 let message = format!(
                     "{missed} operations of {name} were left out of its slowest, because {threads} \
                      other threads were adding one at the same time"

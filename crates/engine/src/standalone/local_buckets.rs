@@ -1,7 +1,7 @@
 //! Buffers values for the `LocalHistogram` of the `prometheus` packages until it is flushed.
 //!
-//! The buffer holds the fine HDR buckets that a histogram has in addition to the buckets of its
-//! bounds.
+//! A histogram has both buckets with explicit bounds and fine-grained HDR buckets. This buffer
+//! holds only the HDR buckets.
 
 use super::series::{HDR_PRECISION, Series};
 use std::collections::HashMap;
@@ -49,8 +49,8 @@ impl LocalHdrBuckets {
     }
 
     /// Returns updates that add the buffered counts to the HDR histogram in `slot`. For each
-    /// bucket, one value is recorded as the bucket's minimum and the rest as its maximum, so that
-    /// the histogram's extremes stay exact.
+    /// bucket, the smallest observed value is recorded once, and the largest is recorded for the
+    /// rest of the count. This keeps the histogram's minimum and maximum exact.
     pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> + Clone {
         let to_values = |bucket: &Bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)];
         let values = self.buckets.values().flat_map(to_values);

@@ -148,7 +148,7 @@ impl Metric {
     }
 }
 
-/// Series by their label values. There is no limit on their number.
+/// A map from label values to series. There is no limit on the number of series.
 #[derive(Debug)]
 pub struct SeriesMap {
     table: Table<Series>,
@@ -184,7 +184,7 @@ impl SeriesMap {
     fn get_array<const N: usize>(&self, texts: [&str; N]) -> Option<Arc<Series>> {
         let LabelSet { hash, values } = LabelSet::new(texts);
         match FastAccess::try_enter() {
-            Some(entry) => self.find(&entry, hash, &values),
+            Some(access) => self.find(&access, hash, &values),
             None => self.get_slice(&texts),
         }
     }
@@ -192,7 +192,7 @@ impl SeriesMap {
     #[inline(never)]
     fn get_slice(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
         with_packed(values, |values| match FastAccess::try_enter() {
-            Some(entry) => self.find(&entry, hash_of(values), values),
+            Some(access) => self.find(&access, hash_of(values), values),
             None => self.find(&Access::enter(), hash_of(values), values),
         })
     }
@@ -200,12 +200,12 @@ impl SeriesMap {
     #[inline(always)]
     fn find(
         &self,
-        inside: &impl InUpdate,
+        access: &impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<Arc<Series>> {
         self.table.share(
-            inside,
+            access,
             hash,
             #[inline(always)]
             |series| is_key(&series.key, values),

@@ -21,7 +21,7 @@ use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_support::sync::Mutex;
 
-/// The number of slices in the window of a summary.
+/// The number of time slices into which a summary's sliding window is divided.
 const SLICES: u32 = 3;
 
 /// All series of one metric.

@@ -26,8 +26,8 @@ pub trait Clock: Send + Sync + fmt::Debug {
 /// Returns the process-wide clock that all engines on system time share.
 fn process_clock() -> &'static SteadyClock {
     // `OnceBox` never blocks, so a forked child cannot hang on it.
-    static TIME: OnceBox<SteadyClock> = OnceBox::new();
-    TIME.get_or_init(|| Box::new(SteadyClock::new(read_system())))
+    static CLOCK: OnceBox<SteadyClock> = OnceBox::new();
+    CLOCK.get_or_init(|| Box::new(SteadyClock::new(read_system())))
 }
 
 /// Reads the wall clock and the uptime as close together as possible.

@@ -5,8 +5,8 @@
 //! number of buckets can be halved without splitting a count. A point uses the finest scale at
 //! which the buckets from its first to its last non-empty one fit within the limit.
 //!
-//! The count of each OTLP bucket is the sum of a range of HDR buckets, which a table for the scale
-//! gives. Tables are indexed by ordinal: an HDR bucket's position among all HDR buckets.
+//! The count of each OTLP bucket is the sum of a range of HDR buckets. Each scale has a table of
+//! these ranges. Tables are indexed by ordinal: an HDR bucket's position among all HDR buckets.
 
 use crate::exponential::{self, TABLE_COUNT, table_index};
 use once_cell::race::OnceBox;

@@ -195,7 +195,7 @@ impl Queue {
         state.last_error = Some(reason.to_owned());
 
         // Nothing can be synced yet. Release the callers that wait for a sync, so that they see the
-        // error. A new request for a sync ends the wait early.
+        // error. A new request for a sync ends this thread's wait early.
         state.syncs_completed = state.syncs_requested;
         self.progress.notify_all();
         let is_idle = |state: &mut QueueState| {
@@ -204,8 +204,8 @@ impl Queue {
         !self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle).should_stop
     }
 
-    /// Counts rows that were dropped because too many snapshots arrived while the log was loading,
-    /// and rows that had no open log to go to.
+    /// Counts dropped rows: `backlog_full` rows because too many snapshots arrived while the log
+    /// was loading, and `without_log` rows because no log was open.
     pub(crate) fn count_dropped(&self, backlog_full: u64, without_log: u64) {
         let mut state = self.lock();
         state.stats.dropped_queue_full += backlog_full;

@@ -31,8 +31,8 @@ struct Cache {
     /// Keyed by the series' serial number and the window's length in milliseconds.
     windows: HashMap<(u64, i64), CachedWindow, foldhash::fast::RandomState>,
     bytes: usize,
-    /// The end time of the last window that found the cache full and evicted the idle windows.
-    /// Evicting again for the same end time would free nothing, so that is skipped.
+    /// The end time of the window that was being inserted when the cache was last found full. Idle
+    /// windows were evicted then, so evicting again for the same end time would free nothing.
     full_at_ms: Option<i64>,
     /// The number of windows that remained after the last eviction.
     len_after_eviction: usize,
@@ -58,7 +58,7 @@ struct RowRange {
     cursors: [Cursor; 2],
 }
 
-/// A window that ends this many milliseconds before the current one is considered unused.
+/// A window that ends more than this many milliseconds before the current one is *idle*.
 const MAX_IDLE_MS: i64 = 60_000;
 
 impl WindowCache {

@@ -96,9 +96,9 @@ struct WaitTimer {
 impl WaitTimer {
     /// Whether the thread counts as stuck.
     ///
-    /// When `timeout` has passed, a blocked thread is stuck at once. A runnable thread is stuck
-    /// when it has used a further `timeout` of CPU time, and at least [`MIN_CPU_TIME`]. Any thread
-    /// is stuck [`MAX_PREEMPTION`] after the timeout, or at once if `timeout` is zero.
+    /// Once `timeout` has passed, a blocked thread is stuck. A runnable thread must also use a
+    /// further `timeout` of CPU time, and at least [`MIN_CPU_TIME`]. A thread in any state is stuck
+    /// if `timeout` is zero or has been exceeded by [`MAX_PREEMPTION`].
     fn has_expired(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
         let Some(overdue) = self.since.elapsed().checked_sub(timeout) else { return false };
         if timeout.is_zero() || overdue >= MAX_PREEMPTION {
@@ -115,8 +115,8 @@ impl WaitTimer {
     }
 }
 
-/// If the scheduler state is unknown, assumes that a thread in a group is blocked. Only a group
-/// runs the application's code, so a single update is not assumed to be stuck.
+/// If the scheduler state is unknown, assumes that a thread in a group is blocked. A group runs
+/// the application's code, which may block. A single update does not, so its state stays unknown.
 fn guess_if_unknown(activity: Activity, is_group: bool) -> Activity {
     if activity == Activity::Unknown && is_group { Activity::Blocked } else { activity }
 }

@@ -193,7 +193,7 @@ impl Local {
     /// Enters the buffer of the current epoch, and opens the gates that the epoch allows.
     ///
     /// Returns `None` if the thread has no shard, or if both buffers hold earlier epochs because a
-    /// cut gave up on this thread.
+    /// cut stopped waiting for this thread and did not drain its buffer.
     pub(super) fn enter(&self) -> Option<(ActiveBuffer, Epoch)> {
         self.without_reentry(|| {
             let shard = self.get_or_acquire_shard()?;
@@ -320,7 +320,7 @@ impl ThreadState {
     }
 }
 
-/// Whether the calling thread is holding updates back.
+/// Whether the calling thread is holding updates back until its open group closes.
 #[cfg(tachometer_loom)]
 pub fn is_staging() -> bool {
     LOCAL.with(|local| local.active()).is_some_and(|active| !active.shard.staging.is_empty())

@@ -11,7 +11,9 @@ use crate::sync::barrier;
 enum Path {
     /// As a metric's handle does, by a fast path if possible.
     Handle,
+    /// Always by the slow path.
     Slow,
+    /// Through a `FastAccess` if possible, and otherwise by the slow path.
     Entry,
     /// In this many nested groups.
     Groups(usize),
@@ -40,7 +42,7 @@ fn apply_by_path(path: Path, updates: &[Update]) {
         }
         Path::Entry => {
             for &update in updates {
-                if !FastAccess::try_enter().is_some_and(|entry| entry.try_apply(update)) {
+                if !FastAccess::try_enter().is_some_and(|access| access.try_apply(update)) {
                     record::apply(update);
                 }
             }

@@ -61,8 +61,8 @@ impl<'a> Histograms<'a> {
             }
         }
 
-        // Group by all labels except `le`. That includes the name, so different metrics stay
-        // separate.
+        // Group by all labels except `le`. The metric name is one of the grouping labels, so
+        // different metrics stay separate.
         let has_bound = |labels: &Labels| upper_bound(labels).is_some();
         let groups =
             group_series(&evaluator.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
@@ -168,9 +168,9 @@ impl<'a> Histograms<'a> {
 /// Evaluates `histogram_quantile`.
 pub(crate) fn quantile(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let q = evaluator.scalar(&args[0])?;
-    // If the argument is a range function such as `rate`, pass the quantile on to it. It then
-    // shrinks each histogram to one bucket, so that the buckets of all series and steps are never
-    // in memory together.
+    // If the argument is a range function such as `rate`, pass the quantile on to it. The range
+    // function then shrinks each histogram to one bucket, so that the buckets of all series and
+    // steps are never in memory together.
     if matches!(args[1].unwrap_parens(), Node::Call(_, Function { body: Body::Range(_), .. }, _)) {
         evaluator.quantiles = Some(q.clone());
     }

@@ -154,8 +154,8 @@ impl Function {
             "sort_desc" => vector(&[Vector], |ev, args| sort_by_value(ev, args, true)),
             "sort_by_label" => by_label(|ev, args| label::sort_by_label(ev, args, false)),
             "sort_by_label_desc" => by_label(|ev, args| label::sort_by_label(ev, args, true)),
-            // Start times are not recorded, so the result is empty, as in a Prometheus that does
-            // not store them.
+            // Start times are not recorded, so the result is empty, as it is on a Prometheus server
+            // that does not store them.
             "start_timestamp" => vector(&[Vector], |_, _| Ok(Vec::new())),
             "time" => nullary(|ev, _| Ok(ev.steps.seconds().collect())),
             "timestamp" => vector(&[Vector], timestamp),

@@ -167,8 +167,8 @@ fn count_transitions(
 }
 
 /// Integrates the samples over time, in seconds. The PromQL function's second argument selects the
-/// strategy: 0 uses the left value of each interval, and 1 uses the right value. Any other value
-/// uses the trapezoidal rule, as does an omitted argument, which is passed as NaN.
+/// strategy: 0 uses the left value of each interval, and 1 uses the right value. Any other
+/// argument selects the trapezoidal rule. So does an omitted argument, which is passed as NaN.
 pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     if window.floats.is_empty() {
         return None;

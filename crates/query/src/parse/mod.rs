@@ -57,8 +57,8 @@ pub(crate) struct QueryDurations {
     pub(crate) range_ms: i64,
 }
 
-/// Parses a query. Also returns whether any duration uses `step()` or `range()`, which return
-/// placeholder values if `durations` is `None`.
+/// Parses a query. Also returns whether any duration uses `step()` or `range()`. If `durations` is
+/// `None`, these two functions evaluate to placeholder values.
 pub(crate) fn parse(
     text: &str,
     language: Language,

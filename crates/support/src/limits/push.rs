@@ -13,7 +13,7 @@ pub const MAX_PUSH_TARGETS: usize = 32;
 /// The maximum number of removed series whose final values are waiting to be sent to a target.
 ///
 /// The limit rises to the number of series in the largest snapshot so far, if that is higher. It
-/// applies once to gauges, and once to counters and histograms together.
+/// applies separately to two groups: gauges, and counters together with histograms.
 pub const MAX_PUSH_GONE_SERIES: usize = 10_000;
 /// The default interval between pushes to a target.
 pub const DEFAULT_PUSH_INTERVAL: Duration = Duration::from_secs(10);

@@ -103,13 +103,13 @@ impl Load {
     ///
     /// Describes the first series that differs.
     fn compare(&self, count: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
-        let value_of: [(&str, ExpectedValue); 4] = [
+        let expected_series: [(&str, ExpectedValue); 4] = [
             ("raft_commits_total", |number| number as f64),
             ("raft_balance", balance),
             ("raft_commit_latency_seconds_count", |number| (100 * number) as f64),
             ("raft_commit_latency_seconds_sum", sum),
         ];
-        for (name, value) in value_of {
+        for (name, value) in expected_series {
             let actual = samples(name, "");
             let is_same = |(&(actual, time), number): (&(f64, u64), u64)| {
                 is_near(actual, value(number)) && time == self.steps.time(number)

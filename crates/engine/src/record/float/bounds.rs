@@ -10,7 +10,8 @@ use tachometer_model::definition::DefinitionExt as _;
 /// The largest allowed difference between the keys of the highest and the lowest positive bound.
 /// This limits the size of the lookup table in [`Bounds`].
 const MAX_KEY_SPAN: i64 = 256;
-/// The smallest shift. It leaves the sign, the exponent and the top four mantissa bits in a key.
+/// The smallest right shift that turns a float's bits into a key. It leaves the sign, the exponent
+/// and the top four mantissa bits.
 const FINEST_SHIFT: u32 = 48;
 /// The shift that leaves only the sign and the exponent in a key. A larger shift is used only to
 /// stay within [`MAX_KEY_SPAN`].

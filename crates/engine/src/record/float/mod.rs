@@ -1,5 +1,5 @@
-//! Metrics with the data model of Prometheus: `f64` values, and histograms that count exactly at
-//! given bounds.
+//! Metrics with the data model of Prometheus: `f64` values, and histograms with an exact count for
+//! each explicit bucket bound.
 //!
 //! They are registered, recorded and read like integer metrics. The value of a counter and the sum
 //! of a histogram are each stored in one word that holds the bits of an `f64`.

@@ -60,7 +60,7 @@ pub(crate) fn current_layout(
     Arc::new(reader.finish(constant_labels, previous))
 }
 
-/// The labels of a series' scope, and the series with only its own labels.
+/// A pair: the labels of a series' scope, and the series itself without those labels.
 type ScopedSeries = (Option<Labels>, SeriesLayout);
 
 /// Copies the series that a registry had when the reader was created.
@@ -205,7 +205,7 @@ fn sorted_by_labels(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
 }
 
 /// Appends a sort key for `labels` to `key`. Such keys have the same order as their labels, but are
-/// faster to compare, because that does not follow a pointer for each name and value.
+/// faster to compare: comparing labels follows a pointer for each name and value.
 fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     for text in labels.iter().flat_map(|(name, value)| [name, value]) {
         // UTF-8 has no byte 0xFF, so adding one to each byte frees zero for use as a terminator.

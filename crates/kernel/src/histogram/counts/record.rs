@@ -68,9 +68,10 @@ impl Counts {
     /// bound `first`.
     ///
     /// `sum` is the sum of their values modulo 2⁶⁴. The bucket counts confine the true sum to a
-    /// range. So the true sum is recovered exactly if the number of values times the width of a
-    /// bucket is below 2⁶⁴. Otherwise the result is a lower bound. A sum that is inconsistent with
-    /// the buckets is replaced by the nearest consistent sum.
+    /// range, whose size is at most the number of values times the width of a bucket. If that size
+    /// is below 2⁶⁴, only one sum in the range matches, so the true sum is recovered exactly.
+    /// Otherwise the result is a lower bound. A sum that is inconsistent with the buckets is
+    /// replaced by the nearest consistent sum.
     ///
     /// If `has_exact_extremes`, `extremes` are the exact smallest and largest value. Otherwise the
     /// buckets may have been read in the middle of an update, and `extremes` are adjusted to lie in

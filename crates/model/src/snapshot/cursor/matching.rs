@@ -25,7 +25,7 @@ pub struct EndedSeries {
     pub is_renamed: bool,
 }
 
-/// Where the values of one column were in the earlier layout.
+/// Maps the values of one column (all scalars or all histograms) back to the earlier layout.
 #[derive(Debug)]
 struct Column<T> {
     /// For each index of the later column, the index in the earlier one, or `None` if the series is

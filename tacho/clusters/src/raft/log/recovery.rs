@@ -115,7 +115,7 @@ fn replay_segment(
     bytes: &[u8],
 ) -> Result<(u64, Option<u64>), RecoveryError> {
     let mut last_index = None;
-    let mut index_after_hole = None;
+    let mut index_after_gap = None;
     let intact_bytes = record::decode(bytes, |record| {
         if let Record::Entry(entry) = &record {
             let index = entry.log_id.index;
@@ -123,14 +123,14 @@ fn replay_segment(
             // The first entry can have any index, because earlier segments may have been deleted.
             // `open` checks that index against the last purged entry.
             if !entries.is_empty() && entries.last().is_some_and(|last| last.index + 1 != index) {
-                index_after_hole = Some(index);
+                index_after_gap = Some(index);
                 return Err("entries are missing before this one");
             }
         }
         apply(entries, record);
         Ok(())
     });
-    match index_after_hole {
+    match index_after_gap {
         Some(index) => Err(RecoveryError::MissingEntries { segment: path.to_path_buf(), index }),
         None => Ok((intact_bytes, last_index)),
     }
