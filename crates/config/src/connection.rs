@@ -34,7 +34,7 @@ impl ConnectionKeys {
     }
 
     /// Stores these keys in each of `urls`. Returns an error if a connection key is set but there
-    /// is no URL. `url_key` is the name of the key that holds the URLs, for that error.
+    /// is no URL. The error names `url_key`, the key that should hold the URLs.
     pub(super) fn store_in<'a>(
         self,
         urls: impl IntoIterator<Item = &'a mut TargetUrl>,
@@ -53,7 +53,7 @@ impl ConnectionKeys {
     }
 
     /// Returns these keys, without the certificate files if `inputs` is [`Inputs::Skip`]. Some
-    /// components read those files as soon as they are built, which a check must then avoid.
+    /// components read those files as soon as they are built, but `Skip` must not read any file.
     pub(super) fn without_files_if_skipped(self, inputs: Inputs) -> ConnectionKeys {
         match inputs {
             Inputs::Read => self,

@@ -128,7 +128,7 @@ impl Config {
 fn read_rule_file(path: &Path) -> Result<RuleFile, String> {
     let name = path.display().to_string();
     // The limit applies to the decoded text. A file in UTF-16 can be twice that size, plus a
-    // two-byte byte order mark.
+    // byte order mark of two bytes.
     let text = match read_file(path, 2 * (MAX_RULE_FILE_BYTES + 1)) {
         Ok(bytes) => decoded(&bytes),
         Err(error) if error.kind() == std::io::ErrorKind::FileTooLarge => {

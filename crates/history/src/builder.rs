@@ -107,7 +107,8 @@ impl HistoryBuilder {
         // rows come from this same registry.
         let handle = engine.handle();
         let registry_id = registry_id(engine.registry());
-        // An inner error is a temporary failure, such as a full disk. The history starts anyway.
+        // `Directory::open` returns a nested `Result`. The inner error is a temporary failure, such
+        // as a full disk, and does not keep the history from starting.
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let open_directory = directory.as_ref().and_then(|directory| directory.as_ref().ok());
         let is_same_registry =
@@ -239,12 +240,12 @@ impl HistoryBuilder {
         }
 
         for pair in tiers.windows(2) {
-            let ((finer, span), (step, longer)) = (pair[0], pair[1]);
+            let ((finer_step, span), (step, coarser_span)) = (pair[0], pair[1]);
             let reason = format!(
-                "{step:?} for {longer:?} comes after {finer:?} for {span:?}: steps and spans must \
-                 increase from tier to tier"
+                "{step:?} for {coarser_span:?} comes after {finer_step:?} for {span:?}: steps \
+                 and spans must increase from tier to tier"
             );
-            check(step > finer && longer > span, "tier", reason)?;
+            check(step > finer_step && coarser_span > span, "tier", reason)?;
             let reason = format!(
                 "a span of {span:?} before a step of {step:?} is too short: it must cover two \
                  steps of the next tier"

@@ -11,12 +11,13 @@
 //! - A *cut* adds what all threads have recorded to the totals of the process. The result is a
 //!   consistent cut in the sense of distributed systems. The *aggregator* is the thread that cuts.
 //! - A *scalar* is a counter or a gauge. A *slot* is the index of a scalar or of a histogram.
+//! - A *shard* is one thread's storage for its updates. An *epoch* is a period that a cut ends.
 //! - A *group* is a set of updates that are in a cut together or not at all. A group is *torn* if
 //!   it wrote both before and after the end of an epoch, and *staged* if its updates are held back
 //!   until it closes.
-//! - A shardless writer cannot use a shard, and writes to a buffer that all threads share. It is
+//! - A *shardless writer* cannot use a shard, and writes to a buffer that all threads share. It is
 //!   a thread without a shard or a free buffer, or a signal handler that interrupted an update.
-//! - Address space is reserved first, and committed (made writable) when slots need it.
+//! - Address space is *reserved* first, and *committed* (made writable) when slots need it.
 //! - The *light barrier* only restrains the compiler. The *heavy barrier* is a system call that
 //!   makes every thread pass a fence. Together they order accesses as a pair of fences would.
 //!

@@ -121,9 +121,9 @@ impl MonitorBuilder {
         /// and combines the other values into a remainder. If the configuration sets `worst.label`,
         /// that setting takes precedence.
         export_worst(worst: Worst) => worst;
-        /// Selects the histograms that export their recent maximum, and sets how long those maxima
-        /// and the extremes of peak gauges are exported (see [`Peaks`]). `[peaks]` can add
-        /// histograms and change that time.
+        /// Selects the histograms that export their recent maximum (see [`Peaks`]). Also sets how
+        /// long a peak stays exported, for these histograms and for peak gauges. `[peaks]` can add
+        /// histograms and change that duration.
         peaks(peaks: Peaks) => peaks;
         /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` on
         /// Unix. These metrics are not supported on Windows.
@@ -224,8 +224,8 @@ impl MonitorBuilder {
         if self.process_metrics
             && let Err(error) = process::register(&self.registry)
         {
-            // This usually means that the application exports these names itself, which must not
-            // prevent startup.
+            // This usually means that the application already exports metrics with the same names.
+            // Such a conflict must not prevent startup.
             let message = format!("the process's metrics are not exported: {error}");
             log_message(Level::Warn, message);
         }

@@ -184,8 +184,8 @@ impl ScrapeRenderer {
             let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
             let mut bytes = self.take_buffer(key.format);
             // A scrape includes no removed series, so the `is_final` argument has no effect.
-            let (preparer, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
-            encoder.encode(&preparer, &mut bytes);
+            let (prepared, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
+            encoder.encode(&prepared, &mut bytes);
             let content_type = encoder.content_type().into();
             self.encoders.insert(key.format, encoder);
             (bytes, content_type)

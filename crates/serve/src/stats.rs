@@ -35,7 +35,7 @@ pub(super) fn report(service: &Service) -> impl Value {
             "arena_bytes": usage.arena_bytes,
             "reserved_bytes": usage.reserved_bytes,
         },
-        // Updates that went to the storage that all threads share, or to an overflow series.
+        // Updates that went to the threads' shared storage, and updates of an overflow series.
         "overflow": object! {
             "records": usage.overflow_records,
             "series_records": usage.overflow_series,

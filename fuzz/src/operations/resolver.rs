@@ -41,13 +41,13 @@ impl Resolver {
         // Expiry takes three snapshots. The first finds that a series is active, the second finds
         // that it has been idle for long enough, and the third removes it.
         let mut tasks = self.close_all();
-        let instance_index = self.last_used.0;
-        let advance = Task::AdvanceClock(instance_index, LONGEST_EXPIRY);
+        let registry_index = self.last_used.0;
+        let advance = Task::AdvanceClock(registry_index, LONGEST_EXPIRY);
         let expire = [
-            Task::TakeSnapshot(instance_index),
+            Task::TakeSnapshot(registry_index),
             advance,
-            Task::TakeSnapshot(instance_index),
-            Task::TakeSnapshot(instance_index),
+            Task::TakeSnapshot(registry_index),
+            Task::TakeSnapshot(registry_index),
         ];
         tasks.extend(expire.map(|task| (worker, task)));
         tasks
@@ -62,35 +62,35 @@ impl Resolver {
 
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
         let worker = step.worker();
-        let mut instance_index = usize::from(step.instance);
+        let mut registry_index = usize::from(step.instance);
         let open = self.open_groups[worker];
         let wrap_index = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
         // Returns the metric that an operation names. If it names none, this repeats the last
-        // metric, and changes `instance_index` to that metric's registry.
+        // metric, and changes `registry_index` to that metric's registry.
         let mut select_metric = |subject: Subject| {
             if let Some(metric) = subject.0 {
-                self.last_used = (instance_index, metric);
+                self.last_used = (registry_index, metric);
             }
-            instance_index = self.last_used.0;
+            registry_index = self.last_used.0;
             self.last_used.1
         };
         Some(match step.operation.clone() {
             Operation::Record(subject, amount) => {
                 let metric = select_metric(subject);
-                Task::Record(instance_index, metric, amount)
+                Task::Record(registry_index, metric, amount)
             }
             Operation::RecordInGroup(group, subject, amount) => {
                 let metric = select_metric(subject);
-                Task::RecordInGroup(wrap_index(group, open)?, instance_index, metric, amount)
+                Task::RecordInGroup(wrap_index(group, open)?, registry_index, metric, amount)
             }
             Operation::Register(subject) => {
                 let metric = select_metric(subject);
-                Task::Register(instance_index, metric)
+                Task::Register(registry_index, metric)
             }
             Operation::RetainHandle(subject) => {
                 let metric = select_metric(subject);
                 self.retained_handles += 1;
-                Task::RetainHandle(instance_index, metric)
+                Task::RetainHandle(registry_index, metric)
             }
             Operation::RecordInOldRegistry(subject, amount) => {
                 let metric = select_metric(subject);
@@ -110,7 +110,7 @@ impl Resolver {
                 let after_groups = (select_metric(after_groups.0), after_groups.1);
                 self.open_groups[worker] = 0;
                 Task::ExitThread(
-                    instance_index,
+                    registry_index,
                     ExitUpdates { after_engine_destructor, in_group, after_groups },
                 )
             }
@@ -123,9 +123,9 @@ impl Resolver {
                 self.open_groups[worker] -= 1;
                 Task::CloseGroup(group)
             }
-            Operation::TakeSnapshot => Task::TakeSnapshot(instance_index),
+            Operation::TakeSnapshot => Task::TakeSnapshot(registry_index),
             Operation::AdvanceClock(seconds) => {
-                Task::AdvanceClock(instance_index, Duration::from_secs(seconds.into()))
+                Task::AdvanceClock(registry_index, Duration::from_secs(seconds.into()))
             }
             Operation::RecordWithHandle(handle, amount) => {
                 Task::RecordWithHandle(wrap_index(handle, self.retained_handles)?, amount)
@@ -140,11 +140,11 @@ impl Resolver {
                 self.retained_handles -= 1;
                 Task::DropHandle(handle)
             }
-            Operation::RestartEngine => Task::RestartEngine(instance_index),
+            Operation::RestartEngine => Task::RestartEngine(registry_index),
             Operation::ReplaceRegistry { keep_handles } => {
                 let keep = keep_handles && self.old_registries < MAX_OLD_REGISTRIES;
                 self.old_registries += usize::from(keep);
-                Task::ReplaceRegistry(instance_index, keep)
+                Task::ReplaceRegistry(registry_index, keep)
             }
             // `resolve` handles this operation, because it needs several tasks.
             Operation::Expire => return None,

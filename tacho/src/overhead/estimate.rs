@@ -10,7 +10,7 @@
 
 use serde::Serialize;
 
-/// The number of batches in a run. Their spread determines the confidence interval.
+/// The number of batches in a run. The variation between batches gives the confidence interval.
 pub const BATCHES: usize = 20;
 
 /// The 97.5th percentile of Student's t-distribution with `BATCHES - 1` degrees of freedom.

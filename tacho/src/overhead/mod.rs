@@ -36,7 +36,7 @@ use crate::{alerts, settings};
 const DEFAULT_DURATION: Duration = Duration::from_secs(30);
 
 /// The time between starting the profiler and reading it. A thread's first sample reports all of
-/// the clock reads that it made before profiling began, and those must not be counted.
+/// the clock reads that the thread made before profiling began, which must not be counted.
 const PROFILER_WARM_UP: Duration = Duration::from_millis(300);
 
 /// The result of `--overhead`.

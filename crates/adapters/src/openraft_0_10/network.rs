@@ -119,8 +119,8 @@ where
             return self.transport.stream_append(input, option);
         };
         let stream = Arc::new(AppendStream::new(recorder.clone(), option.hard_ttl()));
-        // `input` holds `stream` only weakly, because a task of the transport may keep `input`
-        // after openraft has dropped the responses. `stream` must be dropped with the responses.
+        // `stream` must be dropped when openraft drops the responses. A task of the transport may
+        // keep `input` for longer than that, so `input` holds only a weak reference.
         let weak_stream = Arc::downgrade(&stream);
         let input = input.map(move |request| {
             if let Some(stream) = weak_stream.upgrade()

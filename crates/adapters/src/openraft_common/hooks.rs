@@ -111,7 +111,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             write: shared.log_writes.start(),
             started: Stamp::now(),
             number: shared.client_writes.next_append(),
-            // A log times its own appends only if it makes entries durable in the background.
+            // There is no sampler if the log times its own appends, which it does only if it makes
+            // entries durable in the background.
             is_durable_on_return: self.sampler.is_some(),
             first_index: None,
             entry_count: 0,
@@ -140,8 +141,8 @@ pub(crate) struct Append<'a, Id, K> {
     /// Counts the append as in progress until it is dropped.
     write: Operation<'a>,
     started: Stamp,
-    /// The append's sequence number. `None` if no client write was in progress, so that the append
-    /// cannot contain one.
+    /// The append's sequence number. `None` if no client write was in progress, in which case the
+    /// append cannot contain a client write.
     number: Option<u64>,
     /// Whether the entries are durable when the log's `append` returns.
     is_durable_on_return: bool,
@@ -373,7 +374,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     }
 }
 
-/// A snapshot that is being built.
+/// A Raft snapshot that is being built.
 pub(crate) struct SnapshotBuild<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
     started: Stamp,

@@ -11,8 +11,8 @@ use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, 
 /// that grew most. Otherwise, for example if writes were slow from the start, it names the longest
 /// stage. `$of` holds the alert's labels as matchers, so that the queries select the same replica.
 ///
-/// The stage is not a label of the alert, because a change of label would restart the time for
-/// which the alert's condition must hold before it fires.
+/// The stage is not a label of the alert, because a change of label would create a new alert and
+/// so restart its `for` timer.
 pub(super) const SLOW_COMMITS_DESCRIPTION: &str = concat!(
     "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
     r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,

@@ -341,7 +341,7 @@ impl SlotGuard {
         (owner, owner.labels_at(index))
     }
 
-    /// The registrations whose slots this holds.
+    /// The registrations whose slots this guard holds.
     pub(super) fn owners(&self) -> impl Iterator<Item = &Arc<Registration>> {
         let owners = match self.registration.rare_content() {
             Some(RareContent::Owners(owners)) => owners,
@@ -376,19 +376,19 @@ impl SlotGuard {
         &self.registration.definition
     }
 
-    /// Returns the slots that this value's registration owns. Returns `None` for the sink, and if
+    /// Returns the slots that this guard's registration owns. Returns `None` for the sink, and if
     /// the slots belong to other registrations.
     pub(crate) fn range(&self) -> Option<SlotRange> {
         self.registration.range()
     }
 
-    /// Whether a handle or another series holds the slot, in addition to this value and to its
+    /// Whether a handle or another series holds the slot, in addition to this guard and to its
     /// series in the registry.
     ///
     /// A result of `false` remains valid while the caller holds the registry's lock and does not
-    /// clone this value.
+    /// clone this guard.
     pub(crate) fn has_other_holders(&self) -> bool {
-        // Two references are expected: this value, and the series in the registry.
+        // Two references are expected: this guard, and the series in the registry.
         let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2;
         match self.registration.rare_content() {
             Some(RareContent::Owners(owners)) => {

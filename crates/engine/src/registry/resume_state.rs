@@ -49,8 +49,8 @@ pub(super) fn is_below_baseline(
     }
 }
 
-/// Whether a float counter was reset. A change from NaN to a number is treated as a reset, because
-/// nothing else can cause it.
+/// Whether a float counter was reset. Adding to NaN gives NaN, so a change from NaN to a number is
+/// also a reset.
 pub(super) fn was_reset(current: f64, previous: f64) -> bool {
     current < previous || previous.is_nan() && !current.is_nan()
 }

@@ -85,8 +85,7 @@ impl TimerClock {
 
 impl Drop for TimerClock {
     fn drop(&mut self) {
-        // The list has already been destroyed if this guard is in a thread-local that is destroyed
-        // later.
+        // `try_with` fails if this guard is stored in a thread-local that outlives `CLOCKS`.
         let _ = CLOCKS
             .try_with(|clocks| clocks.borrow_mut().retain(|clock| !Rc::ptr_eq(clock, &self.0)));
     }

@@ -111,7 +111,7 @@ pub(super) struct Item {
     pub(super) value_index: usize,
     /// The index of the item's family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
-    /// The start time in Unix milliseconds, or zero, which is not written, for a gauge and in 1.0.
+    /// The start time in Unix milliseconds. For a gauge and in 1.0, it is zero and is not sent.
     ///
     /// Release candidates 1 to 3 of the 2.0 specification put the start time in the series, and
     /// candidate 4 puts it in each sample or histogram. It is sent in both places, which is safe
@@ -147,9 +147,9 @@ impl SeriesFormat {
     }
 }
 
-/// The name and `le` label of one of the remote write series that a snapshot's series is sent as. A
-/// classic histogram has one for each bucket, for the sum and for the count. Any other metric has
-/// only one.
+/// The name and `le` label of one remote write series. A classic histogram is sent as several such
+/// series: one for each bucket, one for the sum and one for the count. Any other series of a
+/// snapshot is sent as a single remote write series.
 pub(super) struct SeriesName {
     name: String,
     le: Option<String>,

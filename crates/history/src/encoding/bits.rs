@@ -13,7 +13,7 @@ const UNARY_LIMIT: u64 = 24;
 #[derive(Debug, Default)]
 pub(crate) struct BitWriter {
     out: Vec<u8>,
-    /// Buffered bits. Only the lowest `valid_bits` are in use, which is always fewer than 64.
+    /// Buffered bits. Only the lowest `valid_bits` (always fewer than 64) are in use.
     buffer: u64,
     valid_bits: u32,
 }

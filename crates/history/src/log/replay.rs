@@ -62,8 +62,8 @@ pub(super) struct Replay<'a> {
     states: Vec<Vec<SeriesState>>,
     /// The time of each tier's last row, in milliseconds.
     last_times: Vec<Option<i64>>,
-    /// For each tier, the number of rows of the finest tier that are not later than that tier's
-    /// last row. This is the sequence number of the last snapshot that the tier has stored.
+    /// For each tier, the sequence number of the last snapshot that the tier has stored. It is
+    /// found by counting the finest tier's rows up to the time in `last_times`.
     last_snapshot: Vec<u64>,
     /// The tier that is being read.
     tier: usize,
@@ -275,9 +275,11 @@ impl<'a> Replay<'a> {
     }
 
     /// Adds the first row of a block to the series that need it even though they are unchanged.
-    /// These are the histograms that have columns, because each block's column starts with the
-    /// histogram's cumulative value, and the series whose earlier rows were dropped because of the
-    /// memory limit.
+    /// Two kinds of series need it:
+    ///
+    /// - histograms that have columns, because each block's column starts with the histogram's
+    ///   cumulative value;
+    /// - series whose earlier rows were dropped because of the memory limit.
     fn begin_block(&mut self, row: RowPosition) {
         self.delta.clear();
         for id in 0..self.states[self.tier].len() as u32 {

@@ -157,8 +157,8 @@ impl Writer {
             let LogSettings { path, queue, .. } = &self.settings;
             queue.lock().stats.errors += 1;
             let reason = format!("cannot write to {}: {error}", path.display());
-            let backoff = true;
-            queue.record_write_failure(row.tier, reason, backoff);
+            let should_back_off = true;
+            queue.record_write_failure(row.tier, reason, should_back_off);
         } else {
             self.settings.queue.record_write(row.tier, bytes);
         }

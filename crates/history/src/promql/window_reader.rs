@@ -81,7 +81,7 @@ impl Store {
     fn is_float(&self, entry: &SelectedEntry) -> bool {
         debug_assert_eq!(
             Some(*entry),
-            self.get(entry.id).map(|now| SelectedEntry::new(now, entry.index))
+            self.get(entry.id).map(|series| SelectedEntry::new(series, entry.index))
         );
         !is_histogram(entry.kind)
     }

@@ -466,8 +466,8 @@ impl Store {
         let live = self.iter().filter(|series| series.is_live);
         let live_bytes: usize = live.map(live_series_bytes).sum();
 
-        // Up to `limit / 16` more can end before the next count, so evict at 15/16 of the limit.
-        // Going down to 7/8 leaves some slack.
+        // Ended series can grow by `limit / 16` bytes before the next count, so start evicting at
+        // 15/16 of the limit. Evicting down to 7/8 leaves some slack.
         if self.fixed_bytes() > live_bytes + limit / 16 * 15 {
             self.evict(live_bytes + limit / 8 * 7, Eviction::Ended);
         }

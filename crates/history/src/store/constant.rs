@@ -67,7 +67,7 @@ impl RowSet {
     }
 }
 
-/// The distinct row sets of a tier's series. A series without rows has the ID [`ABSENT`] instead.
+/// The distinct row sets of a tier's series. The empty set, [`ABSENT`], is not stored.
 #[derive(Debug, Default)]
 pub(super) struct RowSets {
     /// By ID. Unused entries have no runs.

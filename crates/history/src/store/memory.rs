@@ -6,7 +6,7 @@
 //!
 //! 1. Drop the oldest closed block of the coarsest tier that has one. In the finest tier, this step
 //!    spares the blocks that rules read.
-//! 2. If there are rules, drop what they do not read: ended series, the open blocks of the
+//! 2. If there are rules, drop what no rule reads: ended series, the open blocks of the
 //!    coarser tiers, each series' older blocks, and finally live series.
 //! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
 //!    snapshot.
@@ -94,7 +94,7 @@ impl Store {
     }
 
     /// If the store exceeds its memory limit, evicts the series that leave too little space for
-    /// rows, and then drops rows. Returns `false` if the store was already within its limit.
+    /// rows, and then drops rows. Returns `false` if the store fits without losing any data.
     ///
     /// While a store is being loaded, this is used instead of [`Store::enforce_memory_limit`].
     pub(crate) fn make_space(&mut self, now: i64) -> bool {

@@ -14,7 +14,7 @@ use tachometer_engine::SlowOperation;
 use tachometer_engine::columns::SlowOperationParts;
 use tachometer_engine::limits::SLOWEST_OPERATIONS;
 
-/// The operations of one tier.
+/// The slowest operations of one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Slowest {
     /// The operations for the next row, sorted by metric and then slowest first.

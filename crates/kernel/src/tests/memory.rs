@@ -179,9 +179,9 @@ fn an_idle_buffer_releases_its_histogram_storage() {
         let (kept, released) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = local_shard().arena.plan.pool_start() + (128 << 10);
         // Each case has the number of values for the journal, the number of values for the pool,
-        // and whether the buffer's memory is then released. That happens after two idle cuts, if
-        // the buffer used its pool or more than 16 KiB (2,048 values) of its journal. The first 16
-        // KiB of the journal are always kept.
+        // and whether the buffer's memory is then released. Memory is released after two idle cuts,
+        // if the buffer used its pool or more than 16 KiB (2,048 values) of its journal. The first
+        // 16 KiB of the journal are always kept.
         for (values, n, is_trimmed) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {

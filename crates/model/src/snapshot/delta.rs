@@ -75,7 +75,7 @@ impl<'a> Delta<'a> {
                 }
                 (Value::Counter(now), _) => integer = integer.wrapping_add(now),
                 (Value::FloatCounter(now), Some(Value::FloatCounter(then))) if now >= then => {
-                    // The difference of two infinite values is NaN.
+                    // Handle equal values separately, because infinity minus infinity is NaN.
                     float += if now == then { 0.0 } else { now - then };
                 }
                 (Value::FloatCounter(now), _) => float += now,

@@ -7,8 +7,8 @@
 //!
 //! If the file is unusable (locked by another process, or on a full, read-only or missing disk),
 //! payloads are queued in memory only. The spool tries the file again whenever a payload is added.
-//! Once the file opens, its payloads are queued ahead of the payloads in memory, which are then
-//! written to the file too.
+//! Once the file opens, its payloads are queued ahead of the payloads in memory. The payloads in
+//! memory are then written to the file too.
 
 mod file;
 pub mod record;

@@ -39,8 +39,8 @@ impl TargetState {
         match outcome {
             Outcome::Delivered => {
                 let part = self.spool.pop().and_then(|entry| entry.part);
-                // The removed series in this payload have arrived, so the next payload need not
-                // repeat them.
+                // The target has now received this payload's removed series, so the next payload
+                // need not repeat them.
                 if part.is_some() && self.target.settings.keeps_only_latest {
                     self.queued_removals.pop_front();
                 }

@@ -31,7 +31,7 @@ impl Member {
     }
 }
 
-/// The selected series of both layers. It is emptied when the last recorded series is removed,
+/// The selected series of both layers. The union is emptied when no recorded series is left,
 /// because the base can then be read directly.
 #[derive(Default)]
 pub(super) struct Union {
@@ -62,14 +62,15 @@ impl Union {
         if layer == Layer::Recorded && self.series_table.is_sparse() {
             *self = Union::default();
         }
-        let last_position = std::mem::replace(&mut self.log_positions[layer as usize], log.end());
-        if last_position == log.end() {
+        let last_log_position =
+            std::mem::replace(&mut self.log_positions[layer as usize], log.end());
+        if last_log_position == log.end() {
             return;
         }
 
         // Clear every changed position, then add the series that are at those positions now. If the
         // log does not reach back far enough, `changed` is `None` and all positions are cleared.
-        let changed = log.since(last_position);
+        let changed = log.since(last_log_position);
         for member in &mut self.members {
             let position = &mut member.positions[layer as usize];
             if changed.as_ref().is_none_or(|changed| changed.contains(*position)) {

@@ -214,14 +214,14 @@ fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
         }
         return Ok(false);
     }
-    let first = order(&args[0], &args[1])?;
+    let ordering = order(&args[0], &args[1])?;
     Ok(match name {
-        "ne" => first != Some(Ordering::Equal),
-        "lt" => first == Some(Ordering::Less),
-        "le" => first.is_some_and(Ordering::is_le),
+        "ne" => ordering != Some(Ordering::Equal),
+        "lt" => ordering == Some(Ordering::Less),
+        "le" => ordering.is_some_and(Ordering::is_le),
         // Go defines `gt` and `ge` as the negations of `le` and `lt`, so both are true for NaN.
-        "gt" => !first.is_some_and(Ordering::is_le),
-        _ => first != Some(Ordering::Less),
+        "gt" => !ordering.is_some_and(Ordering::is_le),
+        _ => ordering != Some(Ordering::Less),
     })
 }
 

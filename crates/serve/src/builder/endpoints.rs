@@ -18,7 +18,7 @@ impl ListenerBuilder {
     ///
     /// This enables `/metrics/aggregated` and the Prometheus query API (`/api/v1/query` and related
     /// endpoints), as used by Grafana, `promtool query` and scripts. Any client that may read
-    /// `/metrics` can use them.
+    /// `/metrics` can use these endpoints.
     ///
     /// `settings` limits each query; a client can request lower limits. Queries run on
     /// [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) separate threads, so

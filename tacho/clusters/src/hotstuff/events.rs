@@ -217,7 +217,8 @@ impl Observer {
         configuration: Configuration,
     ) -> Replica<Store> {
         /// Binds a handler to the observer. The thread that calls handlers busy-polls, so the
-        /// returned handler also lowers that thread's priority, and counts its own time as useful.
+        /// returned handler also lowers that thread's priority, and reports the time in `handle` as
+        /// useful work rather than polling.
         fn bind<E>(
             observer: &Arc<Observer>,
             handle: impl Fn(&Observer, &E) + Send + 'static,

@@ -13,10 +13,10 @@ use tachometer::limits::DEFAULT_SAMPLE_EVERY;
 /// The number of nodes. Their IDs start at 1.
 pub const NODES: u64 = 3;
 
-/// A snapshot is taken after this many committed entries.
+/// A Raft snapshot is taken after this many committed entries.
 pub const SNAPSHOT_AFTER_ENTRIES: u64 = 50_000;
 
-/// A snapshot is also taken when the log's entries exceed this size.
+/// A Raft snapshot is also taken when the log's entries exceed this size.
 pub const SNAPSHOT_AFTER_BYTES: u64 = 64 << 20;
 
 /// The number of entries that stay in the log although a snapshot covers them, so that a follower
