@@ -48,9 +48,13 @@ thread_local! {
 pub fn with_cells(work: impl FnOnce()) -> u64 {
     // SAFETY: `Cells` consists of atomic integers, for which zero is valid.
     let cells = unsafe { Box::<Cells>::new_zeroed().assume_init() };
-    CELLS.set(&raw const *cells);
+    // If `work` panics, the cells are leaked, because `CELLS` still points to them.
+    let cells = Box::into_raw(cells);
+    CELLS.set(cells);
     work();
     CELLS.set(ptr::null());
+    // SAFETY: the pointer comes from `Box::into_raw`, and its only copy has just been cleared.
+    let cells = unsafe { Box::from_raw(cells) };
     let counts = cells.buffers.iter().flat_map(|buffer| buffer.slots.iter().chain(&buffer.buckets));
     counts.map(|cell| cell.load(Relaxed)).sum()
 }
@@ -152,5 +156,19 @@ mod tests {
         });
         // The counter is at 2 + 1, and the histogram has three values.
         assert_eq!(total, 6);
+    }
+
+    #[test]
+    fn cells_stay_valid_after_a_panic() {
+        let result = std::panic::catch_unwind(|| {
+            with_cells(|| {
+                unsynchronized(|buffer| buffer.add(0, 5));
+                panic!("the workload failed");
+            })
+        });
+        assert!(result.is_err());
+        // This would reuse the memory of the cells if they had been freed.
+        let _other = std::hint::black_box(vec![u8::MAX; size_of::<Cells>()]);
+        unsynchronized(|buffer| assert_eq!(buffer.slots[0].load(Relaxed), 5));
     }
 }
