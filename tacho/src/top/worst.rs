@@ -20,7 +20,7 @@ const BAD_STATES: [&str; 8] =
     ["candidate", "warning", "none", "stopped", "down", "firing", "critical", "failing"];
 
 /// PromQL keywords and functions that make one series' result depend on other series.
-const CROSS_SERIES: [&str; 12] = [
+const CROSS_SERIES: [&str; 13] = [
     "absent",
     "absent_over_time",
     "bottomk",
@@ -30,6 +30,7 @@ const CROSS_SERIES: [&str; 12] = [
     "ignoring",
     "label_join",
     "label_replace",
+    "limitk",
     "on",
     "scalar",
     "topk",
@@ -112,7 +113,7 @@ pub(super) fn restrict(
     run_query: impl FnOnce(&str) -> Option<Vec<InstantSample>>,
 ) -> Option<String> {
     let mut words = expression.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    if words.any(|word| CROSS_SERIES.contains(&word)) {
+    if words.any(|word| CROSS_SERIES.iter().any(|name| name.eq_ignore_ascii_case(word))) {
         return None;
     }
     let worst = run_query(&order.ranking_query(expression))?;
@@ -168,10 +169,10 @@ mod tests {
     }
 
     #[test]
-    fn shares_of_a_total_are_not_restricted() {
-        assert_eq!(
-            restrict("a / scalar(sum(a))", Order::Highest, |_| Some(vec![sample("x")])),
-            None
-        );
+    fn expressions_that_combine_series_are_not_restricted() {
+        for expression in ["a / scalar(sum(a))", "TOPK(3, a)", "a / ON () b", "limitk(3, a)"] {
+            let restricted = restrict(expression, Order::Highest, |_| Some(vec![sample("x")]));
+            assert_eq!(restricted, None, "{expression}");
+        }
     }
 }
