@@ -51,7 +51,7 @@
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest request counts as timed out. | `raft_rpc_errors_total` |
 //! | 4,096 appends with unfinished writes on a Raft leader | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
-//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
+//! | [`MAX_OPENRAFT_MARKS`] runs of entries per log (the Raft adapters) | Old runs are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
 //!

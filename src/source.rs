@@ -67,9 +67,9 @@
 //! the last handle to its `Sources` is dropped.
 //!
 //! Queries of a history see one sample per poll, at the time when the poll started. To record that
-//! time, an engine with a history also has a `scrape_timestamp_seconds` series for each source. A
-//! sample is repeated every four minutes until the next poll, because a PromQL selector by default
-//! ignores samples that are more than five minutes old.
+//! time, an engine with a history also has a `scrape_timestamp_seconds` series for each source. If
+//! polls are more than four minutes apart, the last sample is also repeated every four minutes,
+//! because a PromQL selector by default ignores samples that are more than five minutes old.
 //!
 //! The engine's own series take precedence. A sample is skipped and counted if it has the same name
 //! and labels as one of those series, or if its metric is registered with a different definition.
@@ -87,7 +87,7 @@
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
 //! If a metric with the same name already exists, a source's histogram may be converted to that
-//! metric's buckets. This happens if one of the two is a tachometer histogram and the other is a
+//! metric's buckets. This happens if one of the two is an HDR histogram and the other is a
 //! float histogram. A source's float histogram is also converted if the application has a float
 //! histogram with the same name and different bounds.
 //!

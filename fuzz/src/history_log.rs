@@ -2,7 +2,8 @@
 //! consist of checksummed rows. Each segment belongs to one tier (one time resolution).
 //!
 //! The inputs are arbitrary segments, valid segments with arbitrary rows, and a valid log that was
-//! then corrupted. The corrupted log must return only recorded values and report any damage.
+//! then corrupted. Loading the corrupted log must report the damage, and must not yield a value
+//! that was never recorded.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 //! - [`register_slot`] registers a series whose type is known only at run time, and gives it a
 //!   slot: its position in each thread's storage. A [`Lease`] records updates in that slot. The
 //!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is
-//!   [`IdleState`].
+//!   [idle](IdleState).
 //! - [`Summaries`] records summaries.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.

@@ -18,7 +18,7 @@ pub fn stores_snapshots_of(history: &History, engine: &Engine) -> bool {
 /// the first.
 ///
 /// Unlike [`History::kept`], it does not wait for the history to load.
-pub fn now_ms(history: &History) -> Option<i64> {
+pub fn latest_snapshot_ms(history: &History) -> Option<i64> {
     history.shared.owner.lock().timeline.now()
 }
 

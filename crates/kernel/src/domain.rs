@@ -15,7 +15,8 @@ use crossbeam_utils::CachePadded;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicBool, AtomicU8};
 
-/// The initial accessible size of a shard's pools. The cut grows a pool when it is exhausted.
+/// The initially committed size of a shard's pools, from which histogram buckets are allocated. If
+/// a pool runs out, the next snapshot grows it.
 const INITIAL_POOL_BYTES: usize = 256 << 10;
 /// The amount that is added to [`INITIAL_POOL_BYTES`] for each histogram of the process.
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
@@ -33,9 +34,9 @@ pub(crate) struct Domain {
     pub(crate) shards: Shards,
     pub(crate) shardless: CachePadded<ShardlessWriters>,
     shared: AtomicPtr<Shared>,
-    /// The number of counter and gauge slots that arenas should have committed.
+    /// The number of counter and gauge slots to commit in each shard and in the shared storage.
     scalars: AtomicUsize,
-    /// The number of histogram slots that arenas should have committed.
+    /// The number of histogram slots to commit in each shard and in the shared storage.
     histograms: AtomicUsize,
     /// Whether the shared pools must have space for every bucket of every histogram.
     pub(crate) commits_worst_case: AtomicBool,
@@ -106,7 +107,7 @@ impl Domain {
         })
     }
 
-    /// Claims a shard without an owner for `thread`, or creates a new shard. Returns `None` if the
+    /// Assigns an unowned shard to `thread`, or creates a new shard. Returns `None` if the
     /// limit on shards is reached, or if there is no memory.
     pub(crate) fn take_shard(&self, thread: u32) -> Option<&'static Shard> {
         let shard = self.shards.iter().find(|shard| shard.claim(thread)).or_else(|| {

@@ -5,8 +5,8 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Unit {
-    /// No unit, or one given only by the name; values are exported unchanged. A recorded `Duration`
-    /// is first converted to the unit that the name ends in, such as `_milliseconds`.
+    /// No unit, or one given only by the name; exporters do not scale the values. A `Duration` is
+    /// recorded in the unit that the name ends in, such as `_milliseconds`.
     None,
     /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's
     /// name may also omit the unit.

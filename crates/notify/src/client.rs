@@ -38,7 +38,7 @@ pub(super) fn post(
     if matches!(status, 408 | 429 | 500..=599) || response.is_retryable_auth_failure() {
         let retry_after =
             response.header("retry-after").and_then(|value| parse_retry_after(value, unix_now()));
-        return Outcome::Failed { reason: Reason::Status, message, retry_after };
+        return Outcome::Failed { reason: Reason::RetryableStatus, message, retry_after };
     }
 
     let advice = match status {

@@ -51,7 +51,7 @@ impl From<Reason> for FailureReason {
             Reason::Timeout => Self::Timeout,
             Reason::Closed => Self::Closed,
             Reason::Malformed => Self::Malformed,
-            Reason::Status => Self::Status,
+            Reason::RetryableStatus => Self::Status,
             Reason::Refused => Self::Refused,
             Reason::IncompleteWrite => Self::Partial,
             Reason::Panic => Self::Panic,

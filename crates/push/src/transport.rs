@@ -119,7 +119,7 @@ fn send_http(
         let details = response.body_excerpt();
         let message =
             format!("the server answered {status}: {details}; check the target's credentials");
-        return Err(Outcome::failed(Reason::Status, message));
+        return Err(Outcome::failed(Reason::RetryableStatus, message));
     }
     if !(200..600).contains(&status) {
         let message = format!("the server responded with the unexpected status {status}");

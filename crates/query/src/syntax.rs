@@ -25,7 +25,7 @@ pub trait Inspect {
     /// Returns `true` if the query's text can be embedded in a larger expression without
     /// parentheses. That holds for a call, an aggregation, and an instant selector that has no
     /// `offset` or `@`.
-    fn is_operand(&self) -> bool {
+    fn needs_no_parens(&self) -> bool {
         match self.root().unwrap_parens() {
             Node::Selector(selector) => selector.time_modifiers.is_none(),
             Node::Call(..) | Node::Aggregate(_) => true,
@@ -38,7 +38,7 @@ pub trait Inspect {
     /// first alternative.
     fn matchers(&self) -> Option<&[Matcher]> {
         match self.root().unwrap_parens() {
-            Node::Selector(selector) if self.is_operand() => Some(&selector.matchers),
+            Node::Selector(selector) if self.needs_no_parens() => Some(&selector.matchers),
             _ => None,
         }
     }
@@ -55,8 +55,9 @@ pub trait Inspect {
         self.selectors().into_iter().any(|(matchers, max_age_ms)| predicate(matchers, max_age_ms))
     }
 
-    /// Returns the operator and the number that the query's values are compared with. For `5 < a`,
-    /// and for `a > 5 and b`, this is `> 5`. Returns `None` for a comparison with `bool`.
+    /// Returns the operator and the number that the query's values are compared with. For example,
+    /// `5 < a` gives `> 5`, as does `a > 5 and b`. Returns `None` if the comparison has the `bool`
+    /// modifier.
     fn threshold(&self) -> Option<(&'static str, f64)> {
         self.root().threshold()
     }

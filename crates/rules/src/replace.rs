@@ -2,8 +2,8 @@
 //!
 //! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its
 //! status, whatever else changed. If several rules are equal in these respects, the old and new
-//! ones are paired in order. The next evaluation resolves the alerts and ends the series of removed
-//! rules.
+//! ones are paired in order. If a rule was removed, the next evaluation resolves its alerts and
+//! marks its series as stale.
 
 use super::alert::{Alert, AlertState};
 use super::engine::{Evaluation, GroupState, RuleState, Rules};

@@ -70,6 +70,7 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
         if index < MAX_HEADLINES && kind != Kind::Info { series.headline() } else { series }
     });
     let series = series.collect();
-    // The bundle has no title, help text or related bundles, and its prefix is not replaced.
-    Bundle::new(("Recorded", "", ""), (prefix, prefix, &[]), series)
+    let (name, title, help) = ("Recorded", "", "");
+    // The declared prefix is also the actual prefix, and there are no related bundles.
+    Bundle::new((name, title, help), (prefix, prefix, &[]), series)
 }

@@ -65,7 +65,7 @@ pub trait Flags {
     fn setup(&self) -> Setup;
 }
 
-/// A latency that is timed for one operation in `one_in`.
+/// A latency that is measured for only a sample of the operations.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct SampledLatency {
     /// The name of the latency, such as `log append`.
@@ -96,7 +96,7 @@ pub struct Descriptor {
     pub latency_title: &'static str,
     /// The name of the histogram that records that latency.
     pub latency_histogram: &'static str,
-    /// The distributions of the summary.
+    /// The rows of the end-of-run summary, one per distribution.
     pub summary_rows: &'static [RowSpec],
     /// Returns the built-in rules.
     pub built_in_rules: fn() -> anyhow::Result<Vec<RuleFile>>,

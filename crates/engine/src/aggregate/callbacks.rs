@@ -339,7 +339,7 @@ fn helper_loop(mailbox: &Mailbox<Calls>) {
         IS_PERIODIC.set(batch.is_periodic);
         state.is_calling = true;
         drop(state);
-        cpu_guard.get_or_insert_with(|| CpuGuard::begin(Work::Cuts));
+        cpu_guard.get_or_insert_with(|| CpuGuard::begin(Work::Snapshots));
         let value = callback.call();
         drop(callback);
         state = mailbox.lock();

@@ -301,7 +301,7 @@ impl Core {
     /// Builds and publishes one snapshot.
     fn take_snapshot(&self, mut state: MutexGuard<'_, State>) -> Arc<Snapshot> {
         let start = Instant::now();
-        let _cpu_guard = CpuGuard::begin(Work::Cuts);
+        let _cpu_guard = CpuGuard::begin(Work::Snapshots);
         // Relaxed: the cut's heavy barrier orders this before the cut's reads. Pairs with
         // `refresh`.
         let cut_number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;

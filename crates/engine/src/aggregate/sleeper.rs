@@ -105,7 +105,7 @@ impl Sleeper {
             let timeout = if will_poll { self.poll_period } else { remaining };
             drop(self.mailbox.wait_timeout(state, timeout));
             if will_poll {
-                let _cpu_guard = CpuGuard::begin(Work::Cuts);
+                let _cpu_guard = CpuGuard::begin(Work::Snapshots);
                 self.poll_period = next_period(self.poll_period, locks::cutter().poll());
             }
         }

@@ -19,7 +19,7 @@ crate::labels! {
     /// A kind of work that the engine's own threads do.
     pub enum Work("work") {
         /// Making snapshots.
-        Cuts = "cuts",
+        Snapshots = "cuts",
         /// Appending snapshots to histories.
         History = "history",
         /// Evaluating rules.
@@ -287,7 +287,7 @@ impl Planner {
             |work: Work| Task { cost: self.cost[work as usize], rate: self.rate[work as usize] };
         // The load of the work that is never throttled.
         let fixed =
-            [Work::Cuts, Work::Responses, Work::Pushes].map(|work| self.load[work as usize]);
+            [Work::Snapshots, Work::Responses, Work::Pushes].map(|work| self.load[work as usize]);
         self.plan = self.budget.map_or(Plan::UNTHROTTLED, |budget| {
             Plan::new(budget, fixed.iter().sum(), task(Work::Rules), task(Work::History))
         });

@@ -129,8 +129,8 @@ impl Registry {
         &GLOBAL
     }
 
-    /// Returns a view of this registry that adds `labels` to its series, after the labels of this
-    /// view. [`Registry::unregister`] removes all series of the view.
+    /// Returns a view of the registry whose series get the labels of `self`, followed by `labels`.
+    /// Calling [`Registry::unregister`] on the returned view removes all of its series.
     ///
     /// # Errors
     /// Returns an error if a label name is invalid or used twice, a value is too long, or there are

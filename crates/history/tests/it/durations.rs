@@ -35,7 +35,7 @@ fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
     let result = query
         .instant(
             &history,
-            tachometer_history::rules::now_ms(&history).unwrap(),
+            tachometer_history::rules::latest_snapshot_ms(&history).unwrap(),
             &Settings::default(),
         )
         .unwrap();

@@ -52,7 +52,7 @@ fn a_large_query_discards_no_heap_memory() {
             engine.refresh();
         }
         // 120 series at 10,001 steps give 1.2 million points, which take more than 16 MiB.
-        let now = tachometer_history::rules::now_ms(&history).unwrap();
+        let now = tachometer_history::rules::latest_snapshot_ms(&history).unwrap();
         let query = Query::parse("depth").unwrap();
         let result = query.range(&history, (now - 100_000, now), 10, &Settings::default()).unwrap();
         let Answer::Matrix(lines) = result else { panic!("a range query returns a matrix") };

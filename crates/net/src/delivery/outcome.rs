@@ -17,7 +17,7 @@ pub enum Outcome {
         /// The delay that the endpoint requested.
         retry_after: Option<Duration>,
     },
-    /// The endpoint rejected the batch, which is sent again at once in another form.
+    /// The endpoint rejected the batch, which is re-encoded and resent immediately.
     Resend {
         /// A description without secrets.
         message: String,
@@ -47,7 +47,7 @@ pub enum Reason {
     /// The response is invalid or too large.
     Malformed,
     /// The status allows a retry, as 429 and 503 do.
-    Status,
+    RetryableStatus,
     /// The status is permanent, as 3xx and most 4xx are.
     Refused,
     /// A write to a log or a UDP socket failed before the whole batch was written.

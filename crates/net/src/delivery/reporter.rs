@@ -43,8 +43,8 @@ pub struct Metrics<F: LabelEnum, D: LabelEnum> {
 /// The phrases from which a [`Reporter`] builds its log messages.
 #[derive(Debug)]
 pub struct LogPhrases {
-    /// Describes the problem in `{endpoint}{failing}: {error}; {retrying}`, which is logged when an
-    /// attempt fails. It must be empty or begin with a space.
+    /// The text after the endpoint's name in the message about a failed attempt:
+    /// `{endpoint}{failing}: {error}; {retrying}`. It must be empty or begin with a space.
     pub failing: &'static str,
     /// Ends the message about a failed attempt, and explains that the items will be retried.
     pub retrying: &'static str,

@@ -238,7 +238,7 @@ async fn send_request(
         // The response comes from a proxy in front of the gRPC server.
         if context.credentials_can_change && matches!(status, 401 | 403) {
             let message = format!("the server answered {status}; check the target's credentials");
-            return Ok(Err(Outcome::failed(Reason::Status, message)));
+            return Ok(Err(Outcome::failed(Reason::RetryableStatus, message)));
         }
         let headers = head.headers.iter().filter_map(|(name, value)| {
             Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))

@@ -62,7 +62,7 @@ fn failure(code: usize, headers: &HeaderMap, context: &CallContext) -> Outcome {
         _ => false,
     };
     if is_retryable {
-        return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
+        return Outcome::Failed { reason: Reason::RetryableStatus, message, retry_after: delay };
     }
 
     let advice = match code {

@@ -150,7 +150,11 @@ fn retry_outcome(response: &Response) -> Outcome {
         (429 | 503, Some(value)) => parse_retry_after(value, unix_now()),
         _ => None,
     };
-    Outcome::Failed { reason: Reason::Status, message: describe(response), retry_after: delay }
+    Outcome::Failed {
+        reason: Reason::RetryableStatus,
+        message: describe(response),
+        retry_after: delay,
+    }
 }
 
 /// Formats the status and the server's message.

@@ -21,7 +21,7 @@ use tachometer_engine::runtime::{
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{
-    PriorityGuard, RuleSelectors, now_ms, prioritize, record, retention_ms,
+    PriorityGuard, RuleSelectors, latest_snapshot_ms, prioritize, record, retention_ms,
 };
 use tachometer_query::Source;
 use tachometer_query::syntax::Inspect;
@@ -85,7 +85,7 @@ impl Subscriber for Evaluator {
         // The history subscribed first, so it has already stored this snapshot, and its latest time
         // is the time of this snapshot.
         let now_ms = match &self.history {
-            Some(history) => now_ms(history),
+            Some(history) => latest_snapshot_ms(history),
             None => Some(duration_to_ms(snapshot.unix_time())),
         };
         let Some(now_ms) = now_ms else { return };

@@ -20,7 +20,7 @@ pub(super) struct Subject<'a> {
     /// Whether the text is a selector with a metric name.
     names_metric: bool,
     /// Whether the text can be an operand without parentheses.
-    is_operand: bool,
+    needs_no_parens: bool,
 }
 
 impl<'a> Subject<'a> {
@@ -47,7 +47,7 @@ impl<'a> Subject<'a> {
         let matchers = if text.starts_with('(') { None } else { query.matchers() };
         let is_selector = matchers.is_some();
         let names_metric = matchers.unwrap_or_default().iter().any(|m| m.metric().is_some());
-        Ok(Subject { text, is_selector, names_metric, is_operand: query.is_operand() })
+        Ok(Subject { text, is_selector, names_metric, needs_no_parens: query.needs_no_parens() })
     }
 
     /// Validates a selector, which must name a metric and have no `offset` or `@`.
@@ -63,7 +63,7 @@ impl<'a> Subject<'a> {
     /// Returns an expression for the subject's current value, in parentheses if it needs them as an
     /// operand.
     pub(super) fn current_value(&self) -> String {
-        if self.is_operand { self.text.to_owned() } else { format!("({})", self.text) }
+        if self.needs_no_parens { self.text.to_owned() } else { format!("({})", self.text) }
     }
 
     /// Returns an expression for the subject's samples in a window that ends `offset` ago.

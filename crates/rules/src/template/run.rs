@@ -186,7 +186,8 @@ impl Expansion<'_> {
 
         // Any other call is counted through the commands of its pipeline.
         if pipe.commands.is_empty() {
-            self.count_step(pipe.start, end).map_err(|error| ExecError { is_call: true, ..error })?;
+            self.count_step(pipe.start, end)
+                .map_err(|error| ExecError { is_call: true, ..error })?;
         }
         let dot = self.pipe(pipe, dot)?;
         let outer = mem::replace(&mut self.variables, vec![(String::new(), dot.clone())]);

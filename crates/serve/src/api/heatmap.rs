@@ -103,7 +103,7 @@ fn no_buckets_error() -> QueryError {
 /// Upper bounds and cumulative counts, keyed by time and the labels other than `le`.
 type ClassicHistograms = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 
-/// Adds the bucket series with `labels` to its histogram at each time in `cumulative_counts`, and
+/// Adds each sample of one `le` series to the classic histogram for the sample's timestamp, and
 /// counts the new memory towards the request's limit.
 fn add_bucket(
     classic: &mut ClassicHistograms,

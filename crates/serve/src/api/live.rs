@@ -3,7 +3,8 @@
 //! - `query` (repeated): expressions to evaluate at the snapshot's time.
 //! - `heatmap` (repeated): histogram expressions, each returned as one [`heatmap`](super::heatmap)
 //!   column.
-//! - `range` and `step`: the dashboard's time range and resolution, which determine `$window`.
+//! - `range` and `step`: the dashboard's time range and resolution. They determine the duration
+//!   that replaces `$window` in the expressions.
 //! - `limit` and `group`: select the alerts to list (see [`AlertFilter`]).
 //!
 //! The response is one dashboard update:
@@ -13,10 +14,15 @@
 //!  "health":{…},"alerts":[…],"causes":[…],"notes":[["SlowCommits","there is no metric …"]],"values":[{"resultType":"vector","result":[…]},{"error":"…"}],"heatmaps":[{"resolution":4,"columns":[…]}]}
 //! ```
 //!
-//! `time` is the evaluation time, and `now` the current time. `generation` is the snapshot's
-//! sequence number, `age` its age, and `interval` the time between snapshots. Times are in seconds.
-//! `run` changes when the listener restarts, and `whose` names the service and instance. `causes`
-//! groups the `alerts` by the node at fault, and `notes` warns of rules that may have no result.
+//! Times are in seconds.
+//!
+//! - `time`, `now`: the evaluation time and the current time.
+//! - `generation`, `age`: the snapshot's sequence number and age.
+//! - `interval`: the time between snapshots.
+//! - `run`: an ID that changes when the listener restarts.
+//! - `whose`: the names of the service and the instance.
+//! - `causes`: the `alerts`, grouped by the node at fault.
+//! - `notes`: warnings about rules that may have no result.
 //!
 //! A listener streams one update per snapshot as server-sent events (`event: tick`). A
 //! [`Responder`](crate::Responder) returns a single update, so its clients poll.

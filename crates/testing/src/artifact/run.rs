@@ -284,7 +284,7 @@ impl Artifact {
 
 impl Drop for Artifact {
     fn drop(&mut self) {
-        // Without a sender, `end` has already stopped the writer and written the final status.
+        // If `stop` is `None`, `end` has already stopped the writer and written the final status.
         if self.stop.is_none() {
             return;
         }
