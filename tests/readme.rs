@@ -79,7 +79,7 @@ fn median_step(file: &str, scenario: &str, library: &str) -> u64 {
 
 #[test]
 fn the_chart_shows_the_raw_results() {
-    /// The label of each bar, the file with its results, and its name in that file.
+    /// For each library: the label of its bar, its file of results, and its name in that file.
     const LIBRARIES: [(&str, &str, &str); 4] = [
         ("tachometer", "application.txt", "tachometer"),
         ("prometheus", "application.txt", "prometheus"),

@@ -69,8 +69,8 @@ models! {
     a_reader_sees_the_registered_gauge: 3, read_gauge();
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_binding_publish: BindingPublish, "not visible", 3, read_gauge();
     weakened_binding_load: BindingLoad, "not visible", 3, read_gauge();

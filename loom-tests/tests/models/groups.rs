@@ -154,8 +154,8 @@ fn flips_without_a_barrier() {
     process.assert_totals(&[(grouped, 2), (plain, 1)]);
 }
 
-/// A group adds 1 to a gauge while another thread adds 2, and may first save the gauge's value for
-/// the cut. The gauge is therefore odd if and only if the cut includes the group's addition.
+/// A group adds 1 to a gauge while another thread adds 2, so the gauge is odd if and only if the
+/// cut includes the group's addition. An addition may first save the gauge's value for the cut.
 fn contended_gauge(is_staged: bool) {
     let (mut process, [counter, gauge]) = Process::new(SCALARS, [Counter, Gauge]);
     let staged = is_staged.then(|| Thread::with_staged_group(&[counter, gauge]));
@@ -227,8 +227,8 @@ models! {
     a_staged_group_with_a_contended_gauge_is_atomic: 2, contended_gauge(true);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_amend_gauge: AmendGauge, "part of a group", 3, staged_group_commits([Counter, Gauge]);
     weakened_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);

@@ -43,9 +43,10 @@ fn assert_prefix(process: &Process, series: Series, values: &[Weighted]) -> usiz
     len
 }
 
-/// A thread records `values` while the main thread reads that thread's journal twice: by a poll,
-/// and then by a cut if `makes_cut` is set, or else by another poll. Under loom, a journal has
-/// three usable words, so one value with a weight above one fills it.
+/// A thread records `values` while the main thread reads that thread's journal twice. The first
+/// read is a poll. The second is a cut if `makes_cut` is set, and another poll otherwise.
+///
+/// Under loom, a journal has three usable words. A value with a weight above one takes all three.
 fn polled(values: &'static [Weighted], makes_cut: bool) {
     let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
     let (mut process, [series]) = Process::new(settings, [Histogram]);
@@ -66,7 +67,7 @@ fn polled(values: &'static [Weighted], makes_cut: bool) {
     assert_eq!(assert_prefix(&process, series, values), values.len(), "lost");
 }
 
-/// A cut enlarges a journal that has overflowed, while the thread may already record again.
+/// A cut enlarges a journal that has overflowed, while the thread may already be recording again.
 fn enlarged_journal() {
     const VALUES: [Weighted; 8] = [(4, 2), (5, 1), (6, 1), (7, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
     let settings = Settings { pool: 2 * ONE_BLOCK, ..JOURNAL };
@@ -88,7 +89,7 @@ fn enlarged_journal() {
 
 /// The shard has space for one block, so a value in another power-of-two range goes to the shared
 /// buffer.
-fn dense() {
+fn full_pool() {
     const VALUES: [Weighted; 4] = [(4, 1), (7, 2), (2, 1), (5, 1)];
     let (mut process, [series]) =
         Process::new(Settings { shared_pool: 2 * ONE_BLOCK, ..BUCKETS }, [Histogram]);
@@ -180,15 +181,15 @@ fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
 }
 
 /// Values of weight one, which take one journal word each.
-const SHORT: &[Weighted] = &[(1, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
+const SHORT_ENTRIES: &[Weighted] = &[(1, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
 
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    short_entries_wrap_around: 3, polled(SHORT, false);
+    short_entries_wrap_around: 3, polled(SHORT_ENTRIES, false);
     long_entries_wrap_around: 3, polled(&[(1, 1), (4, 1), (5, 2)], false);
-    a_poll_before_a_cut_loses_nothing: 2, polled(&SHORT[..4], true);
+    a_poll_before_a_cut_loses_nothing: 2, polled(&SHORT_ENTRIES[..4], true);
     a_journal_is_enlarged: 2, enlarged_journal();
-    a_full_pool_overflows_to_the_shared_buffer: 1, dense();
+    a_full_pool_overflows_to_the_shared_buffer: 1, full_pool();
     kept_blocks_are_reused: 2, kept_blocks();
     a_batch_is_atomic: 2, batch();
     shardless_writers_share_a_block: 1, shared_block();
@@ -196,10 +197,10 @@ models! {
     exemplars_outlast_an_incomplete_cut: 2, exemplars(Process::cut_without_waiting);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
+    weakened_journal_head: JournalHead, RACE, 2, polled(SHORT_ENTRIES, false);
     weakened_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
     weakened_hand_over_of_a_ring: FreeBuffer, RACE, 2, enlarged_journal();
     weakened_block_publish: BlockPublish, "not a prefix", 1, shared_block();

@@ -49,7 +49,7 @@ fn staged() {
     assert_eq!(process.latest(counter), 1, "an update is missing or doubled");
 }
 
-/// A thread reads a counter while a cut moves its one update from a buffer to the total.
+/// A thread reads a counter while a cut moves the counter's only update from a buffer to the total.
 fn during_a_cut(start: Start) {
     let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
     Thread::new(&mut process, start).run(|| counter.increment());
@@ -90,8 +90,8 @@ models! {
     reads_include_a_staged_group_once_it_closes: 2, staged();
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
     weakened_earlier_buffers: EarlierBuffers, "missing", 2, staged();

@@ -65,8 +65,8 @@ models! {
     a_merge_loses_nothing_from_the_buckets: 1, merged(BUCKETS);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_roll_back: RollBack, "lost or doubled", 2, transfer_total(Warm);
     weakened_flush: Flush, "not merged", 2, merged(JOURNAL);

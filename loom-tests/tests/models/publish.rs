@@ -11,7 +11,7 @@ use tachometer_kernel::publish::Publisher;
 /// sequence number. The reader loads that number with relaxed ordering, so only the publisher's
 /// ordering makes it visible.
 fn snapshots() {
-    let snapshot = |generation| Arc::new(AtomicUsize::new(generation));
+    let snapshot = |sequence_number| Arc::new(AtomicUsize::new(sequence_number));
     let publisher = Arc::new(Publisher::new(snapshot(0)));
     let reader = publisher.clone();
     let reader_thread = thread::spawn(move || {
@@ -22,8 +22,8 @@ fn snapshots() {
             previous = current;
         }
     });
-    for generation in 1..3 {
-        publisher.publish(snapshot(generation));
+    for sequence_number in 1..3 {
+        publisher.publish(snapshot(sequence_number));
     }
     reader_thread.join().unwrap();
     assert_eq!(publisher.latest().load(Ordering::Relaxed), 2);

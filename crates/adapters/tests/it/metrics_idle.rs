@@ -124,14 +124,14 @@ fn gauges_do_not_expire() {
 #[test]
 fn an_update_during_expiry_keeps_the_series() {
     let test = Fixture::new(IDLE_TIMEOUT);
-    let (stored, level) = test.with_recorder(|| (counter!("count_total"), gauge!("level")));
-    stored.increment(1);
+    let (retained, level) = test.with_recorder(|| (counter!("count_total"), gauge!("level")));
+    retained.increment(1);
     test.snapshot_after(SECOND);
     for expected in 2..12 {
         // This snapshot starts the expiry. The update arrives before the next snapshot, which would
         // unregister the series.
         test.snapshot_after(IDLE_TIMEOUT);
-        stored.increment(1);
+        retained.increment(1);
         level.increment(1.0);
         let snapshot = test.snapshot_after(SECOND);
         assert_eq!(snapshot.counter("count_total").unwrap(), expected);
@@ -142,13 +142,13 @@ fn an_update_during_expiry_keeps_the_series() {
 #[test]
 fn an_absolute_counter_is_restored_with_its_total() {
     let test = Fixture::new(IDLE_TIMEOUT);
-    let stored = test.with_recorder(|| counter!("absolute_total"));
-    stored.absolute(100);
+    let retained = test.with_recorder(|| counter!("absolute_total"));
+    retained.absolute(100);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 100);
     assert_eq!(series_count(&test.expire_idle_series(), "absolute_total"), 0);
-    stored.absolute(120);
+    retained.absolute(120);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 120);
-    stored.absolute(110);
+    retained.absolute(110);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 120);
 }
 
@@ -180,11 +180,11 @@ fn expired_series_no_longer_count_towards_the_limit() {
 #[test]
 fn an_expired_name_can_be_reused() {
     let test = Fixture::new(IDLE_TIMEOUT);
-    let stored = test.with_recorder(|| {
+    let retained = test.with_recorder(|| {
         counter!("job.42", "step" => "a").increment(1);
         counter!("job.42", "step" => "b")
     });
-    stored.increment(1);
+    retained.increment(1);
     assert_eq!(test.snapshot_after(SECOND).counter("job_42").unwrap(), 2);
     test.expire_idle_series();
     assert!(test.expire_idle_series().counter("job_42").is_err());
@@ -192,7 +192,7 @@ fn an_expired_name_can_be_reused() {
     assert_eq!(test.snapshot_after(SECOND).gauge("job_42").unwrap(), 5.0);
     test.registry.counter("job_43", "A native counter.").unwrap();
     // The old metric is restored with a hash suffix, because its exported name is now taken.
-    stored.increment(3);
+    retained.increment(3);
     let snapshot = test.snapshot_after(SECOND);
     let restored =
         snapshot.series().find(|series| series.definition.name.starts_with("job_42_")).unwrap();
@@ -271,12 +271,12 @@ fn recorders_and_threads_are_independent_and_leak_nothing() {
     }
     // A handle keeps working after its recorder is dropped, even if its series is about to expire.
     let test = tests.into_iter().next().unwrap();
-    let stored = test.with_recorder(|| counter!("same_total", "a" => "b"));
+    let retained = test.with_recorder(|| counter!("same_total", "a" => "b"));
     test.snapshot_after(SECOND);
     test.snapshot_after(IDLE_TIMEOUT);
     let Fixture { recorder, engine, .. } = test;
     drop(recorder);
-    stored.increment(5);
+    retained.increment(5);
     assert_eq!(engine.refresh().counter_with("same_total", &[("a", "b")]).unwrap(), 155);
 }
 
@@ -338,7 +338,7 @@ fn no_update_is_lost_while_series_expire_concurrently() {
                     let metadata = Metadata::new("", Level::INFO, None);
                     let mut random = Random::new(seed);
                     // Long-lived handles that are used occasionally.
-                    let stored: Vec<_> = (0..40)
+                    let retained: Vec<_> = (0..40)
                         .map(|i| recorder.register_counter(&key("count_total", i), &metadata))
                         .collect();
                     while !done.load(Ordering::Relaxed) {
@@ -347,7 +347,7 @@ fn no_update_is_lost_while_series_expire_concurrently() {
                             (first_active_series.load(Ordering::Relaxed) + random.below(6)) % 40;
                         let value = random.magnitude(20);
                         match random.below(2) {
-                            0 => stored[i as usize].increment(value),
+                            0 => retained[i as usize].increment(value),
                             _ => recorder
                                 .register_counter(&key("count_total", i), &metadata)
                                 .increment(value),
@@ -360,16 +360,16 @@ fn no_update_is_lost_while_series_expire_concurrently() {
                     }
                 });
             }
-            for generation in 0.. {
+            for round in 0.. {
                 let target_records = records.load(Ordering::Relaxed) + 20;
                 while records.load(Ordering::Relaxed) < target_records {
                     std::thread::yield_now();
                 }
-                first_active_series.store(generation, Ordering::Relaxed);
+                first_active_series.store(round, Ordering::Relaxed);
                 let snapshot = test.snapshot_after(SECOND);
                 let expired = add_increase(&previous, &snapshot);
                 previous = snapshot;
-                if generation >= 100 && expired > 100 {
+                if round >= 100 && expired > 100 {
                     break;
                 }
             }

@@ -40,13 +40,13 @@ const IMPLICIT_UNITS: [(&str, Dimension); 9] = [
 const CONSTANTS_WITH_UNITS: [(&str, &str); 1] = [("/ 300", "five minutes, in seconds")];
 
 /// The gauges whose slope may be plotted, because they fall only when the quantity really shrinks.
-/// By contrast, an index resets when its process restarts or the leader changes.
+/// By contrast, a log index resets when its process restarts or the leader changes.
 const SLOPE_GAUGES: [&str; 2] = ["allsource_storage_size_bytes", "hotstuff_storage_size_bytes"];
 
 /// Timestamps that are valid from the first sample. All others are 0 until their event happens.
 const ALWAYS_SET_TIMESTAMPS: [&str; 1] = ["process_start_time_seconds"];
 
-/// Checks the units of queries. It holds all declared series, by name.
+/// Checks the units of queries against the declared series, which are indexed by name.
 pub struct Units<'a>(BTreeMap<String, &'a Series>);
 
 impl<'a> Units<'a> {

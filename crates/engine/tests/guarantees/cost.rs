@@ -74,7 +74,7 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
             for thread in &threads[..3] {
                 thread.send(()).unwrap();
                 is_done.recv().unwrap();
-                // Only the first cut reads the woken thread's shard, as the next snapshot reports.
+                // Only the first cut reads the woken thread's shard. The gauge lags by a snapshot.
                 assert_eq!([(); 4].map(|()| shards_read()), [1.0, 2.0, 1.0, 1.0]);
             }
         });

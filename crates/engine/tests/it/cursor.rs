@@ -30,7 +30,7 @@ fn series_of(layout: &Layout) -> BTreeMap<(String, Labels), Identity> {
 
 #[derive(Clone, Debug)]
 enum Operation {
-    /// Records a value (the second field) in the counter and the histogram of a key (the first).
+    /// `Record(key, value)` records `value` in the counter and the histogram of `key`.
     Record(u8, u64),
     /// Unregisters the counter and the histogram of a key.
     Remove(u8),

@@ -94,8 +94,8 @@ fn the_applications_metrics_evict_external_series() {
     ];
     let series = series.map(|(name, label)| (name, Kind::Counter, label, 5.0));
     assert_eq!(set(&mut table, &series), []);
-    // Each registration below evicts an external series. This one has the same name, but another
-    // definition.
+    // Each registration below evicts an external series. The first has the same name as the series
+    // that it evicts, but a different definition.
     registry.gauge("a_total", "Mine.").unwrap().set(1.0);
     // The same name and labels. The external series of peer `y` stays.
     registry.metric("b_total", "From elsewhere.").label("peer", "x").counter().unwrap().add(1);
@@ -159,11 +159,11 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
             [("a", CollectedValue::Histogram { buckets, sum, count: 3 * rounds })],
         )]
     };
-    // `is_first` is whether the application registers its histogram before the external one exists.
-    for (is_float, is_first) in [(false, false), (false, true), (true, false), (true, true)] {
+    // `is_app_first` means that the application's histogram precedes the external one.
+    for (is_float, is_app_first) in [(false, false), (false, true), (true, false), (true, true)] {
         let (registry, engine) = registry_and_engine();
         let mut external = Collected::new(&registry);
-        if !is_first {
+        if !is_app_first {
             assert!(external.update(&collected(1)).is_empty());
         }
         let mut previous = engine.refresh();
@@ -184,7 +184,7 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
             let counts = cumulative.explicit().map(|explicit| explicit.cumulative().to_vec());
             assert_eq!(counts, is_float.then(|| vec![0, rounds, 2 * rounds]));
             let added = now.since(&previous).histogram("wait_seconds").unwrap();
-            let new_rounds = if is_first && rounds == 2 { 2 } else { 1 };
+            let new_rounds = if is_app_first && rounds == 2 { 2 } else { 1 };
             assert_eq!(added.count(), 3 * new_rounds);
             assert!(rounds == 2 || added.sum_exported() == 4.0, "{}", added.sum_exported());
             previous = now;

@@ -77,7 +77,7 @@ fn a_static_handle_that_is_refused_still_counts() {
         assert_eq!(now.gauge("tachometer_rejected_registrations").unwrap(), 8.0);
         let samples = page::parse(&render_text(&engine));
         // A counter reports the sum of its increments, and a histogram its number of values. An
-        // up-down counter reports nothing.
+        // up-down counter always reports 0.
         for (name, count) in [
             ("good_total", "21"),
             ("9-bad", "5"),
@@ -96,7 +96,7 @@ fn a_static_handle_that_is_refused_still_counts() {
 }
 
 /// Records through `count` rejected handles of each type, and through two valid ones.
-fn record_through_refused_handles(count: usize) {
+fn record_through_rejected_handles(count: usize) {
     let registry = Registry::global();
     let good = registry.counter("beside_total", "Beside them.").unwrap();
     let values = registry.histogram("beside", "Beside them.").unwrap();
@@ -137,7 +137,7 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
     own_process(|| {
         let engine = manual_engine_with_own_metrics(Registry::global());
         let handles = MAX_REJECTED as u64;
-        record_through_refused_handles(MAX_REJECTED);
+        record_through_rejected_handles(MAX_REJECTED);
         let now = engine.refresh();
         assert!(now.is_complete());
         assert_eq!(now.counter("beside_total").unwrap(), 4 * handles);

@@ -174,7 +174,7 @@ fn histograms_from_two_processes_merge() {
 const HDR: &str = "\"hdr\":\"";
 
 /// Returns a one-histogram document as another program might write it. `fields` are the members of
-/// its value.
+/// the histogram's `value` object.
 fn external_json(fields: &str) -> Vec<u8> {
     format!(
         "{{\"format\":\"tachometer\",\"version\":1,\"generation\":1,\"unix_time_ns\":\"5\",\"complete\":\
@@ -187,7 +187,7 @@ fn external_json(fields: &str) -> Vec<u8> {
 
 #[test]
 fn omitted_optional_fields_are_derived_and_invalid_fields_are_rejected() {
-    // This one has two significant figures and ten recorded values.
+    // Histogram 6 has two significant figures and ten recorded values.
     let histogram = &histograms()[6];
     let hdr =
         base64::Engine::encode(&base64::engine::general_purpose::STANDARD, histogram.to_hdr_v2());

@@ -1,5 +1,5 @@
-//! A fixture with an engine on a manual clock, rules over series that the test defines, and their
-//! health.
+//! A fixture that evaluates rules over test-defined series, and derives a health report from the
+//! results. Its engine runs on a manual clock.
 
 use std::time::Duration;
 use tachometer::health::{ComponentReport, HealthBuilder, HealthReport, HealthState};

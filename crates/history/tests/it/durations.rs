@@ -7,12 +7,12 @@ use tachometer::{History, ManualClock, Registry};
 use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
-/// Records the integer 3 (seconds) in each of `integers` snapshots, and then a duration of 250 ms
-/// in each of eight more snapshots.
+/// Records the integer 3 (seconds) before each of the first `integer_snapshots` snapshots, and then
+/// a duration of 250 ms before each of eight more.
 ///
 /// Returns the count of a window over all snapshots, the window's sum in seconds, and the
 /// histogram's latest sum according to PromQL.
-fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
+fn totals_after_integers(integer_snapshots: u64) -> (u64, f64, f64) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
@@ -22,7 +22,7 @@ fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
         engine.refresh();
     };
     next_snapshot();
-    for _ in 0..integers {
+    for _ in 0..integer_snapshots {
         wait.record(3);
         next_snapshot();
     }

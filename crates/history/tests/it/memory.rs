@@ -232,7 +232,7 @@ fn constant_series_take_little_memory_however_long_they_live() {
             let bytes = bytes_per_constant_series(seconds, false);
             assert!(bytes <= 160, "{bytes} bytes per series after {seconds} s");
         }
-        // Series that have ended are larger, because the history pays for their labels.
+        // Series that have ended are larger, because their labels count towards the history.
         let bytes = bytes_per_constant_series(200, true);
         assert!(bytes <= 240, "{bytes} bytes per ended series");
     });

@@ -273,7 +273,8 @@ fn targets_receive_the_final_value_of_an_unregistered_gauge() {
 
 #[test]
 fn targets_receive_all_final_values_when_many_series_end_at_once() {
-    // End more series than the limit, which rises to the number of series in the largest snapshot.
+    // End more than `MAX_PUSH_GONE_SERIES` series. None may be lost, because the pusher raises that
+    // limit to the number of series in the largest snapshot.
     let count = MAX_PUSH_GONE_SERIES + 100;
     let pushed = final_push("many", |job, _| {
         let events = job.metric("events_total", "Events.").limit(count);

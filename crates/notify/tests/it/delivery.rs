@@ -358,7 +358,7 @@ fn callback_can_shut_down_its_own_notifier() {
 #[test]
 fn a_blocked_callback_degrades_monitoring() {
     let mut node = node();
-    // Calls are not timed with the fixture's manual engine, so use an engine that has a thread.
+    // Blocked callbacks go undetected with the fixture's manual engine, so start a threaded engine.
     node.engine =
         tachometer::Engine::builder().registry(&tachometer::Registry::new()).start().unwrap();
     let (release, released) = mpsc::channel::<()>();

@@ -1,4 +1,4 @@
-//! Webhook messages use Alertmanager's format and include every firing alert of the group.
+//! Webhook messages use Alertmanager's format and include every firing alert of the rule group.
 //!
 //! `node.step(&notifier, &["a", "b"])` advances one second and evaluates the rules, so that alerts
 //! fire for exactly the series whose `group` label is `a` or `b`. That label is not the rule group.

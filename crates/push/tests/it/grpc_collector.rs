@@ -94,14 +94,14 @@ fn collector_outage_loses_and_duplicates_nothing() {
         .target("all", target("all", Temporality::Cumulative))
         .target("deltas", target("deltas", Temporality::Delta).gzip(true));
     let pusher = builder.flush_within(fake::WAIT_TIMEOUT).start().unwrap();
-    let work = || {
+    let simulate_one_second = || {
         count.add(3);
         clock.advance(Duration::from_secs(1));
     };
     let push = |snapshots: usize| {
         for _ in 0..snapshots {
             let before = accepted(&pusher);
-            work();
+            simulate_one_second();
             engine.refresh();
             wait_until("a payload", || accepted(&pusher) > before);
         }
@@ -125,7 +125,7 @@ fn collector_outage_loses_and_duplicates_nothing() {
     let _collector = start();
     push(9);
     // `stop` takes the final snapshot.
-    work();
+    simulate_one_second();
     assert!(pusher.stop().is_complete());
     assert_printed(30);
 

@@ -64,14 +64,14 @@ fn victoria_metrics_accepts_pushes_over_tls() {
         .every(SHORT_DELAY)
         .retry(SHORT_DELAY, SHORT_DELAY * 10);
     let pusher = Pusher::builder(&engine).target("store", target).start().unwrap();
-    let work = || {
+    let simulate_one_second = || {
         count.inc();
         clock.advance(Duration::from_secs(1));
     };
     let push = |payloads: u64| {
         for _ in 0..payloads {
             let before = accepted(&pusher);
-            work();
+            simulate_one_second();
             engine.refresh();
             wait_until("a payload", || accepted(&pusher) > before);
         }
@@ -83,7 +83,7 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     assert_eq!(pusher.status()[0].waiting, 5);
     let _server = start();
     // `stop` takes the final snapshot.
-    work();
+    simulate_one_second();
     assert!(pusher.stop().is_complete());
 
     let trusted = authority.certificate.to_str().unwrap();
@@ -260,7 +260,7 @@ fn peers_without_tls_do_not_delay_other_targets() {
     let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     let reads_slowly = false;
     let (good, received, resumed) = tls_server(&identity, &rustls::version::TLS13, reads_slowly);
-    // The operating system accepts connections for this listener, but it never responds.
+    // The operating system accepts connections for this listener, but nothing ever responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     // This server closes each connection without reading from it.
     let plain = FakeServer::start("127.0.0.1:0", |_, _| false, |_, _| {});

@@ -1,5 +1,5 @@
 //! Tests of behavior that Prometheus 2.42 lacks or implements differently. The expected values are
-//! calculated by hand, because they cannot come from that server.
+//! derived from the definitions, because they cannot come from that server.
 
 use crate::compare::is_near;
 use tachometer::query::{

@@ -31,7 +31,7 @@ fn ranges_ages_and_delays_grow_with_the_interval() {
         assert_eq!(adapt_rule(&format!("expr: '{before}'"), 1).0, before);
     }
     // At an interval of 30 s, `for` becomes at least 45 s and `keep_firing_for` at least 120 s. A
-    // `for` that was longer than an extended range also becomes 120 s.
+    // `for` that exceeded the rule's original range grows with that range, to 120 s.
     let delays = "for: 5s, keep_firing_for: 5s";
     assert_eq!(adapt_rule(&format!("expr: a, {delays}"), 30), ("a".to_owned(), 45, 120));
     assert_eq!(adapt_rule(&format!("expr: timestamp(a) - a > 8, {delays}"), 30).1, 5);

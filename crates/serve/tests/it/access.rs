@@ -196,7 +196,7 @@ fn configured_limits_are_enforced() {
     let mut long = Client::connect(address);
     long.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", "x".repeat(300)));
     assert_eq!(long.read_response().status, 431);
-    // With one render per turn, the other scrapes wait but are all served.
+    // With `concurrent_renders(1)`, scrapes wait for each other, but all of them are served.
     let (_listener, address) = bind(&engine, builder);
     let mut clients: Vec<_> = (0..3).map(|_| Client::connect(address)).collect();
     for (index, client) in clients.iter_mut().enumerate() {

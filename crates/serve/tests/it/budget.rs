@@ -69,17 +69,17 @@ fn engine_stays_within_its_budgets_and_recovers() {
         let recorder = thread::spawn({
             let done = done.clone();
             move || {
-                for turn in 1u64.. {
+                for round in 1u64.. {
                     for key in 0..100 {
                         events.at([&*key.to_string()]).inc();
                         let size = sizes.handle([&*key.to_string()]);
                         for n in 1..=5 {
                             // Spread the values over many buckets, so that the history grows.
-                            size.record(turn * turn * n * (n + key) % 1_000_003);
+                            size.record(round * round * n * (n + key) % 1_000_003);
                         }
                     }
                     if done.load(Ordering::Relaxed) {
-                        return turn;
+                        return round;
                     }
                     thread::sleep(Duration::from_millis(20));
                 }

@@ -63,7 +63,8 @@ fn reason_for_stopping(responder: &Responder, listener: Listener) -> String {
     reason.unwrap_or_else(|| panic!("{problems}")).to_owned()
 }
 
-/// An encoder that panics while `is_broken` is set, and must not be used again afterwards.
+/// An encoder that panics if `is_broken` is set. After one panic it always panics, so the listener
+/// has to replace it.
 #[derive(Debug)]
 struct FragileEncoder {
     is_broken: Arc<AtomicBool>,

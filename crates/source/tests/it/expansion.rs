@@ -6,8 +6,8 @@ use tachometer::source::{
     SourceError,
 };
 
-/// Polls a command that prints `body`, with a limit of 1,000 series. `name` makes the name of the
-/// temporary file unique.
+/// Polls a command that prints `body`, with a limit of 1,000 series. `name` must be unique,
+/// because it becomes part of a temporary file's path.
 fn poll(
     name: &str,
     body: &[u8],

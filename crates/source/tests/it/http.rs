@@ -147,7 +147,7 @@ fn json_is_requested_again_20_polls_after_an_invalid_response() {
     let with_json: Vec<usize> = (0..requests.len())
         .filter(|&index| requests[index].header("accept").unwrap().contains("json"))
         .collect();
-    // The first poll makes requests 0 and 1, so the poll that comes 20 later makes request 21.
+    // Poll 0 makes two requests (JSON and the fallback), so poll 20 makes request 21.
     assert_eq!(with_json, [0, 21, 22]);
 }
 
@@ -221,7 +221,7 @@ fn invalid_line_drops_its_family_and_is_reported() {
     let scrape = |text| {
         *exposition.lock().unwrap() = text;
         fixture.advance(60);
-        // The series for an earlier problem disappears only two snapshots after its removal.
+        // The series that reported an earlier problem takes two more snapshots to disappear.
         for _ in 0..3 {
             fixture.engine.refresh();
         }

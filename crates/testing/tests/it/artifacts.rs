@@ -110,7 +110,7 @@ fn panics_are_written_before_unwinding() {
     own_process(|| {
         let dir = TempDir::new();
         let file = dir.file();
-        // Runs `body` and then passes the run. Returns whether `body` panicked, and the report.
+        // Calls `body` and then `pass`. Returns whether `body` panicked, and the report.
         let run = |builder: tachometer::testing::artifact::ArtifactBuilder, body: fn(&Artifact)| {
             let artifact = builder.create(&file).unwrap();
             let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(move || {

@@ -109,11 +109,11 @@ fn check_splitting(browser: &Browser) {
     wait_for_text(browser, DURATION, ".legend .name", "p50");
 }
 
-/// Enlarges the panel of a large gauge, and reads the labels that it draws on its value axis.
+/// Enlarges the panel of a gauge with large values, and checks the labels on its value axis.
 fn check_enlarging_and_axis_labels(browser: &Browser) {
     wait_for_text(browser, STOCK, ".figure", "123 M");
     browser.run(
-        // Record the left edge of each label in millions that is drawn on a canvas.
+        // Record the left edge of each canvas label that ends in " M" (millions).
         "const prototype = CanvasRenderingContext2D.prototype, { fillText } = prototype;
          window.leftEdges = {};
          prototype.fillText = function (text, x, y) {

@@ -16,7 +16,7 @@ pub const LEFT: &str = "\u{e012}";
 pub const ENTER: &str = "\u{e007}";
 pub const DOWN: &str = "\u{e015}";
 
-/// A browser with one tab, which is closed on drop.
+/// A browser with one tab. The browser is closed on drop.
 pub struct Browser {
     driver: Child,
     agent: ureq::Agent,
@@ -41,7 +41,7 @@ impl Browser {
         let config = ureq::Agent::config_builder().http_status_as_error(false);
         let agent = config.timeout_global(Some(TIMEOUT)).build().new_agent();
         let address = format!("http://127.0.0.1:{port}");
-        // Construct this now, so that a panic below still kills the driver.
+        // Construct the `Browser` now, so that a panic below still kills the driver.
         let mut browser =
             Self { driver, agent, session: String::new(), timeout: TIMEOUT, _profile: profile };
         browser.wait("chromedriver", |browser| {

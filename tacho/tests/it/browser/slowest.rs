@@ -152,7 +152,8 @@ fn two_clicks_find_a_stalled_write_among_40_groups() {
     check_both_stalls(40);
 }
 
-/// An unoptimized build cannot start this many groups on a busy machine. Run by `./check stalls`.
+/// Only for optimized builds, because an unoptimized build cannot start this many groups on a busy
+/// machine. `./check stalls` runs this test.
 #[test]
 #[ignore = "needs Chromium"]
 #[cfg(not(debug_assertions))]

@@ -61,7 +61,7 @@ fn fleet_p99_merges_histograms_instead_of_averaging() {
         "histogram_quantile(0.99, sum(raft_commit_latency_seconds))",
         "histogram_quantile(0.99, sum(rate(raft_commit_latency_seconds[1m])))",
     ] {
-        // On a busy machine a scrape can time out, which removes that node until the next one.
+        // On a busy machine a scrape can time out, which removes that node until the next scrape.
         wait(|| match number(&fleet, query) {
             Some(p99) if (p99 / exact - 1.0).abs() < 0.02 => Ok(()),
             p99 => Err(format!("{query} is {p99:?}, but the p99 of all values is {exact}")),
@@ -111,7 +111,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
             }
         }
     });
-    // This server exposes a histogram of the other targets as a gauge.
+    // This server exposes a gauge under a name that the other targets use for a histogram.
     let mistyped = server(move |mut stream| {
         let mut request = [0; 4_096];
         let _ = stream.read(&mut request);

@@ -90,7 +90,7 @@ fn buckets(metric: Metric, values: &[f64]) -> Vec<(Part, Allowed)> {
 }
 
 /// Returns the minimum, the maximum and the quantiles. Returns nothing if a value is negative or
-/// NaN, because they are then unknown.
+/// NaN, because these statistics are then unknown.
 fn histogram_quantiles(sorted: &[f64]) -> Vec<(Part, Allowed)> {
     if sorted.is_empty() || sorted.iter().any(|value| value.is_nan() || *value < 0.0) {
         return Vec::new();

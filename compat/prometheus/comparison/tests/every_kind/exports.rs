@@ -13,8 +13,8 @@ use tachometer::{
     Temporality, TextEncoder,
 };
 
-/// Encodes a snapshot and decodes the output. The `bool` is whether the output counts as delivered,
-/// which is reported to the encoder.
+/// Encodes a snapshot and decodes the output. The `bool` tells the encoder whether the output
+/// counts as delivered.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Samples>;
 /// Selects samples by the kind of their metric and by their part.
 type Selector = fn(Kind, Part) -> bool;
@@ -36,7 +36,7 @@ pub struct Receiver {
 }
 
 pub fn receivers() -> Vec<Receiver> {
-    let text = |format, transport| Receiver::new(format, transport, in_text);
+    let text = |format, transport| Receiver::new(format, transport, text_has_part);
     let lines = |format, transport, has_part| Receiver {
         omits_nan: true,
         ..Receiver::new(format, transport, has_part)
@@ -47,7 +47,7 @@ pub fn receivers() -> Vec<Receiver> {
     };
     let delta = |format, encoder| Receiver {
         is_increase: |kind, _| kind.is_cumulative(),
-        ..Receiver::new(format, otlp(encoder, Temporality::Delta), in_otlp)
+        ..Receiver::new(format, otlp(encoder, Temporality::Delta), otlp_has_part)
     };
     let classic = RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(true);
     let native = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
@@ -57,7 +57,7 @@ pub fn receivers() -> Vec<Receiver> {
         Receiver::new(
             "protobuf",
             stateless(ProtobufEncoder::new(), decode::protobuf),
-            |kind, part| in_text(kind, part) && part != Part::InfiniteBucket,
+            |kind, part| text_has_part(kind, part) && part != Part::InfiniteBucket,
         ),
         Receiver::new("JSON", stateless(JsonEncoder::new(), decode::json), snapshots::has_part),
         Receiver::new("CSV", stateless(CsvEncoder::new(), decode::csv), snapshots::has_part),
@@ -73,28 +73,28 @@ pub fn receivers() -> Vec<Receiver> {
             is_increase: |kind, part| kind.is_cumulative() || part == Part::Count,
             ..lines("StatsD", statsd(), |kind, part| match kind {
                 Kind::Hdr => part == Part::Count,
-                _ => in_text(kind, part),
+                _ => text_has_part(kind, part),
             })
         },
-        stream("remote write 1.0", remote_write(classic), in_text as Selector),
+        stream("remote write 1.0", remote_write(classic), text_has_part as Selector),
         stream("remote write 2.0", remote_write(native), |kind, part| match kind {
             Kind::Hdr => matches!(part, Part::Count | Part::Sum),
-            _ => in_text(kind, part),
+            _ => text_has_part(kind, part),
         }),
-        stream("OTLP", otlp(OtlpEncoder::protobuf(), Temporality::Cumulative), in_otlp),
-        stream("OTLP JSON", otlp(OtlpEncoder::json(), Temporality::Cumulative), in_otlp),
+        stream("OTLP", otlp(OtlpEncoder::protobuf(), Temporality::Cumulative), otlp_has_part),
+        stream("OTLP JSON", otlp(OtlpEncoder::json(), Temporality::Cumulative), otlp_has_part),
         delta("OTLP delta", OtlpEncoder::protobuf()),
         delta("OTLP JSON delta", OtlpEncoder::json()),
     ]
 }
 
 /// Whether the Prometheus text format has this part.
-fn in_text(kind: Kind, part: Part) -> bool {
+fn text_has_part(kind: Kind, part: Part) -> bool {
     kind == Kind::Summary || !matches!(part, Part::Min | Part::Max | Part::Quantile(_))
 }
 
 /// Whether OTLP has this part.
-fn in_otlp(kind: Kind, part: Part) -> bool {
+fn otlp_has_part(kind: Kind, part: Part) -> bool {
     match part {
         Part::Bucket(_) | Part::InfiniteBucket => kind == Kind::Explicit,
         Part::Quantile(_) => kind == Kind::Summary,

@@ -34,7 +34,7 @@ use test_support::random::Random;
 
 /// The maximum number of snapshots that a delta or a history window spans.
 const LONGEST_SPAN: usize = 6;
-/// The number of snapshots after the idle timeout by which a series must be gone.
+/// After its idle timeout, a series must disappear within this many snapshots.
 const EXPIRY_SNAPSHOTS: usize = 5;
 
 #[test]

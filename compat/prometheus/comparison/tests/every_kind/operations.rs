@@ -79,7 +79,7 @@ fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
 }
 
 /// Returns an update that the metric's API accepts without a panic. Where the API allows it, one
-/// value in `unusual_one_in` is negative or NaN, or one in two for a gauge.
+/// value in `unusual_one_in` is negative or NaN. For a gauge, the chance is one in two.
 fn random_update(
     random: &mut Random,
     Metric { api, kind, .. }: Metric,

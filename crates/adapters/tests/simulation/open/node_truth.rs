@@ -59,8 +59,8 @@ pub struct NodeTruth {
     pub operations: Vec<(&'static str, Duration)>,
     /// The number of client writes in progress.
     pub open_writes: u64,
-    /// The writes that succeeded before they were durable on this node, because its followers
-    /// formed a quorum.
+    /// The number of writes that succeeded before they were durable on this node, because its
+    /// followers formed a quorum.
     pub unflushed_writes: u64,
     /// Whether the next snapshot was requested explicitly, rather than caused by the log's size.
     pub is_snapshot_requested: bool,
@@ -198,7 +198,7 @@ impl NodeTruth {
         check.equals("last_applied", "", status.last_applied);
         check.equals("snapshot_index", "", status.snapshot_index);
         check.equals("purged_index", "", status.purged_index);
-        // After a restart, the adapter may report any commit index between these two.
+        // After a restart, the adapter may report any commit index from `current` to `highest`.
         let [highest, current] = [self.highest_committed, self.current_committed]
             .map(|index| index.max(status.committed).max(status.last_applied) as f64);
         check.within("commit_index", "", current, highest);

@@ -220,7 +220,7 @@ pub struct Builder<V: Version> {
 }
 
 impl<V: Version> Builder<V> {
-    /// Takes 7 ms to build the snapshot, and stores it if it is the node's newest.
+    /// Builds the snapshot in 7 ms of simulated time, and stores it if it is the node's newest.
     pub async fn build(&mut self) -> State<V> {
         sleep(ms(7)).await;
         let last = |state: &State<V>| state.0.map(V::index);

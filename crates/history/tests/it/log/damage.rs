@@ -28,8 +28,8 @@ fn small_log() -> Vec<(PathBuf, Vec<u8>)> {
 
 /// The expected values of the counter and the gauge at `second`. A run starts every 60 seconds.
 fn expected_values(second: u64) -> (f64, f64) {
-    let generation = (second % 60) as f64;
-    (generation * (generation + 1.0) / 2.0, 10.0 * generation)
+    let steps = (second % 60) as f64;
+    (steps * (steps + 1.0) / 2.0, 10.0 * steps)
 }
 
 /// The end offsets of a segment's header and records.
@@ -90,8 +90,8 @@ fn an_undamaged_log_has_all_rows() {
 fn truncation_at_any_byte_keeps_the_earlier_rows() {
     let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
     for (index, file_bytes) in files.iter().enumerate().filter(|(_, bytes)| is_finest(bytes)) {
-        // The second at which the segment's run started.
         let first_segment = files.iter().find(|file_bytes| is_finest(file_bytes)).unwrap();
+        // The second at which this segment's run started.
         let run_start: u64 = if file_bytes == first_segment { 0 } else { 60 };
         let ends = record_ends(file_bytes);
         for cut in 0..file_bytes.len() {

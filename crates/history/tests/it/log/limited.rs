@@ -183,8 +183,8 @@ impl Model {
                 self.checked += points.len();
                 let published = self.values_of(name, labels.get("key"));
                 for (second, value) in points {
-                    // A row of the coarse tier has the last value of a series that ended during the
-                    // row's step of 5 seconds, so search back to the start of that step.
+                    // If a series ended during a 5-second step of the coarse tier, that step's row
+                    // has the series' last value. So search back to the start of the step.
                     let last = published.range(second - second % 5..=second).next_back();
                     let expected = last.map(|(_, published)| published.value as f64);
                     assert_eq!(Some(value), expected, "{context}: {labels} at {second}");

@@ -10,7 +10,7 @@ use tachometer::{Counter, History};
 use test_support::disks::with_disks;
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
 
-/// Writes a log (a history on disk) that is so large that a new process takes its first snapshots
+/// Writes a log (a history on disk) that is so large that a new run takes its first snapshots
 /// while the log is still loading.
 fn write_large_log(dir: &TempDir) {
     // Recording takes far longer than copying, so all tests share one recording.
@@ -43,7 +43,7 @@ fn record_large_log() -> Vec<(PathBuf, Vec<u8>)> {
     segments(&dir.log())
 }
 
-/// Starts a process whose history is loading a large log.
+/// Starts a run (a simulated process) whose history is loading a large log.
 fn start_loading(dir: &TempDir) -> (Run, History) {
     write_large_log(dir);
     let run = Run::begin(4_000);

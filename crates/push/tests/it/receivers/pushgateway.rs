@@ -1,7 +1,7 @@
 //! Pushes to a Pushgateway, which keeps the latest push of each group.
 //!
-//! The data comes from a [`Load`]. Before snapshot `n`, it counts one commit, records the latencies
-//! 1 ms to 100 ms, and adds `n` to a short-lived series of `peers_total` for the peer `n % PEERS`.
+//! Before snapshot `n`, the test's [`Load`] counts one commit, records latencies from 1 ms to
+//! 100 ms, and adds `n` to a short-lived series of `peers_total` for the peer `n % PEERS`.
 
 use super::TempDir;
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
 //! The dashboard's HTTP endpoints: its files, bundle declarations, heat maps and the stream of
-//! updates. `tacho/tests/browser` tests the dashboard itself in a real browser.
+//! updates. `tacho/tests/it/browser` tests the dashboard itself in a real browser.
 
 mod updates;
 
