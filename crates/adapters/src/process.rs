@@ -53,8 +53,8 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 const FILES_INTERVAL: Duration = Duration::from_secs(15);
 /// The minimum interval between reads of `net/netstat`, for all snapshots.
 const NETWORK_INTERVAL: Duration = Duration::from_secs(5);
-/// If the wall clock and the monotonic clock advance by amounts that differ by this much, the wall
-/// clock is assumed to have been set.
+/// The wall clock is assumed to have been set once it diverges from the monotonic clock by this
+/// much.
 const CLOCK_STEP: Duration = Duration::from_millis(500);
 
 /// The field numbers of `/proc/<pid>/stat`, which start at 1, as in proc_pid_stat(5).

@@ -40,10 +40,10 @@ impl ProcessSettings {
     /// records. The range is [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`]. Only the
     /// pages in use take memory.
     ///
-    /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of that address space
-    /// limit but at least 8 MiB. Shards after the first 64 reserve at most 32 MiB, and those after
-    /// the first 1,024 at most 8 MiB. A shard that is smaller than 8.4 MiB still reserves that
-    /// much, and leaves the rest unused.
+    /// The default is [`ARENA_BYTES`]. If `ulimit -v` limits the address space, the default is a
+    /// thousandth of that limit, but at least 8 MiB. Shards after the first 64 have at most 32 MiB,
+    /// and those after the first 1,024 at most 8 MiB. Whatever its size, a shard reserves at least
+    /// 8.4 MiB of address space, and leaves the excess unused.
     ///
     /// A small size also limits the number of series. Below 128 MiB, the process can have 1,048,575
     /// counters and gauges, and 131,070 histograms. Below 32 MiB, it can have 131,071 counters and

@@ -15,7 +15,7 @@ use tachometer_support::sync::Mutex;
 pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 /// The default for [`Worst::handover`].
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
-/// The value that the remainder has for the label that [`Worst`] names.
+/// The label value that stands for all groups in the remainder, as in `group="(other)"`.
 pub(crate) const OTHER_GROUPS: &str = "(other)";
 /// The label that only the series of the remainder have.
 pub(crate) const REMAINDER_LABEL: &str = "remainder";
@@ -212,7 +212,7 @@ pub trait ActiveAlerts: Send + Sync {
 /// # Errors
 /// Returns an error that names the invalid setting.
 pub fn check_worst(worst: &Worst) -> Result<(), Error> {
-    // The label may be on a histogram, so apply the stricter rules for those, which reject `le`.
+    // The label may be on a histogram, so apply the rules for histograms, which also reject `le`.
     check_label_name(&worst.label, Kind::Histogram).map_err(error_in_setting("label"))?;
     if worst.label == REMAINDER_LABEL {
         let reason = format!("{REMAINDER_LABEL:?} marks the combined series; choose another label");

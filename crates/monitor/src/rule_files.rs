@@ -25,8 +25,9 @@ impl Fingerprint {
     pub(crate) fn read(config: &RulesConfig) -> Fingerprint {
         let mut hasher = DefaultHasher::new();
         for path in config.paths() {
-            // Read only regular files, because opening a pipe would block. The limit applies to the
-            // decoded text. A file in UTF-16 can be twice that size, plus a byte order mark.
+            // Read only regular files, because opening a pipe would block.
+            // `MAX_RULE_FILE_BYTES` limits the decoded text. A file in UTF-16 can be twice that
+            // size, plus a byte order mark.
             let bytes =
                 path.is_file().then(|| read_file(&path, 2 * (MAX_RULE_FILE_BYTES + 1)).ok());
             (path, bytes).hash(&mut hasher);
@@ -49,7 +50,7 @@ struct Reloader {
     /// The rules that do not come from the files: those for `[alerts]`, and the application's.
     other_rules: Vec<RuleFile>,
     rules: Arc<RuleManager>,
-    /// Reports a failed reload in the log and in health.
+    /// Reports a failed reload in the log and in the health report.
     reload_failure: Condition,
     fingerprints: Mutex<Fingerprints>,
 }

@@ -72,7 +72,7 @@ pub fn file_of_stored_alerts(
     definitions: &[RuleFile],
 ) -> RuleFile {
     let all_rules = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
-    // The first rule with a name removes it from this set, so later rules of that name are skipped.
+    // A name is removed from this set once a rule matches, so later rules of that name are skipped.
     let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
     let rules = all_rules.filter(|rule| rule.is_alert && names.remove(rule.name())).map(|rule| {
         let rule_alerts = alerts.iter().filter(|alert| alert.name() == rule.name);

@@ -77,9 +77,9 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     };
     let directory = tempfile::tempdir().context("cannot create a temporary directory")?;
     let input = File::open(file).with_context(failure)?;
-    let scaled_size =
+    let max_expanded_bytes =
         input.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
-    let limit = scaled_size.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
+    let limit = max_expanded_bytes.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
     let advice = "if you trust it, unpack it with tar and open the directory";
 
     // `tar` reads long names and extended headers into memory, whatever size they claim. The reader

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// How long a test waits for a condition before it fails. It is long, so that a slow machine fails
-/// no test.
+/// How long a test waits for a condition before it fails. It is long, so that tests also pass on
+/// a slow machine.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polls `probe` until it succeeds. On timeout, panics with its last error.

@@ -153,8 +153,8 @@ impl Engine {
     ///
     /// Without this call, such an exit loses the updates since the last snapshot and any data
     /// queued in memory. The call is not needed if destructors run, as they do at the end of
-    /// `main`. There is no `atexit` hook, because it would run concurrently with other threads and
-    /// delay the exit by waiting for servers.
+    /// `main`. The engine installs no `atexit` hook, because a hook would run concurrently with
+    /// other threads and delay the exit by waiting for servers.
     ///
     /// ```no_run
     /// # use std::time::Duration;

@@ -168,9 +168,9 @@ pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
 impl Fields {
     /// Registers the `fields` of the bundle `name` under `prefix`.
     ///
-    /// `declaration` builds the bundle's declaration, with its panels and alerts. That costs about
-    /// as much as the registration, so it is called only if needed: usually only if the registry
-    /// does not have the declaration yet.
+    /// `declaration` builds the bundle's declaration, with its panels and alerts. It costs about
+    /// as much as the registration, so it is called only if the registry does not have the
+    /// declaration yet, or if a field is named in the style of a recording rule.
     ///
     /// # Errors
     /// See [`MetricBuilder::counter`].

@@ -1,4 +1,4 @@
-//! The labels of a series in a registry, and the lookup of an item by them.
+//! The labels of a series in a registry, and lookups by label set.
 //!
 //! A registry stores the labels of each scope once. A series stores only its own labels, so series
 //! that differ only in their scope can share one copy. The two parts are joined when the series is
@@ -23,7 +23,7 @@ pub(super) fn hash_labels<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) 
 }
 
 /// A label set in two parts that have no name in common. Sets are equal if they have the same
-/// labels, however these are divided.
+/// labels, regardless of which part holds each label.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SeriesLabels<'a> {
     pub(super) scope: Option<&'a Labels>,

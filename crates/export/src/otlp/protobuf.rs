@@ -1,9 +1,9 @@
 //! OTLP metrics as protobuf
 //! (<https://github.com/open-telemetry/opentelemetry-proto/blob/main/opentelemetry/proto/metrics/v1/metrics.proto>).
 //!
-//! A point of a scalar (a counter, up-down counter or gauge) has a fixed length, because
-//! timestamps and values have a fixed width. A scalar metric is therefore rendered once, including
-//! its lengths, and then copied and patched for each snapshot.
+//! The data points of a scalar metric (a counter, up-down counter or gauge) never change in length,
+//! because timestamps and values have a fixed width. Such a metric is therefore rendered once,
+//! including its length prefixes, and then copied and patched for each snapshot.
 //!
 //! Histogram metrics and `ResourceMetrics` reserve four bytes for their length and fill
 //! them in when they are closed, which works because decoders accept zero-padded varints.

@@ -117,8 +117,8 @@ impl<'a> Series<'a> {
             }
         }
 
-        // An ended native histogram has a staleness marker (a special NaN) as its sum. Copy that
-        // marker to every classic series, so that they all end.
+        // When a native histogram's series ends, its sum is a staleness marker (a special NaN).
+        // Copy that marker to every classic series, so that they all end too.
         let value = |count: u64| if sum.is_nan() { sum } else { count as f64 };
         let definitions = layout.families.iter().map(|family| &family.definition);
         for definition in definitions.filter(|definition| definition.name.as_bytes() == self.name) {

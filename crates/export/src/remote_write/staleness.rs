@@ -14,8 +14,8 @@ pub(crate) struct EndedSeries {
 }
 
 /// Returns the series that were sent earlier and are absent from `layout`, the current set of
-/// series. They are in their original order. `sent_format` is how they were sent, and `format` is
-/// how series are sent now.
+/// series. The result keeps their original order. `sent_format` is the format in which they were
+/// sent, and `format` is the current format.
 pub(super) fn find_ended(
     diff: Diff<'_>,
     layout: &Layout,

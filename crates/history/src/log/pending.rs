@@ -9,10 +9,11 @@
 
 use tachometer_engine::columns::prefetch;
 
-/// The number of series that share a bin. Each has one bit in [`Bin::changed_series`].
+/// The number of series that share a bin. Each series has a bit in [`Bin::changed_series`].
 const BIN_SERIES: usize = u64::BITS as usize;
-/// A bin is full once it has this many changes, or this many bytes of encoded deltas.
+/// A bin is full once it has this many changes.
 const BIN_CHANGES: usize = 128 * BIN_SERIES;
+/// A bin is also full once it has this many bytes of encoded deltas.
 const BIN_DELTA_BYTES: usize = 256 << 10;
 
 /// How many bytes past the end of a `Vec` to prefetch. There are too many bins for the hardware
@@ -51,7 +52,7 @@ struct Bin {
     /// One bit for each series that has changes.
     changed_series: u64,
     changes: Vec<Change>,
-    /// The encoded deltas, to which the changes of histograms hold offsets.
+    /// The encoded deltas. A histogram's `Change` holds an offset into this buffer.
     deltas: Vec<u8>,
 }
 

@@ -71,7 +71,7 @@ impl SeriesData {
         Some((chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
     }
 
-    /// Returns a histogram's cumulative value at `time`, if the row at that time is the newest of
+    /// Returns a histogram's cumulative value at `time` if the row at that time is the newest of
     /// its tier and contains the series.
     pub(crate) fn latest_at(&self, time: i64) -> Option<&HistogramSnapshot> {
         let last = self.rows.slices.last().and_then(|slice| slice.times.last())?;
@@ -79,7 +79,7 @@ impl SeriesData {
     }
 
     /// Returns a histogram's cumulative count at `time`. The series must be present at that time.
-    /// May stop early and return a partial count once that is nonzero and at least `enough`.
+    /// May return a partial count as soon as the running total is nonzero and at least `enough`.
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
         let Some((chunk, run, row)) = self.locate(time) else { return 0 };
         let count = |delta: &BucketDelta| float_histogram::count(delta, &self.key.definition);

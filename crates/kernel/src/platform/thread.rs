@@ -97,7 +97,7 @@ pub(crate) const HAS_IDS: bool =
 /// The scheduling state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Activity {
-    /// The thread is running, waits for a CPU or waits for a page, and has used this much CPU time.
+    /// The thread is running, or is waiting for a CPU or a memory page. Holds its CPU time so far.
     #[cfg_attr(
         any(miri, not(target_os = "linux")),
         allow(dead_code, reason = "only Linux reports it")

@@ -94,7 +94,7 @@ fn append_increases(
             }
         }
     }
-    // If `earlier` has an octave that `later` lacks, the histogram was reset too.
+    // An octave that `earlier` has and `later` lacks also indicates a reset.
     let was_reset = has_decreased || earlier_octaves.next().is_some();
     (!was_reset).then(|| later.sum().wrapping_sub(earlier.sum()))
 }
@@ -219,8 +219,8 @@ impl BucketDeltas {
     }
 }
 
-/// Empties `list` and prepares it for about `len` elements. The allocation is kept if it has
-/// between 1/16 and 1/2 more capacity than that, and is otherwise replaced by one with 1/8 more.
+/// Empties `list` and prepares it for about `len` elements. The allocation is kept if its capacity
+/// exceeds `len` by between 1/16 and 1/2. Otherwise, the new capacity exceeds `len` by 1/8.
 fn clear_for<T>(list: &mut Vec<T>, len: usize) {
     list.clear();
     if !(len + len / 16..=len + len / 2).contains(&list.capacity()) {

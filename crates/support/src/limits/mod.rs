@@ -1,6 +1,6 @@
 //! The released limits of tachometer's optional crates, in one module per crate.
 //!
-//! These constants were released as part of `tachometer::limits` without any feature, so they must
+//! These constants were released in `tachometer::limits` without a feature gate, so they must
 //! exist even when the crate that enforces them is not built. Do not add constants here: every
 //! other limit is in the `limits` module of the crate that enforces it.
 

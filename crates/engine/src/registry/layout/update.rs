@@ -3,7 +3,7 @@
 //!
 //! Only the series that were added or removed are searched for and sorted, and the registry is not
 //! read. The entries of unchanged series are shared between both layouts. These series keep their
-//! indices in the arrays that hold a snapshot's values.
+//! indices in the columns, the arrays that hold a snapshot's values.
 
 use crate::registry::edits::Edit;
 use std::collections::BTreeMap;
@@ -60,7 +60,7 @@ pub(super) fn apply_edits(
     for edit in edits {
         let family = by_name.entry(&edit.definition.name).or_default();
         let key = (edit.registration_id, edit.labels.address());
-        // Only an addition has a source.
+        // An edit with a `source` is an addition. Any other edit is a removal.
         if edit.source.is_some() {
             family.added.insert(key, edit);
         } else {
