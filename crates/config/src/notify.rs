@@ -62,7 +62,8 @@ types! {
 }
 
 impl NotifyConfig {
-    /// Returns the connection keys. Keys that have no field are stored in the URLs.
+    /// Returns the connection keys. Keys without a field in this struct, such as `proxy`, are
+    /// stored in the elements of `urls`.
     fn connection(&self) -> ConnectionKeys {
         let url_keys = ConnectionKeys::stored_in(&self.urls);
         let NotifyConfig { headers, user, password, bearer_token, ca_file, .. } = self.clone();

@@ -33,8 +33,8 @@ pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
 pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum number of an engine's callbacks that can be blocked at once, each on its own thread.
 pub const MAX_BLOCKED_CALLBACKS: usize = 256;
-/// How long monitoring is reported as degraded after the last loss of data. The actual time is at
-/// least two snapshot intervals.
+/// How long monitoring is reported as degraded after the last loss of data. If two snapshot
+/// intervals are longer, that time is used instead.
 pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// A degradation that returns within this time is flapping. It then ends only after it has been
 /// absent for twice [`DEGRADATION_QUIET`]. The required absence doubles each time the degradation

@@ -9,8 +9,8 @@ use std::time::Duration;
 use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::Precision;
 
-/// The 12 bits of a float's sign and exponent select the buckets of one power-of-two range in a
-/// two-level table. Each level covers six bits, and so has this many entries.
+/// The number of entries in each level of the two-level table of power-of-two ranges. The table is
+/// indexed by the 12 bits of a float's sign and exponent, six bits per level.
 const FAN_OUT: usize = 64;
 const MANTISSA_BITS: u32 = 52;
 
@@ -82,7 +82,8 @@ impl Sketch {
     }
 
     /// Returns the buckets of `range`, and allocates them if necessary. Returns `None` instead of
-    /// allocating if the thread is already inside the engine, as when a global allocator records.
+    /// allocating if the thread is already inside the engine, which happens when a global allocator
+    /// records a metric.
     fn buckets(&self, range: usize) -> Option<&[AtomicU64]> {
         let group = &self.ranges[range / FAN_OUT];
         if let Some(buckets) = group.get().and_then(|group| group[range % FAN_OUT].get()) {

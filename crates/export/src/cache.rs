@@ -24,7 +24,7 @@ struct Entry {
     version: Option<u64>,
     /// The exemplars that were last encoded.
     exemplars: Option<Arc<[Exemplar]>>,
-    /// The encoded histogram, or nothing if it is not cached.
+    /// The encoded histogram. Empty if the histogram is not cached.
     bytes: Vec<u8>,
 }
 

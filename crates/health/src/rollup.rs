@@ -145,8 +145,8 @@ impl RollUp {
         let inputs = ReportInputs {
             engine_state: engine.status.state(),
             startup_reason: self.startup_reason(engine),
-            // If the engine is late or has stopped, that is the cause, so do not also report the
-            // rules as late.
+            // An engine that is late or has stopped also delays the rules. In that case, report
+            // only the engine.
             are_rules_late: !engine.is_stale()
                 && self.rule_summary.as_ref().is_some_and(is_overdue),
             degradations: engine.degradations.clone(),

@@ -51,7 +51,7 @@ impl Store {
     /// milliseconds, which can differ from the stored times; see
     /// [`timeline`](crate::store::timeline).
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
-        // Leave out the time for which some series have lost their rows.
+        // Some series have lost their rows before `trimmed_before_ms`, so start no earlier.
         let after = self.trimmed_before_ms.map_or(after, |trimmed_before_ms| {
             after.max(self.timeline.to_engine_time(trimmed_before_ms))
         });

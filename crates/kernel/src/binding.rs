@@ -1,4 +1,5 @@
-//! Binds a metric's handle to the *slot* that it records in: its index in the recording buffers.
+//! Binds a metric's handle to the *slot* that it records in. A slot is an index into the recording
+//! buffers.
 //!
 //! A `static` handle is registered by the first thread that uses it, while other threads may be
 //! using it too. Its [`Binding`] holds a [`Route`]: one word with the slot and all other

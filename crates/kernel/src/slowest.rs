@@ -6,7 +6,7 @@
 //! rejected with one load and one comparison.
 //!
 //! Any thread can *offer* an operation to the table. A *take* empties the table and ends the
-//! interval. Their steps are:
+//! interval. An offer and a take have these steps:
 //!
 //! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into
 //!   the lowest rank if that rank's duration is shorter (release and acquire) · free the record
@@ -42,8 +42,8 @@
 use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU64, Ordering};
 
-/// A rank and the floor each hold a duration above this many low bits. The low bits of a rank hold
-/// a record's index, and the low bits of the floor hold the interval's number.
+/// The number of low bits that hold a record's index in a rank, and the interval's number in the
+/// floor. In both words, the remaining bits hold a duration.
 const LOW_BITS: u32 = 16;
 const LOW_MASK: u64 = (1 << LOW_BITS) - 1;
 /// About 78 hours. Longer durations are clamped to this, and so rank as equal.
@@ -116,8 +116,8 @@ impl<const WORDS: usize> Table<WORDS> {
             cell.store(word, Ordering::Relaxed);
         }
         let offered = duration << LOW_BITS | record as u64;
-        // The rank value that ends up outside the ranks: the replaced one, or `offered` if the
-        // operation is not slow enough.
+        // The word whose record must be freed: the word that `offered` replaces, or `offered`
+        // itself if the operation is not slow enough.
         let left_over = loop {
             let (rank, lowest) = self.lowest();
             if lowest >> LOW_BITS >= duration {

@@ -95,7 +95,7 @@ impl Queue {
     }
 
     /// Takes the firing alerts whose notifications were dropped, so that they can be queued again.
-    /// Does nothing until the queue is empty and therefore has capacity for them.
+    /// Does nothing unless the queue is empty, because they might not fit otherwise.
     pub(super) fn take_dropped_alerts(&mut self, dropped_alerts: &mut HashSet<Labels>) {
         if self.entries.by_position.is_empty() {
             dropped_alerts.extend(std::mem::take(&mut self.dropped_alerts));

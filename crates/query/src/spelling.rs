@@ -7,19 +7,19 @@ use strsim::normalized_damerau_levenshtein as similarity;
 pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
     let mut nearest = None;
-    let mut best = 0.5;
+    let mut best_score = 0.5;
     for candidate in names {
         let other = candidate.to_lowercase();
         // The edit distance is slow to compute, but it is at least the difference in length. Skip a
         // candidate whose length alone makes it less similar than the best one so far.
         let (a, b) = (name.chars().count(), other.chars().count());
-        if 1.0 - a.abs_diff(b) as f64 / (a.max(b) as f64) < best {
+        if 1.0 - a.abs_diff(b) as f64 / (a.max(b) as f64) < best_score {
             continue;
         }
         let similarity = similarity(&name, &other);
-        if similarity > 0.5 && similarity >= best {
+        if similarity > 0.5 && similarity >= best_score {
             nearest = Some(candidate);
-            best = similarity;
+            best_score = similarity;
         }
     }
     nearest

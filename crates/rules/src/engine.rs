@@ -150,8 +150,8 @@ pub struct RuleState {
     pub has_no_data: bool,
     /// The time at which alerts were restored from an earlier process.
     pub(crate) restored_ms: Option<i64>,
-    /// The series that the last evaluation recorded. Any that the next evaluation does not record
-    /// are marked stale.
+    /// The series that the last evaluation recorded. A series is marked stale if the next
+    /// evaluation does not record it again.
     pub(crate) last_series: Arc<[Labels]>,
     /// The cached output series of a recording rule.
     pub(crate) output_labels: OutputLabels,
@@ -229,8 +229,8 @@ pub struct Rules {
     /// The time of the last evaluation, as passed to [`Rules::advance_to`].
     #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
     pub(crate) last_time_ms: Option<i64>,
-    /// The application's registry, if a `RuleManager` has provided it. It is used to check that the
-    /// metrics that rules read exist.
+    /// The application's registry, if a `RuleManager` has provided it. It is used to check
+    /// whether the rules' input metrics exist.
     pub(crate) registry: Option<WeakRegistry>,
 }
 

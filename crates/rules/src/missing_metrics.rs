@@ -26,7 +26,7 @@ pub struct MetricCheck {
     checked_ms: Option<(i64, i64)>,
     /// A message that names the missing metrics and the closest existing names.
     pub note: Option<Arc<str>>,
-    /// The missing names, and the number of existing names, when `note` was written. The warning is
+    /// The missing names, and the number of existing names, when `note` was written. `note` is
     /// rewritten only if either changes.
     warning_key: (String, usize),
 }

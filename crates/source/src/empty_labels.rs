@@ -2,8 +2,8 @@
 //! labels.
 //!
 //! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some
-//! exporters report both. A series that is repeated with exactly the same labels is a duplicate: it
-//! is not summed, but kept, so that it is reported when the samples are published.
+//! exporters report both. A series that is repeated with exactly the same labels is a duplicate. It
+//! is kept as a separate series, so that it is reported when the samples are published.
 
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::collections::{HashMap, HashSet};

@@ -44,8 +44,8 @@ struct State {
     /// The source's series in the engine. `None` if [`PollSettings::shown`] is off, in which case
     /// only receivers get the samples.
     series: Option<SourceSeries>,
-    /// Holds `up` apart from `series`, so that a failed poll can change `up` and keep the other
-    /// series. `None` unless both `up_metric` and `stale_after` are set.
+    /// The `up` metric. It is kept separately from `series`, so that a failed poll can change `up`
+    /// and keep the other series. `None` unless both `up_metric` and `stale_after` are set.
     separate_up: Option<SourceSeries>,
     /// Logs the source's problems and shows them in health reports as degraded monitoring. `None`
     /// after the source is removed, or if the application reports the problems itself.

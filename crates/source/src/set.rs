@@ -381,7 +381,8 @@ impl SourceSet {
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// How long after a deadline the watchdog wakes. A deadline expires only at a strictly later time.
+/// How long after a deadline the watchdog wakes. A check at exactly the deadline would be too
+/// early, because a deadline expires only once the clock has passed it.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(1);
 /// Limits how often a source forces a snapshot for the history. A source whose poll interval is
 /// below both this value and the engine's snapshot interval never forces one.

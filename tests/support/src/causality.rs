@@ -60,7 +60,7 @@ pub fn run_token_workload(engine: &Engine, registry: &Registry, duration: Durati
         in_flight: registry.up_down_counter("in_flight", "Tokens between the two.").unwrap(),
         sizes: registry.histogram("token_size", "What tokens carry.").unwrap(),
     };
-    // The numbers of tokens that have been handed over, and taken.
+    // How many tokens have been handed over, and how many have been taken.
     let (given, taken) = (AtomicU64::new(0), AtomicU64::new(0));
     let (stop, is_giver_done) = (AtomicBool::new(false), AtomicBool::new(false));
     let mut checked = CheckCounts::default();

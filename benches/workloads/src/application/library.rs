@@ -55,7 +55,7 @@ impl<L: Library> Group<L> {
 /// The registered metrics of an application.
 pub trait Metrics {
     /// Records one step: the updates for one write in the consensus group `group`. `values`
-    /// has one value per histogram, and the gauges are set to the first of those values.
+    /// has one value per histogram, and gauge `i` is set to `values[i]`.
     fn step(&mut self, group: usize, values: &[u64]);
 
     /// Returns the number of values that a reader sees in all histograms, or `None` if nothing is

@@ -62,7 +62,8 @@ impl ClientWrites {
     /// Called when the log's `append` has returned.
     pub fn on_appended(&self, number: u64, indexes: Range<u64>, started: Stamp, is_durable: bool) {
         let mut batches = self.batches.lock();
-        // Each write has its own proposal time, so the batch's proposal time is just `started`.
+        // Each `ClientWrite` tracks when it was proposed, so `started` is only a placeholder for
+        // the batch's proposal time.
         batches.append(number, indexes, started, started);
         if is_durable {
             batches.on_durable(number, Stamp::now());

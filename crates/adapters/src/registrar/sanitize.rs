@@ -18,7 +18,8 @@ pub(crate) fn exporter_name(raw: &str) -> String {
 }
 
 /// Removes a suffix such as `_ms` or `_bytes` from `name`, so that the caller can append the suffix
-/// of the exported unit. A size loses only `_bytes`, and any other `unit` loses only time suffixes.
+/// of the exported unit. If `unit` is bytes, only `_bytes` is removed. Otherwise, only a time
+/// suffix is removed.
 pub(super) fn strip_unit_suffix(name: &str, unit: Unit) -> &str {
     let Some((stem, end)) = name.rsplit_once('_').filter(|(stem, _)| !stem.is_empty()) else {
         return name;

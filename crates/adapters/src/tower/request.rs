@@ -102,7 +102,7 @@ impl InFlightRequest {
     }
 
     fn end_grpc_call(&mut self, code: Code) {
-        // Clients can send any path, so an unknown method must not create a series.
+        // Clients can send any path, so an unknown gRPC method must not create a series.
         if self.is_grpc_path && code == Code::UNIMPLEMENTED {
             self.route = UNMATCHED.into();
         }

@@ -16,7 +16,8 @@ use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
 /// `reason`. `facade` names the adapter. Monitoring is degraded while the counter increases.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
-/// The most series that a snapshot can have and still be searched for [`FullFamilies`] every time.
+/// Snapshots with up to this many series are cheap to search for [`FullFamilies`], so
+/// `SEARCH_PERIOD` does not apply to them.
 const SMALL_SNAPSHOT_SERIES: usize = 10_000;
 /// The minimum time between two searches of larger snapshots.
 const SEARCH_PERIOD: Duration = Duration::from_secs(10);
@@ -24,7 +25,7 @@ const SEARCH_PERIOD: Duration = Duration::from_secs(10);
 /// One condition for each way in which an engine can lose data or fall behind.
 #[derive(Debug)]
 pub(super) struct Losses {
-    /// Threads that are stuck in an update or a group delay snapshots.
+    /// Raised while snapshots are delayed by a thread that is stuck in an update or a group.
     stragglers: Condition,
     rejected_registrations: Condition,
     throttling: Condition,

@@ -1,4 +1,4 @@
-//! The severity and the threshold of an alert, which panels also draw.
+//! The severity and the threshold of an alert. Dashboard panels also draw the threshold.
 
 use std::fmt;
 

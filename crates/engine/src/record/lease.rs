@@ -1,6 +1,6 @@
 //! Recording in a series whose storage slot can be reclaimed while handles to it exist.
 //!
-//! Reclaiming a slot takes two steps with a cut between them, which collects the updates of all
+//! Reclaiming a slot takes two steps with a cut between them. A cut collects the updates of all
 //! threads for a snapshot. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::float::bounds::Bounds;
@@ -54,8 +54,8 @@ impl Lease {
     /// Tries to record in a histogram on the fast path, like [`Lease::add_fast`].
     #[inline(always)]
     pub fn record_fast(&self, value: u64, n: u64) -> bool {
-        let Some(entry) = FastAccess::try_enter() else { return false };
-        entry.try_apply(Update::Record { slot: self.0.peek(&entry), value, n })
+        let Some(access) = FastAccess::try_enter() else { return false };
+        access.try_apply(Update::Record { slot: self.0.peek(&access), value, n })
     }
 
     /// Adds to a counter. Returns `false` without an effect if the lease has ended.

@@ -154,6 +154,8 @@ impl Metadata {
     }
 }
 
+/// Rebuilds a `&'static str` from its pointer and length.
+///
 /// # Safety
 /// `start` must be non-null and point to `len` bytes of static UTF-8.
 unsafe fn text(start: *const u8, len: u32) -> &'static str {

@@ -30,7 +30,8 @@ use std::time::Duration;
 ///
 /// In a snapshot, the quantiles and `_sum` are gauges and `_count` is a counter. Quantiles 0 and 1
 /// are exact, and the others have the registry's
-/// [precision](crate::RegistrySettings::precision_of). They are NaN while the window is empty.
+/// [precision](crate::RegistrySettings::precision_of). All quantiles are NaN while the window is
+/// empty.
 #[derive(Clone)]
 pub struct Summary(Arc<SharedState>);
 

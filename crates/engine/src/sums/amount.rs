@@ -114,9 +114,9 @@ impl Amount {
         }
     }
 
-    /// Corrects the increase of a float histogram, which was computed by subtracting from `total`.
-    /// If rounding left its sum slightly negative, sets the sum to zero. Otherwise the exported sum
-    /// would decrease, and a scraper would mistake that for a reset.
+    /// Corrects `self`, an increase of a float histogram that was computed by subtracting from
+    /// `total`. If rounding left the increase's sum slightly negative, sets that sum to zero. A
+    /// negative sum would make the exported sum decrease, which a scraper would take for a reset.
     pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
         if let (Amount::Histogram(increase), Amount::Histogram(total)) = (self, total)
             && let Some(explicit) = increase.explicit()

@@ -45,7 +45,7 @@ impl EndedMetric {
             .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
     }
 
-    /// Subtracts from its sum the value that the resumed `series` had when it ended.
+    /// Takes the final value of an ended `series` back out of its sum, because it has resumed.
     fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let Some(sum) = self.sums.get_mut(&labels) else { return };

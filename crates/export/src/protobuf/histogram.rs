@@ -100,7 +100,7 @@ fn write_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
     // `bytes` receives the bucket's tag and length, the count's tag, the count, the bound's tag and
     // the eight-byte bound. That makes 12 bytes plus the length of the count.
     let mut bytes = [0; 24];
-    // `len` is at most five, so the mask does not change it. The mask removes bounds checks.
+    // `len` is at most five, so the mask only serves to let the compiler omit bounds checks.
     let len = len & 7;
     bytes[..3].copy_from_slice(&[BUCKET_TAG, (1 + len + DOUBLE_LEN) as u8, COUNT_TAG]);
     bytes[3..11].copy_from_slice(&varint.to_le_bytes());

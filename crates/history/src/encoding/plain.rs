@@ -229,16 +229,16 @@ fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
 #[inline(always)]
 fn two_byte_varint(value: u32) -> ([u8; 2], usize) {
     let is_long = u32::from(value >= 0x80);
-    // Adding the bits above the lowest seven to themselves moves them into the second byte.
+    // Adding `value & !0x7f` doubles the upper seven bits, which shifts them into the second byte.
     (((value + (value & !0x7f) + (is_long << 7)) as u16).to_le_bytes(), 1 + is_long as usize)
 }
 
-/// Reads what [`put`] wrote into `delta`. `bits` is the number of bits for an inline count.
+/// Decodes the output of [`put`] into `delta`. `bits` is the number of bits for an inline count.
 fn take_delta(mut bytes: &[u8], bits: u32, delta: &mut BucketDelta) {
     delta.buckets.clear();
     delta.sum = take_varint(&mut bytes);
     if bits == ROW_COUNT_BITS {
-        // Most buckets take one byte. This avoids growing the list in several steps.
+        // Most buckets take one byte. Reserve one per byte, so that the list grows at most once.
         delta.buckets.reserve(bytes.len());
     }
     let mut next_bucket = 0u32;

@@ -1,5 +1,5 @@
-//! Converts histogram deltas from the log's encoding to that of the in-memory columns, and adds
-//! them up to cumulative counts.
+//! Converts histogram deltas from the log's encoding to that of the in-memory columns, and sums
+//! them into cumulative counts.
 
 use super::codec::Input;
 use super::pending::Change;
@@ -65,17 +65,17 @@ impl Transcoder {
         rows.clear();
         for change in changes {
             let mut input = Input(&deltas[change.value() as usize..]);
-            let distance = u32::from(change.row - last_row);
+            let rows_since_last = u32::from(change.row - last_row);
             if let Some(small) = input.small_delta() {
                 total.add_small(&small);
-                plain::push_small(rows, distance, &small);
+                plain::push_small(rows, rows_since_last, &small);
             } else {
                 decode(&mut input, delta);
                 if delta.is_empty() {
                     continue;
                 }
                 total.add(delta);
-                plain::push(rows, distance, delta);
+                plain::push(rows, rows_since_last, delta);
             }
             last_row = change.row;
         }

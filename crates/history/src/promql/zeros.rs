@@ -18,7 +18,8 @@ impl Series {
 }
 
 impl Key {
-    /// Whether a zero sample must precede the first value, `bits`, because that value is not zero.
+    /// Whether a series whose first value is `bits` needs a zero sample. It needs none if that
+    /// value is already zero.
     pub(crate) fn needs_zero(&self, bits: u64) -> bool {
         let first = self.number(bits);
         first > 0.0 || self.is_summary_sum && first < 0.0

@@ -24,7 +24,8 @@ use crate::storage::layout::{
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
 
-/// A short entry is one word: the slot in this many low bits, and the value in the other bits.
+/// The number of low bits that hold the slot. A short entry is a single word, whose remaining bits
+/// hold the value.
 const SLOT_BITS: u32 = 20;
 /// Marks the first word of a long entry, which holds the slot. The next two words are the value and
 /// its *weight*, the number of times that it was recorded.

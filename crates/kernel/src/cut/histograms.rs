@@ -61,20 +61,21 @@ impl Histograms {
         &mut self.by_slot[slot]
     }
 
-    /// Returns the counts of a histogram, so that the caller can add a batch of `values` values
-    /// that lie within `extremes`.
-    fn counts_mut(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
+    /// Returns the counts of a histogram, so that the caller can add a batch of `len` values that
+    /// lie within `extremes`.
+    fn counts_mut(&mut self, slot: usize, extremes: Extremes, len: usize) -> &mut SharedCounts {
         self.get_or_insert(slot).recent_extremes.widen(extremes);
         let histogram = &mut self.by_slot[slot];
         histogram.version = self.version;
-        let empty = || SharedCounts::for_batches_of(domain().shape(slot), values);
+        let empty = || SharedCounts::for_batches_of(domain().shape(slot), len);
         histogram.counts.get_or_insert_with(empty)
     }
 
     /// Returns the buckets of a histogram, so that the caller can add values that lie within
     /// `extremes`.
     fn buckets_mut(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
-        // The largest batch size keeps `SharedCounts` from allocating a log for small batches.
+        // `SharedCounts` allocates a log if it expects small batches. The caller writes to the
+        // buckets directly and needs no log, so pass the largest batch size.
         self.counts_mut(slot, extremes, usize::MAX).make_mut()
     }
 

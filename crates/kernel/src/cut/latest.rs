@@ -72,8 +72,8 @@ pub fn latest(slots: Range<usize>, buffers: Buffers) -> u64 {
     }
 }
 
-/// Calls `write`, which changes the totals or the deltas of the line that holds `slot`, so that
-/// readers see the change as atomic.
+/// Calls `write` under the sequence lock of the line that holds `slot`, so that readers see the
+/// changes to that line's totals and deltas as atomic.
 #[inline]
 pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
     let version = shared.version(slot);

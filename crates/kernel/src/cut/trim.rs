@@ -74,7 +74,8 @@ impl Trimmer {
             let is_owned = shard.is_owned();
             let is_idle = cut - usage.last_cut >= IDLE_CUTS;
             let has_spare_memory = !is_owned || (usage.is_large && !shard.is_prepared());
-            // Taking the buffer fails unless it is free, and keeps its thread out during the trim.
+            // Only a free buffer can be taken. Once taken, it is closed to its thread until the
+            // trim ends.
             if !(is_idle && has_spare_memory && shard.take_buffer(index, TRIMMING)) {
                 return true;
             }

@@ -19,11 +19,11 @@ fn a_table_behaves_like_a_set() {
         let (table, mut random, mut is_present) = (Table::<Key>::new(), Random(2), [false; 24]);
         let keys: Vec<_> = (0..is_present.len()).map(|key| Arc::new(Key(key))).collect();
         for _ in 0..200 {
-            let inside = Access::enter();
+            let access = Access::enter();
             for (key, is_present) in keys.iter().zip(is_present) {
                 let (is_match, expected) =
                     (|entry: &Key| entry.0 == key.0, is_present.then_some(key.0));
-                assert_eq!(table.get(&inside, key.hash(), is_match).map(|entry| entry.0), expected);
+                assert_eq!(table.get(&access, key.hash(), is_match).map(|entry| entry.0), expected);
                 assert_eq!(table.find(key.hash(), is_match).map(|entry| entry.0), expected);
             }
             let index = random.below(is_present.len());

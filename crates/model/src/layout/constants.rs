@@ -95,8 +95,8 @@ impl<'a> ConstantLabels<'a> {
             return results;
         }
 
-        // The loser of a collision falls back to its original labels. That would not help a series
-        // that gained no label, so such series reserve their labels first.
+        // If two series collide, the later one falls back to its original labels. A series that
+        // gained no label has nothing to fall back to, so its labels are reserved first.
         let unchanged =
             series_labels.clone().zip(&results).filter(|(original, extended)| original == extended);
         let mut used_sets: HashSet<Labels> =

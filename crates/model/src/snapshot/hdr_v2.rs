@@ -61,7 +61,7 @@ impl HdrV2 {
                 break;
             }
         }
-        // Fill in the length, which excludes the four bytes of the cookie and its own four.
+        // Fill in the length, which excludes the cookie and the length field (four bytes each).
         let length = (compressed.len() - 8) as u32;
         compressed[4..8].copy_from_slice(&length.to_be_bytes());
         compressed
@@ -179,7 +179,7 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     let lowest = u64::from(header_word(16)) << 32 | u64::from(header_word(20));
     let magnitude = lowest.checked_ilog2().ok_or("the lowest discernible value is 0")?;
     let mut buckets = read_buckets(precision, counts)?;
-    // The encoded buckets count in units of 2^`magnitude`, but tachometer's count in units of 1.
+    // The encoded buckets measure values in units of 2^`magnitude`. Convert them to units of 1.
     if magnitude > 0 {
         for (ordinal, _) in &mut buckets {
             *ordinal = rescale(precision, *ordinal, magnitude).ok_or("a value exceeds 64 bits")?;

@@ -138,9 +138,9 @@ impl BucketIncreases<'_> {
             cumulative += scaled(index);
         }
 
-        // Interpolate linearly. `rank` is the part of the target rank that lies within the bucket.
-        let rank = target_rank - (cumulative.min(total) - scaled(index));
+        // Interpolate linearly within the bucket.
+        let rank_in_bucket = target_rank - (cumulative.min(total) - scaled(index));
         let [lower, upper] = (self.bounds)(index);
-        lower + (upper - lower) * (rank / scaled(index)).min(1.0)
+        lower + (upper - lower) * (rank_in_bucket / scaled(index)).min(1.0)
     }
 }

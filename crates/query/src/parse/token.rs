@@ -32,8 +32,8 @@ const SYMBOLS: [&str; 26] = [
     "(", ")", "{", "}", "[", "]", ",", "@", ":",
 ];
 
-/// Splits a query into tokens. The query's length and its number of operations are limited, because
-/// they determine the time and stack space of later stages.
+/// Splits a query into tokens. This enforces the limits on the query's length and its number of
+/// operations, which determine the time and stack space of later stages.
 pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>> {
     if text.len() > MAX_QUERY_BYTES {
         return Err(QueryError::TooMany {

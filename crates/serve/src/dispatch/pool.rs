@@ -93,7 +93,8 @@ impl Pool {
         let _ = jobs.send(job);
     }
 
-    /// Returns a finished job if there is one, and resubmits slow updates to the query threads.
+    /// Returns a finished job if there is one. Dashboard updates that were too slow for the
+    /// dashboard's thread are resubmitted to the query threads instead.
     pub(crate) fn next_finished(&self) -> Option<(Job, Reply)> {
         loop {
             match self.finished_jobs.try_recv().ok()? {
@@ -114,8 +115,9 @@ impl Job {
             Queue::Status | Queue::Dashboard => Work::Responses,
         });
 
-        // All dashboards share the dashboard queue's thread, so an update that is evaluated locally
-        // times out after `HTTP_LIVE_GAP`, the minimum interval between updates.
+        // All dashboards share the dashboard queue's thread, so no update may occupy it for long.
+        // An update that is evaluated locally times out after `HTTP_LIVE_GAP`, the minimum interval
+        // between updates.
         let has_short_timeout = queue == Queue::Dashboard && !dispatcher.has_backend;
         let update_timeout = if has_short_timeout { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
         let started = Instant::now();

@@ -57,12 +57,12 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
         update: impl Fn(u32) -> Update,
     ) {
         let LabelSet { hash, values } = self.labels;
-        if let Some(entry) = FastAccess::try_enter()
-            && let Some(member) = family.get(&entry, hash, &values)
-            && entry.try_apply(update(member.lease.peek(&entry)))
+        if let Some(access) = FastAccess::try_enter()
+            && let Some(member) = family.get(&access, hash, &values)
+            && access.try_apply(update(member.lease.peek(&access)))
         {
-            // Mark a gauge as used. Expiry cannot detect its updates from the value, because a
-            // gauge can be set to the same value repeatedly.
+            // Mark a gauge as used. An unchanged value does not show that a gauge is idle and may
+            // expire, because a gauge can be set to the same value repeatedly.
             if M::KIND == Kind::Gauge {
                 member.touch();
             }

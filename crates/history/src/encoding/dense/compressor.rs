@@ -140,7 +140,7 @@ impl Compressor {
     }
 
     /// Returns the compressed block: the sub-block totals, and then the rows of each sub-block.
-    /// Each of these streams has a length prefix, unless its sub-block ends the block.
+    /// Each of these streams has a length prefix, except for a sub-block at the end of the block.
     pub(crate) fn finish(self) -> Vec<u8> {
         let mut out = Vec::new();
         let totals = self.coder.finish();
