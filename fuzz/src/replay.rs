@@ -1,5 +1,5 @@
 //! Replays saved inputs without libFuzzer: failures in `artifacts/`, named inputs in `seeds/`, and
-//! the corpus in `corpus/`, which covers every branch found so far.
+//! the corpus in `kept/`, which covers every branch found so far.
 
 use crate::{
     alert_config, api_parameters, artifact, backend_answer, config, exposition, facade_names,

@@ -31,8 +31,8 @@ pub struct Distribution {
 }
 
 impl Distribution {
-    /// Returns the row's title in the table. Rows are reworded here rather than renamed, because
-    /// programs select rows in the JSON by `name`.
+    /// Returns the row's title in the table. The title can differ from `name`, which must stay
+    /// stable because programs use it to select rows in the JSON.
     fn title(&self) -> &str {
         match self.name.as_str() {
             "commands a commit" => "commands per commit",

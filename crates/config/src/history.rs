@@ -133,7 +133,8 @@ impl HistoryConfig {
         builder.build().map(Some).map_err(invalid)
     }
 
-    /// Returns the backend's connection keys. Keys that have no field are stored in its URL.
+    /// Returns the backend's connection keys. Keys that have no field in `HistoryConfig` are stored
+    /// in the backend's `TargetUrl`.
     fn connection(&self) -> ConnectionKeys {
         let headers = self.backend_headers.clone();
         let bearer_token = self.backend_token.clone();

@@ -213,8 +213,8 @@ impl Store {
         self.push_row(0, time, &columns.bucket_deltas);
         self.release_ended();
 
-        // A coarser tier defers writing the histograms of its last row to their columns. Write one
-        // snapshot's share of them.
+        // A coarser tier defers writing the histograms of its last row to their columns. That work
+        // is spread over several snapshots, so do this snapshot's share.
         for tier in 1..self.tiers.len() {
             let spread_over = self.tiers[tier].snapshots_per_row.saturating_sub(1) as usize;
             let spread_over = spread_over.clamp(MIN_DEFERRAL_SNAPSHOTS, MAX_DEFERRAL_SNAPSHOTS);
@@ -340,7 +340,7 @@ impl Store {
             let coarser = self.tiers.get(index + 1);
             let coarser_oldest = coarser.and_then(Tier::oldest_time);
             // This is the last tier to read if it reaches back to `after`, or if the next coarser
-            // tier reaches back no further. `true` includes the preceding row.
+            // tier reaches back no further. Passing `true` includes the preceding row.
             if oldest <= after || coarser_oldest.is_none_or(|time| time >= oldest) {
                 tier.slices(index, after, to, true, &mut newest_first);
                 break;

@@ -24,8 +24,8 @@ pub trait Hashed: Send + Sync + 'static {
     fn hash(&self) -> u64;
 }
 
-/// The elements of a table, whose number is a power of two. Each pointer is null, [`tombstone`], or
-/// from `Arc::into_raw`. The table's current array owns the references of the last kind.
+/// The elements of a table. The length is a power of two. Each pointer is null, [`tombstone`], or
+/// from `Arc::into_raw`. The table's current array owns those `Arc` references.
 type Array<V> = Box<[AtomicPtr<V>]>;
 
 /// The marker that replaces a removed entry, so that searches continue past it.

@@ -113,8 +113,8 @@ pub fn counts_from_zero() -> bool {
 /// Returns the milliseconds from the start of the query to the first step being evaluated.
 ///
 /// This is nonzero only while a slice of the steps is evaluated to estimate the query's size. A
-/// source that stores several resolutions needs it to choose the same resolution for the slice as
-/// for the whole query.
+/// source that stores several resolutions needs this offset to choose the same resolution for the
+/// slice as for the whole query.
 pub fn skipped_ms() -> i64 {
     with_scope(|scope| scope.skipped_ms)
 }

@@ -13,16 +13,16 @@
 //! `EventStream` and `DashboardStream` last until the connection ends. A `DashboardStream`
 //! connection repeats its API call for each update.
 //!
-//! Every state that waits for the client or the pool has a deadline, so a stalled connection always
-//! ends:
+//! Every state that waits for the client or for the pool (the threads that handle API calls) has a
+//! deadline, so a stalled connection always ends:
 //!
 //! - `Reading`: the request timeout (status 408 if a request has begun), or the idle timeout
 //!   between requests.
 //! - `Evaluating`: the query timeout plus a grace period, shortened if the client half-closes. The
 //!   client then gets an error and the connection closes. Leaving this state cancels the call.
 //! - `Sending`: the write timeout.
-//! - `EventStream`: the write timeout while there is data to send, and otherwise the time of the next
-//!   heartbeat.
+//! - `EventStream`: the write timeout while there is data to send, and otherwise the time of the
+//!   next heartbeat.
 //! - `Closing`: the linger timeout. Remaining input is discarded in this state, so that a TCP reset
 //!   does not overtake the response.
 //!

@@ -7,7 +7,7 @@ use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
 
 /// The maximum number of simultaneous operations of one kind whose age is tracked. Further
-/// operations are only counted. They are younger than the timed operations, so the age of the
+/// operations are counted but not timed. They started after the timed ones, so the age of the
 /// oldest timed operation still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
 

@@ -205,8 +205,8 @@ impl Batches {
         self.list.remove(position)
     }
 
-    /// Like [`Batches::on_applied`], for adapters that cannot see a client write end. Removes each
-    /// applied batch and calls `finish` with its stages and last index.
+    /// Like [`Batches::on_applied`], for adapters that cannot tell when a client write ends.
+    /// Removes each applied batch and calls `finish` with its stages and last index.
     pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
         if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
             let now = Stamp::now();

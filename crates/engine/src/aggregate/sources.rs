@@ -44,7 +44,7 @@ pub(super) struct Sources {
     /// The source of each histogram, or `None` at an unused index.
     pub(super) histograms: Vec<Option<Source>>,
     /// The indices that have gained or lost a series since the last complete snapshot. `None` if
-    /// any index may have.
+    /// they are unknown, in which case all values must be read again.
     pub(super) reassigned: Option<Vec<ValueIndex>>,
 }
 

@@ -132,9 +132,9 @@ impl RegistryInner {
         }
     }
 
-    /// Saves the final values in `columns` of the ended series that can be registered again. Only
-    /// the oldest `ended_count` ended registrations are considered. The caller holds the cutter's
-    /// lock.
+    /// For each ended series that can be registered again, saves its final value from `columns`.
+    /// Only the oldest `ended_count` ended registrations are considered. The caller holds the
+    /// cutter's lock.
     pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
         let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
         for start in (0..ended_count).step_by(CHUNK_LEN) {

@@ -55,9 +55,9 @@ pub struct Series {
     route: AtomicU32,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
-    /// For an unsharded series: the low 16 bits of an epoch (a period between two cuts) in the
-    /// upper half, and the number of updates in that epoch in the lower half. The count is
-    /// approximate under contention.
+    /// Tracks how often an unsharded series is updated. The upper half holds the low 16 bits of an
+    /// epoch (a period between two cuts), and the lower half counts the updates in that epoch. The
+    /// count is approximate under contention.
     recent_updates: AtomicU32,
     /// The slot of a histogram's HDR buckets, allocated when the series is first included in a
     /// registry. It is stored with release ordering once the slot is ready for updates.
@@ -71,8 +71,8 @@ pub struct Series {
     pub(super) metric: Arc<MetricState>,
     /// The values of a series for which no slots were available.
     locked_values: Option<Box<Mutex<Vec<u64>>>>,
-    /// Whether the series was removed from its `SeriesMap`. Relaxed: at worst, a stale `false`
-    /// makes a series that a registry refused appear in one more snapshot.
+    /// Whether the series was removed from its `SeriesMap`. Relaxed: a stale `false` matters only
+    /// if a registry refused the series, which then appears in one more snapshot.
     pub(super) is_removed: AtomicBool,
 }
 

@@ -196,12 +196,12 @@ impl Calibration {
         Calibration { origin, last: origin, has_restarted: false }
     }
 
-    /// Returns the rate since the origin, or `current_rate` (zero if there is none) if it cannot be
-    /// determined.
+    /// Returns the rate since the origin, or `current_rate` if no new rate can be determined.
+    /// `current_rate` is zero until the clock is calibrated.
     ///
     /// The initial calibration is accurate to about 50 ppm. If the rate since the last reading
-    /// differs by more than 0.1%, either a clock has jumped or the known rate is wrong. The
-    /// measurement then restarts, and its next result is accepted.
+    /// differs from `current_rate` by more than 0.1%, either a clock has jumped or `current_rate`
+    /// is wrong. The measurement then restarts, and its next result is accepted.
     fn update(&mut self, now: Reading, current_rate: u64) -> u64 {
         if now.instant.saturating_duration_since(self.last.instant) < MIN_MEASUREMENT {
             return current_rate;
@@ -245,7 +245,7 @@ fn read_both_clocks() -> Reading {
 }
 
 /// Reads the system's monotonic clock, or the clock that replaces it on this thread, in
-/// nanoseconds. One is added, because callers use a timestamp of zero to mean "no time".
+/// nanoseconds. Adds 1, because callers use a timestamp of zero to mean "no time".
 #[inline(never)]
 fn system_ns() -> u64 {
     super::timer_clock::TimerInstant::now().0.as_nanos() as u64 + 1

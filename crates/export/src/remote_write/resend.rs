@@ -4,7 +4,7 @@ use super::staleness::EndedSeries;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
 use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 
-/// Data that is sent only once, and must be resent if its request is lost. This is the staleness
+/// Data that is sent only once, and must be resent if its request is lost: the staleness
 /// markers, which tell the receiver that series have ended, and in version 1.0 also the metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentOnce {

@@ -122,11 +122,11 @@ impl Head {
         if self.is_empty() {
             self.data = HeadData::Constant(values[0]);
         }
-        if let HeadData::Constant(same) = self.data
-            && values.iter().any(|value| *value != same)
+        if let HeadData::Constant(constant) = self.data
+            && values.iter().any(|value| *value != constant)
         {
             let mut frames = FrameList::default();
-            frames.repeat(same, self.runs.row_count(), is_float);
+            frames.repeat(constant, self.runs.row_count(), is_float);
             self.data = HeadData::Frames(frames);
         }
         match &mut self.data {

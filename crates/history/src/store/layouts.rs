@@ -175,7 +175,7 @@ impl Store {
     /// Switches to a new layout. `origin` applies to new series that are known to start at zero.
     ///
     /// Series are matched by their [`Identity`]. The previous layout is still alive at this point,
-    /// so a new series cannot have reused the identity of one of its series.
+    /// so none of its identities can have been reused for a new series.
     pub(super) fn adopt_layout(
         &mut self,
         layout: &Arc<Layout>,
@@ -196,7 +196,7 @@ impl Store {
         let mut restarted = Vec::new();
         for &(entry, id) in &added {
             match id.filter(|id| *id != REFUSED) {
-                // A series that continues under its key has not moved (`false`).
+                // The series continues under the same key, so `has_moved` is `false`.
                 Some(id) if self.continues(id, entry.1) => self.resume(id, entry, false),
                 Some(id) => restarted.push((id, entry)),
                 None => {}
@@ -215,8 +215,8 @@ impl Store {
             self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
         }
 
-        // Remove the series that have returned from `ending`, the list of series whose final value
-        // some tier has yet to store. All tiers already have their earlier values.
+        // `ending` lists the series whose final value some tier has yet to store. Drop the series
+        // that are live again, because all tiers already have their earlier values.
         let has_ended =
             |id: &u32| self.series[*id as usize].as_ref().is_some_and(|series| !series.is_live);
         self.ending.retain(has_ended);

@@ -64,7 +64,7 @@ pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. The
 /// limit fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
-/// How long a query keeps running after its client appears to leave, by closing the connection. The
+/// How long a query keeps running after its client appears to have closed the connection. The
 /// client may have closed only its sending half and still be waiting for the response.
 pub const HTTP_LEAVE_PATIENCE: Duration = Duration::from_secs(1);
 /// How long the listener keeps waiting for a query's result after the query's timeout. A query can
