@@ -73,7 +73,7 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
         return Ok(());
     }
     line.skip_blanks();
-    let name = line.parse_name(':')?;
+    let name = line.parse_name_allowing(':')?;
     if families.last().is_none_or(|family| family.name != name) {
         families.push(Family { name: name.clone(), ..Family::default() });
     }
@@ -93,7 +93,7 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
 }
 
 fn read_sample(mut line: Line<'_>) -> Result<Sample> {
-    let name = line.parse_name(':')?;
+    let name = line.parse_name_allowing(':')?;
     line.skip_blanks();
     let mut labels = Vec::new();
     if line.consume('{') {
@@ -159,7 +159,7 @@ impl<'a> Line<'a> {
 
     /// Parses a name of letters, digits, underscores and `extra_char`. Pass `':'` for a metric
     /// name. A label name has no extra character, so pass `'_'`, which is allowed anyway.
-    fn parse_name(&mut self, extra_char: char) -> Result<String> {
+    fn parse_name_allowing(&mut self, extra_char: char) -> Result<String> {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
         let (name, rest) = self.0.split_at(self.0.find(|c| !is_allowed(c)).unwrap_or(self.0.len()));
         if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
@@ -210,7 +210,7 @@ impl<'a> Line<'a> {
             if self.consume('}') {
                 return Ok(());
             }
-            let name = self.parse_name('_')?;
+            let name = self.parse_name_allowing('_')?;
             self.skip_blanks();
             if !self.consume('=') {
                 return Err("no = after a label's name".to_owned());

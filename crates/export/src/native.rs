@@ -232,7 +232,7 @@ fn encode_short_deltas(varints: &mut [u16], counts: &[u32], previous: &[u32]) ->
         let delta = delta.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
         let zigzag = (delta << 1 ^ delta >> 15) as u16;
         all_bits |= zigzag;
-        // Split into two 7-bit groups: adding bits 7 to 13 to the value moves them up by one. Then
+        // Split into two 7-bit groups: doubling the upper group shifts it left by one bit. Then
         // set the continuation bit if the upper group is needed. The signed comparison is valid
         // because a delta that fits into two bytes has at most 14 bits, so its sign bit is clear.
         let groups = zigzag.wrapping_add(zigzag & 0x3F80);

@@ -149,8 +149,8 @@ impl Dashboard {
     /// letters and digits, followed by `.json`.
     ///
     /// A hash of the title is appended if the title is not ASCII, if it is too long for a file
-    /// name, or if [`grafana`](crate::grafana) gave the name to an earlier dashboard. The uid is
-    /// derived in the same way, within Grafana's limit of 40 characters.
+    /// name, or if an earlier dashboard in the same call of [`grafana()`](crate::grafana) has that
+    /// file name. The uid is derived in the same way, within Grafana's limit of 40 characters.
     pub fn file_name(&self) -> String {
         format!("{}.json", self.name.file_stem())
     }

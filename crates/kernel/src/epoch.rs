@@ -8,8 +8,8 @@ use crate::sync::{AtomicU64, Ordering};
 /// Set while the cut is closing the gates or keeping them closed. (An open gate lets a thread
 /// record on the fast path.) No gate may open while this flag is set.
 const CLOSING: u64 = 1;
-/// Set when the cut flips to this epoch. Cleared once the cut has read the gauges and will not flip
-/// again.
+/// Set when the cut flips to this epoch. A cut can flip more than once, and clears the flag when it
+/// has read the gauges after its last flip.
 const CUTTING: u64 = 2;
 /// The bits above the two flags count the flips.
 const NUMBER_SHIFT: u32 = 2;
@@ -44,7 +44,7 @@ impl Epoch {
 
     /// Returns the next epoch, with the cut still in progress.
     pub(crate) fn flipped(self) -> Epoch {
-        // `number` is the count of flips plus one, which is the count after this flip.
+        // The word stores `number() - 1`, so storing `number()` advances the epoch by one.
         Epoch(self.number() << NUMBER_SHIFT | CUTTING)
     }
 

@@ -102,7 +102,7 @@ impl<V: Hashed> Table<V> {
 
     /// Finds an entry, and returns an `Arc` that can be kept after the update ends.
     #[inline(always)]
-    pub fn share(
+    pub fn get_arc(
         &self,
         _: &impl InUpdate,
         hash: u64,
@@ -110,7 +110,7 @@ impl<V: Hashed> Table<V> {
     ) -> Option<Arc<V>> {
         let (_, entry) = self.search(hash, is_match)?;
         // SAFETY: the array's reference is not dropped before the caller's update has ended.
-        Some(unsafe { share(entry) })
+        Some(unsafe { clone_arc(entry) })
     }
 
     /// Finds an entry, under the mutex.
@@ -118,14 +118,14 @@ impl<V: Hashed> Table<V> {
         let _guard = lock(&self.used);
         let (_, entry) = self.search(hash, is_match)?;
         // SAFETY: the array owns a reference, and keeps it while the mutex is held.
-        Some(unsafe { share(entry) })
+        Some(unsafe { clone_arc(entry) })
     }
 
     /// Returns all entries, in no particular order.
     pub fn to_vec(&self) -> Vec<Arc<V>> {
         let _guard = lock(&self.used);
         // SAFETY: the array owns a reference to each, and keeps it while the mutex is held.
-        self.entries().map(|entry| unsafe { share(entry) }).collect()
+        self.entries().map(|entry| unsafe { clone_arc(entry) }).collect()
     }
 
     /// Adds an entry. The table must not already have an entry with the same key.
@@ -173,7 +173,7 @@ impl<V: Hashed> Table<V> {
 /// # Safety
 /// `entry` is from `Arc::into_raw`, and that reference outlasts the call.
 #[inline(always)]
-unsafe fn share<V>(entry: *mut V) -> Arc<V> {
+unsafe fn clone_arc<V>(entry: *mut V) -> Arc<V> {
     // SAFETY: the caller guarantees that `entry` is from `Arc::into_raw` and is still alive. The
     // new `Arc` owns the count that is added here.
     unsafe {

@@ -377,7 +377,7 @@ fn count_values(
     let vector = evaluator.vector(&expr.inner)?;
     // `label` is added before grouping, so `without (label)` removes it again.
     let drops_label =
-        matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.selects_label(label);
+        matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.keeps_label(label);
     // The count at each step for each group, in order of first appearance.
     let mut counts: LabelMap<BTreeMap<u32, f64>> = LabelMap::default();
     for series in &vector {

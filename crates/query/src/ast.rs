@@ -393,7 +393,7 @@ pub enum Grouping {
 impl Grouping {
     /// Returns `true` if the clause selects this label. Unlike `is_key_label`, this treats the
     /// metric name like any other label.
-    pub(crate) fn selects_label(&self, name: &str) -> bool {
+    pub(crate) fn keeps_label(&self, name: &str) -> bool {
         match self {
             Grouping::Only(names) => names.iter().any(|n| n == name),
             Grouping::Without(names) => !names.iter().any(|n| n == name),
@@ -403,7 +403,7 @@ impl Grouping {
     /// Returns `true` if this label is part of the grouping key. The metric's name, type and unit
     /// are only part of the key if `by` or `on` lists them.
     pub(crate) fn is_key_label(&self, name: &str) -> bool {
-        self.selects_label(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
+        self.keeps_label(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
     }
 
     /// Returns the grouping key of a series.

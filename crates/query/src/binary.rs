@@ -248,9 +248,9 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
         result.drop_name();
     }
     if expr.matching.narrows_labels() {
-        // Use `selects_label` rather than `is_key_label`: `ignoring` never matches by the metric
+        // Use `keeps_label` rather than `is_key_label`: `ignoring` never matches by the metric
         // name, but the result of a comparison still has that name.
-        result = result.filtered(|name| labels.selects_label(name));
+        result = result.filtered(|name| labels.keeps_label(name));
     }
     for name in include {
         result = result.with(name, one.get(name).unwrap_or_default());

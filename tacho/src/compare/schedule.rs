@@ -51,7 +51,7 @@ const SETTLE_TIME: Duration = Duration::from_millis(100);
 /// within a second. Interleaving short segments of all trials makes the drift affect each trial
 /// equally.
 const SEGMENT_DURATION: Duration = Duration::from_millis(50);
-/// The delay before each segment under a paced load.
+/// The delay before each segment if the load is paced, that is, has a fixed `--rate`.
 const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
 
 /// The comparison fails after this many consecutive trials without a response.

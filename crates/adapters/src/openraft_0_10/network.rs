@@ -118,33 +118,33 @@ where
         let Some(recorder) = &self.recorder else {
             return self.transport.stream_append(input, option);
         };
-        let stream = Arc::new(AppendStream::new(recorder.clone(), option.hard_ttl()));
-        // `stream` must be dropped when openraft drops the responses. A task of the transport may
+        let tracker = Arc::new(AppendStream::new(recorder.clone(), option.hard_ttl()));
+        // `tracker` must be dropped when openraft drops the responses. A task of the transport may
         // keep `input` for longer than that, so `input` holds only a weak reference.
-        let weak_stream = Arc::downgrade(&stream);
+        let weak_tracker = Arc::downgrade(&tracker);
         let input = input.map(move |request| {
-            if let Some(stream) = weak_stream.upgrade()
-                && !stream.connection().state.is_paused()
+            if let Some(tracker) = weak_tracker.upgrade()
+                && !tracker.connection().state.is_paused()
             {
-                let contents = &stream.connection().state.contents;
+                let contents = &tracker.connection().state.contents;
                 let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
                 let last_index = request.entries.last().map(|entry| entry.index());
                 // A request without entries ends at the preceding entry.
-                stream.on_sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
+                tracker.on_sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
             }
             request
         });
         let opening = self.transport.stream_append(input, option);
         Box::pin(async move {
-            let responses = opening.await.inspect_err(|error| record_failure(&stream, error))?;
-            stream.on_opened();
+            let responses = opening.await.inspect_err(|error| record_failure(&tracker, error))?;
+            tracker.on_opened();
             let responses: Responses<'s, C> = Box::pin(responses.map(move |response| {
                 match &response {
-                    Ok(Ok(last)) => stream.on_acknowledged(index_of::<C>(last)),
+                    Ok(Ok(last)) => tracker.on_acknowledged(index_of::<C>(last)),
                     // The peer rejected the request. That ends the stream, but the RPC itself
                     // succeeded.
-                    Ok(Err(_)) => stream.on_ended(Ok(())),
-                    Err(error) => record_failure(&stream, error),
+                    Ok(Err(_)) => tracker.on_ended(Ok(())),
+                    Err(error) => record_failure(&tracker, error),
                 }
                 response
             }));

@@ -204,7 +204,7 @@ impl SeriesMap {
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<Arc<Series>> {
-        self.table.share(
+        self.table.get_arc(
             access,
             hash,
             #[inline(always)]

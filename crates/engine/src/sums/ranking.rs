@@ -3,9 +3,9 @@
 //! A group is one value of the label that [`Worst`] names, such as one queue among thousands.
 //! Groups are ranked by their most urgent alert, and then by a score computed from a metric.
 //!
-//! An unselected candidate replaces a selected group only if its current rank is clearly worse (see
-//! `MARGIN`) than the worst rank that the selected group had within the [hold](Worst::hold) time.
-//! This keeps the selection stable when ranks fluctuate.
+//! Each selected group keeps its worst rank for the [hold](Worst::hold) time. To replace the group,
+//! a candidate must be clearly worse than that (see `MARGIN`). This keeps the selection stable when
+//! ranks fluctuate.
 //!
 //! There is one exception. A candidate with a firing alert is compared with the alerts that the
 //! selected groups have now, not with their alerts within the hold time. Otherwise groups whose
@@ -85,6 +85,7 @@ impl Ranking {
             selected: BTreeMap::new(),
             scores: Scores::default(),
             has_warned: false,
+            // The message is logged on recovery.
             missing_metric: engine
                 .condition(Part::Engine, "the worst groups are ranked by a metric again"),
         }

@@ -123,13 +123,13 @@ impl<'a> Rule<'a> {
     }
 
     /// Returns the labels that a series has if its group is exported separately.
-    pub(super) fn group_labels(&self, labels: &'a Labels) -> Vec<&'a Label> {
+    pub(super) fn labels_if_selected(&self, labels: &'a Labels) -> Vec<&'a Label> {
         labels.iter().filter(|(name, _)| !self.summed_labels.contains(&name.as_str())).collect()
     }
 
     /// Returns the labels of the sum that a series is part of.
     pub(super) fn sum_labels(&self, labels: &'a Labels) -> Vec<&'a Label> {
-        let mut remaining = self.group_labels(labels);
+        let mut remaining = self.labels_if_selected(labels);
         if let Some(remainder_labels) = self.remainder_labels
             && self.group(labels).is_some()
         {

@@ -225,7 +225,8 @@ impl Splitter {
             metric.series_with_groups().filter(|(group, _)| self.ranking.is_selected(group))
         {
             let sum = metric.rule.sum_labels(&entry.labels).into_iter().cloned().collect();
-            let group = metric.rule.group_labels(&entry.labels).into_iter().cloned().collect();
+            let group =
+                metric.rule.labels_if_selected(&entry.labels).into_iter().cloned().collect();
             let reading =
                 readings.entry(sum).or_default().entry(group).or_insert_with(|| Reading {
                     sources: Vec::new(),

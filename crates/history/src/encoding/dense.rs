@@ -269,11 +269,11 @@ fn rows_per_sub_block(values: u64) -> u32 {
 /// Codes the number of non-empty rows in a sub-block, which is usually all of them.
 fn code_row_count(
     coder: &mut impl Coder,
-    is_full: &mut Probability,
+    full_probability: &mut Probability,
     sub_block_rows: u32,
     rows: u64,
 ) -> u64 {
-    if coder.bit(is_full, rows == u64::from(sub_block_rows)) {
+    if coder.bit(full_probability, rows == u64::from(sub_block_rows)) {
         return sub_block_rows.into();
     }
     coder.one_of(sub_block_rows, rows.min(u64::from(sub_block_rows) - 1) as u32).into()
@@ -317,12 +317,12 @@ impl<'a> DenseReader<'a> {
         let sub_block_rows = rows_per_sub_block(header.values);
         let mut model = TotalsModel::new(self.precision, header, base);
 
-        let mut is_full = FULL_SUB_BLOCK;
+        let mut full_probability = FULL_SUB_BLOCK;
         let mut total = BucketDelta::default();
         let mut delta = BucketDelta::default();
         let end_row = range.end.min(HISTORY_BLOCK_ROWS as u32);
         for first in (0..end_row).step_by(sub_block_rows as usize) {
-            let row_count = code_row_count(coder, &mut is_full, sub_block_rows, 0);
+            let row_count = code_row_count(coder, &mut full_probability, sub_block_rows, 0);
             if row_count == 0 {
                 continue;
             }

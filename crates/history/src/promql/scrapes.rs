@@ -19,8 +19,8 @@ use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default
 /// lookback of five minutes.
 const REPEAT_MS: i64 = 4 * 60_000;
-/// A scrape is assumed to reach a row within this time plus one step of the coarsest tier. Queries
-/// read that far beyond their end, to find all scrapes that happened before the end.
+/// The longest expected delay before a scrape is stored. To find all scrapes in its range, a query
+/// reads past its end by this delay plus one step of the coarsest tier.
 const MAX_DELAY_MS: i64 = 5 * 60_000;
 
 /// The ID of the series that holds the scrape times of a scraped series.

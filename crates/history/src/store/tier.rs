@@ -15,7 +15,7 @@ use std::sync::Arc;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The minimum number of rows in a block that closes early. A block closes early once it takes an
-/// eighth of the memory limit, because only closed blocks can be dropped one at a time.
+/// eighth of the memory limit, because memory is freed by dropping closed blocks.
 const MIN_BLOCK_ROWS: usize = 60;
 /// The minimum size of a block that closes early.
 const MIN_BLOCK_BYTES: isize = 1 << 20;
@@ -54,6 +54,7 @@ pub(crate) struct Tier {
     pub(crate) snapshots_per_row: u64,
     /// Rows that have not yet been written to the columns of their series.
     pub(crate) staged: Staged,
+    /// The slowest operations in the time that this tier covers.
     pub(crate) slowest: Slowest,
     /// The series that changed or started since the last row.
     pub(crate) changed: IdSet,

@@ -211,7 +211,7 @@ impl BoundEvaluator<'_> {
         let keeps_name = expr.is_filter();
         if expr.matching.narrows_labels() {
             results.retain_labels(request, vector, |name| {
-                (keeps_name || !is_metadata(name)) && expr.matching.labels.selects_label(name)
+                (keeps_name || !is_metadata(name)) && expr.matching.labels.keeps_label(name)
             })
         } else if keeps_name {
             Ok(Some(vector))

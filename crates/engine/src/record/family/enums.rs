@@ -229,8 +229,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     }
 
     /// Registers the family if necessary, and returns the route to the series of the first
-    /// combination. If the family has no slots of its own, returns the route to a shared sink slot
-    /// that all combinations then use.
+    /// combination. If the registration fails, returns the route to a sink: one slot that takes the
+    /// updates of all combinations and is not exported as a series.
     fn resolve(&self) -> Route {
         self.raw.resolve(M::KIND, &self.buckets, combinations::<L>)
     }

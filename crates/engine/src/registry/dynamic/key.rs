@@ -193,7 +193,7 @@ const MAX_RECENT_KEYS: usize = 448;
 /// The maximum number of fields in a key that [`RecentKeys`] caches.
 const MAX_RECENT_FIELDS: usize = 12;
 
-/// A cache of the keys of recently created members, by hash. The same label values tend to occur in
+/// A cache of the keys of recently created series, by hash. The same label values tend to occur in
 /// many families and scopes, which can then share one allocation.
 #[derive(Debug, Default)]
 pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState>);

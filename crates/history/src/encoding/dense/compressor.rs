@@ -22,7 +22,7 @@ pub(crate) struct Compressor {
     coder: RangeWriter,
     model: TotalsModel,
     /// The probability that a sub-block has no empty rows.
-    is_full: Probability,
+    full_probability: Probability,
     /// The number of rows per sub-block.
     sub_block_rows: u32,
     /// The first row of the next sub-block.
@@ -70,7 +70,7 @@ impl Compressor {
             coder,
             sub_block_rows: rows_per_sub_block(header.values),
             model: TotalsModel::new(precision, header, base),
-            is_full: FULL_SUB_BLOCK,
+            full_probability: FULL_SUB_BLOCK,
             next_row: 0,
             consumed_bytes: 0,
             last_row: 0,
@@ -113,7 +113,7 @@ impl Compressor {
         }
 
         let row_count = rows.len() as u64;
-        code_row_count(&mut self.coder, &mut self.is_full, self.sub_block_rows, row_count);
+        code_row_count(&mut self.coder, &mut self.full_probability, self.sub_block_rows, row_count);
         let work = self.consumed_bytes - start_offset + ROW_WORK * rows.len();
         if row_count == 0 {
             return work;
