@@ -9,8 +9,9 @@ use std::time::Duration;
 use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::Precision;
 
-/// The number of entries in each level of the two-level table of power-of-two ranges. The table is
-/// indexed by the 12 bits of a float's sign and exponent, six bits per level.
+/// The number of entries in each level of `Sketch::ranges`. That two-level table holds the buckets
+/// of each power-of-two range. It is indexed by the 12 bits of a float's sign and exponent, six
+/// bits per level.
 const FAN_OUT: usize = 64;
 const MANTISSA_BITS: u32 = 52;
 

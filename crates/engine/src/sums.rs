@@ -3,8 +3,8 @@
 //!
 //! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`](crate::Worst) does the
 //! same, but also exports the worst values of the label separately, such as the ten longest of
-//! thousands of queues. Its documentation calls each value a group, and the rest of the sum the
-//! remainder.
+//! thousands of queues. Each value of the label is called a *group*, and the sum of the groups that
+//! are not exported separately is the *remainder*.
 //!
 //! | Module | Step |
 //! |---|---|

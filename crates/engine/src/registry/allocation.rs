@@ -64,8 +64,8 @@ impl Allocation {
         }
 
         let hdr_slot = allocate_hdr_slot(slots, definition);
-        // The calling thread's memory was prepared before the HDR slot existed, so prepare it
-        // again.
+        // Allocating `range` prepared the calling thread's memory for updates, but the HDR slot did
+        // not exist yet. Prepare the memory again.
         if hdr_slot != NO_HDR_SLOT {
             slots.prepare_for(range);
         }

@@ -232,7 +232,7 @@ impl Registry {
     }
 }
 
-/// Calls `register`. If it reaches a limit, reclaims unused slots and calls it again.
+/// Calls `register`. If that fails because of a limit, reclaims unused slots and retries once.
 pub(super) fn retry_after_reclaim<T>(register: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
     match register() {
         Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => register(),

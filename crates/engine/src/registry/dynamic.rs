@@ -126,8 +126,8 @@ pub(crate) struct Member {
 }
 
 /// An index in a [`MemberList`]. Each member has a slot and a process has fewer than 2^24 slots, so
-/// three bytes are enough. This keeps a [`Member`] at five words. Relaxed: it is used under the
-/// mutex.
+/// three bytes are enough. This keeps a [`Member`] at five words. Relaxed: all accesses hold the
+/// family's `members` lock.
 #[derive(Debug, Default)]
 struct Position([AtomicU8; 3]);
 
@@ -153,8 +153,8 @@ impl Hashed for Member {
 }
 
 impl Member {
-    /// Marks the member as updated. The cut that waits for the update makes the flag visible to the
-    /// sweep.
+    /// Marks the member as updated. Relaxed: a snapshot waits for the updates in progress before it
+    /// sweeps, which makes the flag visible to the sweep.
     #[inline(always)]
     pub(crate) fn touch(&self) {
         if !self.is_touched.load(Ordering::Relaxed) {
@@ -300,7 +300,7 @@ impl DynamicFamily {
         for entry in &mut members.states {
             if has_value(&entry.member.key, index, value) {
                 entry.is_forgotten = true;
-                // Clear the flag, so that it detects whether the gauge is set again.
+                // Clear `is_touched`, so that a sweep can tell if a gauge is set after this call.
                 entry.member.is_touched.store(false, Ordering::Relaxed);
             }
         }

@@ -1,8 +1,8 @@
 //! Expiry of idle series, in families with dynamic labels and in adapters for other libraries.
 //!
 //! Updates reach such a series through a lease, which is a revocable claim on its storage slot.
-//! During each snapshot, a sweep visits the series and [advances](super::idle::IdleState::step) their
-//! expiry:
+//! During each snapshot, a sweep visits the series and [advances](super::idle::IdleState::step)
+//! their expiry:
 //!
 //! 1. When a series has been idle for its expiry time, the sweep revokes its lease.
 //! 2. A later sweep removes the series if it still has no new update, and no thread can still be
@@ -23,7 +23,7 @@ use tachometer_kernel::locks;
 use tachometer_model::layout::Labels;
 
 impl RegistryInner {
-    /// Removes idle series. Called after a cut.
+    /// Removes idle series. Called during each snapshot, after it has collected the updates.
     pub(crate) fn expire(&self, context: &SweepContext<'_>) {
         self.for_each_due_family(|family| family.sweep(context));
         self.visit_in_chunks(
@@ -65,7 +65,7 @@ impl RegistryInner {
     }
 }
 
-/// Registers `sweeper` to be called after each cut, until it is dropped.
+/// Registers `sweeper` to be called during each snapshot, until the sweeper is dropped.
 pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
     registry.inner.with_tables(|tables| tables.sweepers.push(sweeper));
 }

@@ -143,8 +143,8 @@ impl Registry {
     }
 }
 
-/// Makes the sources that scrape other programs publish the time of each scrape. A history calls
-/// this when it stores the series of `registry`.
+/// Asks each source that scrapes another program to publish the time of every scrape. The history
+/// store calls this when it is attached to the engine of `registry`.
 pub fn request_scrape_times(registry: &Registry) {
     registry.inner.with_tables(|tables| tables.needs_scrape_times = true);
 }
@@ -181,8 +181,9 @@ impl MetricFamily {
         }
     }
 
-    /// Classifies the conflict with an external series of `definition` by how its table can resolve
-    /// it: by splitting the histogram into plain series, by converting its buckets, or not at all.
+    /// Returns why an external series of `definition` conflicts with this family. The cause tells
+    /// the series' table whether to split the histogram into plain series (`Bounds`), convert its
+    /// buckets (`BucketLayout`), or give up (`Conflict`).
     fn conflict_cause(&self, definition: &Definition) -> Cause {
         let current = &*self.definition;
         let are_float_histograms =

@@ -47,8 +47,9 @@ impl fmt::Debug for SweepContext<'_> {
 
 /// Expires idle series.
 ///
-/// `sweep` is called after each cut, while the cutter's lock is held. It must not wait for any lock
-/// that is held during a registration, because a registration may be waiting for the cut.
+/// `sweep` is called during each snapshot, under the snapshot lock (`locks::cutter`). It must not
+/// wait for any lock that is held during a registration, because that registration may itself be
+/// waiting for the snapshot lock.
 pub trait Sweep: Send + Sync + fmt::Debug {
     /// Takes each series that can expire through one [step](IdleState::step).
     fn sweep(&self, context: &SweepContext<'_>);
@@ -74,7 +75,7 @@ pub struct IdleState {
 pub enum ExpiryAction {
     /// Nothing changes.
     Keep,
-    /// The series is idle. Revoke its lease before the next cut.
+    /// The series is idle. Revoke its lease before the next snapshot.
     Revoke,
     /// The series was used while it was expiring. Renew its lease.
     Renew,
@@ -114,7 +115,7 @@ impl IdleState {
         was_used: bool,
         is_due: impl FnOnce(Duration) -> bool,
     ) -> ExpiryAction {
-        // Use at least one, because zero in `last_used_ns` means that the idle time has not
+        // Keep `now` above zero, because zero in `last_used_ns` means that the idle time has not
         // started.
         let now = u64::try_from(context.now.as_nanos()).unwrap_or(u64::MAX).max(1);
         // The clock restarts when another engine takes over the registry. If that has left

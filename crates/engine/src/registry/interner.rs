@@ -7,11 +7,11 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use tachometer_model::layout::Labels;
 
-/// The maximum number of sets in a [`Bucket`]. This many fill a hash table of size 512 to its
-/// maximum load of 7/8.
+/// The maximum number of sets in a [`Bucket`]. This is the capacity of a hash table of size 512
+/// at its maximum load of 7/8.
 const MAX_SETS: usize = 448;
 /// An insertion prunes a bucket only if the bucket has at least this many sets.
-const MIN_SETS: usize = 14;
+const MIN_SETS_TO_PRUNE: usize = 14;
 
 /// Distinct label sets.
 ///
@@ -92,7 +92,8 @@ impl Interner {
         };
         let bucket = &mut self.buckets[index];
         // Prune the bucket when it has doubled in size, and split it if it is still nearly full.
-        if bucket.by_hash.len() >= (2 * bucket.len_after_pruning).clamp(MIN_SETS, MAX_SETS) {
+        if bucket.by_hash.len() >= (2 * bucket.len_after_pruning).clamp(MIN_SETS_TO_PRUNE, MAX_SETS)
+        {
             bucket.prune();
             if bucket.len_after_pruning > MAX_SETS * 3 / 4 {
                 let (start, upper) = bucket.split();
@@ -111,8 +112,8 @@ impl Interner {
         self.starts.partition_point(|start| *start <= hash)
     }
 
-    /// Drops the sets of one bucket that nothing else refers to. Returns `true` if more than an
-    /// eighth of the bucket's sets were dropped.
+    /// Drops the unused sets in one bucket, visiting the buckets in turn. Returns `true` if more
+    /// than an eighth of the bucket's sets were dropped.
     pub(super) fn prune(&mut self) -> bool {
         // Move to the previous bucket, wrapping around from the first to the last.
         self.cursor = self.cursor.min(self.buckets.len());

@@ -22,7 +22,7 @@ use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
 
 /// The state that the series of one registration share. When the last series and the last handle
-/// are dropped, the slots are handed back to the kernel for reuse.
+/// are dropped, the slots are handed back to the slot allocator for reuse.
 #[derive(Debug)]
 pub(crate) struct Registration {
     /// See [`Registration::id`]. Seven bytes let it share a word with `flags`.
@@ -382,8 +382,8 @@ impl SlotGuard {
         self.registration.range()
     }
 
-    /// Whether a handle or another series holds the slot, in addition to this guard and to its
-    /// series in the registry.
+    /// Whether another handle or series holds the slot. This guard and the registry's entry for its
+    /// series do not count.
     ///
     /// A result of `false` remains valid while the caller holds the registry's lock and does not
     /// clone this guard.

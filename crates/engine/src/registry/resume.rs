@@ -2,8 +2,8 @@
 //! series or starts a new one.
 //!
 //! Unlike other series, a standalone series can be reset, and it keeps its value while it is
-//! unregistered. The following rules are applied during each snapshot, once the updates of all
-//! threads have been collected, so that standalone series stay consistent with the rest of a
+//! unregistered. Each snapshot first makes a *cut*, which collects the updates of all threads. It
+//! then applies the following rules, so that standalone series stay consistent with the rest of the
 //! snapshot:
 //!
 //! - A counter that is reset starts a new series only if its value is lower than in the last
@@ -11,8 +11,8 @@
 //!   external total by resetting a counter and then adding the total.
 //! - For the same reason, a series that is recreated after its metric was cleared continues the old
 //!   series, unless one of its counts is lower.
-//! - A series that is unregistered and registered again remains the same series. Readers that saw
-//!   it end use its final value as the baseline from which they compute increases.
+//! - A series that is unregistered and registered again remains the same series. If a reader saw
+//!   the series end, it computes later increases from the series' final value, the *baseline*.
 
 use super::borrowed_slots::BorrowedSlots;
 use super::edits::Edit;

@@ -70,7 +70,7 @@ impl Series {
         matches!(self.source(), ValueSource::External(..))
     }
 
-    /// Returns the source to use in a layout.
+    /// Returns where snapshots find the value of the series.
     ///
     /// A histogram in a unit such as seconds has two slots, one for integers and one for durations.
     /// If the metric has recorded a duration (`has_durations`), the source is the sum of both.

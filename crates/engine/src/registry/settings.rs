@@ -152,7 +152,7 @@ pub(crate) fn error_in_setting(setting: &'static str) -> impl Fn(Error) -> Error
     }
 }
 
-/// The settings of a registry, and the metric that has made them final.
+/// The settings of a registry, and whether they can still be changed.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
     pub(super) configured: RegistrySettings,

@@ -47,7 +47,8 @@ impl<T: Keyed> Block<T> {
         start..start + self.items[start..].iter().take_while(|item| item.key() == key).count()
     }
 
-    /// Moves the upper half of the items to a new block, unless that would separate equal keys.
+    /// Moves roughly the upper half of the items to a new block, keeping equal keys together.
+    /// Returns `None` if that would leave this block empty.
     fn split(&mut self) -> Option<Block<T>> {
         let start = self.items[self.items.len() / 2].key();
         let position = Some(self.range_of(start).start).filter(|position| *position > 0)?;

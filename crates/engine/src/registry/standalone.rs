@@ -58,7 +58,7 @@ impl Registry {
             return false;
         }
 
-        // If a series with these labels exists, it must be this same series, included once more.
+        // If these labels are taken, succeed only if the same series is being included again.
         if let Some(existing) = family.live_series((&labels).into()) {
             let Some(borrowed) = existing.borrowed_at(slot) else { return false };
             borrowed.state().extra_inclusions += 1;

@@ -264,7 +264,7 @@ impl Tables {
             && (definition.kind == Kind::FloatHistogram
                 || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
-            // A subset of another set's states is a conflict.
+            // Requesting only some of the states of an existing state set is a conflict.
             is_complete &= matches[0].registration.labels().len() == labels.len();
         }
         if !is_complete {
@@ -306,7 +306,7 @@ impl Tables {
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(labels.to_labels()).or_default().push(series);
                 }
-                // Only the latest value of other kinds matters, so replace the ended series now.
+                // For other kinds, only the latest value matters, so replace the ended series now.
                 Some(ended) => {
                     self.edits.push(|| Edit::remove(ended));
                     self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));

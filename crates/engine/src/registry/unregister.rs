@@ -359,8 +359,8 @@ impl Registration {
             })
     }
 
-    /// Whether the series are live and may be unregistered. That requires that they were registered
-    /// through a scope, and are not pinned, for example by a `static` handle.
+    /// Whether the series are live and may be unregistered. They can be unregistered only if they
+    /// were registered through a scope and nothing, such as a `static` handle, has pinned them.
     fn can_end(&self) -> bool {
         self.scope.is_some() && !self.has(Flag::Ended) && !self.has(Flag::Pinned)
     }

@@ -29,10 +29,10 @@ const SAMPLE_EVERY: u32 = 16;
 /// type.
 pub struct Handle {
     series: Arc<Series>,
-    /// A copy of the series' route: its slot, plus [`UNSHARDED`] if it is not updated in the
-    /// shards. The copy may still have that flag after it was cleared in the series. Accesses use
-    /// release and acquire ordering, so that the flag is cleared in the series before any thread
-    /// updates a shard.
+    /// A copy of the series' route: its slot, plus the flag [`UNSHARDED`] if the series is
+    /// unsharded. The copy may still have the flag after the series has moved to the shards.
+    /// Accesses use release and acquire ordering, so that the flag is cleared in the series before
+    /// any thread updates a shard.
     route: AtomicU32,
     /// A copy of the slot of a histogram's HDR buckets, or [`NO_HDR_SLOT`] if that slot is not
     /// known yet. Accesses use release and acquire ordering, as they do for `Series::hdr_slot`.

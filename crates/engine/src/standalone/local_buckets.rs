@@ -1,4 +1,4 @@
-//! Buffers values for the `LocalHistogram` of the `prometheus` packages until it is flushed.
+//! The buffer in which a `LocalHistogram` of the `prometheus` API keeps its unflushed values.
 //!
 //! A histogram has both buckets with explicit bounds and fine-grained HDR buckets. This buffer
 //! holds only the HDR buckets.

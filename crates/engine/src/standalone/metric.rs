@@ -19,15 +19,15 @@ use tachometer_model::definition::hdr_unit;
 /// The type of value that the series of a metric store.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Type {
-    /// A total of `u64`.
+    /// A `u64` counter.
     Counter,
-    /// A total of `f64`.
+    /// An `f64` counter.
     FloatCounter,
-    /// An `f64` that is set.
+    /// An `f64` gauge.
     Gauge,
-    /// An `i64` that is set.
+    /// An `i64` gauge.
     SignedGauge,
-    /// A `u64` that is set.
+    /// A `u64` gauge.
     UnsignedGauge,
     /// A histogram with these upper bucket bounds, in ascending order and without `+Inf`.
     Histogram(Vec<f64>),

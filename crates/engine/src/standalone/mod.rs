@@ -1,4 +1,4 @@
-//! Metrics that exist outside any registry, for the `prometheus` packages.
+//! Metrics that exist outside any registry, for the crates that implement the `prometheus` API.
 //!
 //! In the `prometheus` API, a metric is created first, and can then be added to any number of
 //! registries. A [`Series`] therefore owns its slots, which are its positions in each thread's

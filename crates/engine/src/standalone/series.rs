@@ -50,8 +50,8 @@ pub(super) const HDR_PRECISION: Precision = Precision::Two;
 /// One series of a [`Metric`](super::Metric). Callers must use only the methods that apply to its
 /// [`Type`].
 pub struct Series {
-    /// The argument to the fast paths: the slot, plus [`UNSHARDED`] if the fast paths must not be
-    /// used. Relaxed, because either path records correctly.
+    /// Where updates go: the slot, plus [`UNSHARDED`] if they must take the slow path to the shared
+    /// storage. Relaxed, because the fast and the slow path both record correctly.
     route: AtomicU32,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
@@ -93,6 +93,7 @@ impl HistogramValue {
         let sum = f64::from_bits(words.next().unwrap_or(0));
         let mut cumulative: Vec<u64> = words.collect();
         let count = accumulate(&mut cumulative);
+        // Drop the `+Inf` bucket, whose cumulative count is `count`.
         cumulative.pop();
         HistogramValue { cumulative, count, sum }
     }

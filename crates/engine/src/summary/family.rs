@@ -54,9 +54,9 @@ struct Config {
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-// The registry updates this during each snapshot, and holds a reference while it does. If that were
-// the last reference to a `Summaries`, the destructor would wait for the same snapshot and
-// deadlock. The time is therefore a separate allocation.
+// This is allocated separately from `Summaries`, because the registry holds a strong reference
+// while it updates the time during a snapshot. If the registry dropped the last reference to a
+// `Summaries` there, the destructor would wait for that same snapshot and deadlock.
 #[derive(Debug)]
 struct SnapshotTime(AtomicU64);
 

@@ -114,9 +114,9 @@ impl Amount {
         }
     }
 
-    /// Corrects `self`, an increase of a float histogram that was computed by subtracting from
-    /// `total`. If rounding left the increase's sum slightly negative, sets that sum to zero. A
-    /// negative sum would make the exported sum decrease, which a scraper would take for a reset.
+    /// Sets the sum of a float histogram's increase to zero if rounding left it slightly negative.
+    /// `self` is the increase, and `total` is the value that it was computed from. A negative
+    /// increase would lower the exported sum, which a scraper would take for a reset.
     pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
         if let (Amount::Histogram(increase), Amount::Histogram(total)) = (self, total)
             && let Some(explicit) = increase.explicit()

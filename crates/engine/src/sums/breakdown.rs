@@ -32,7 +32,8 @@ pub(super) struct Reading {
     pub(super) exemplars: Option<Arc<[Exemplar]>>,
 }
 
-/// One exported series of a group that is selected, or was selected until recently.
+/// A group's share of the sum, which is exported as one series. The group is selected, or was
+/// selected until recently.
 #[derive(Debug)]
 pub(super) struct GroupShare {
     /// The exported value: what the group has recorded while it was selected.

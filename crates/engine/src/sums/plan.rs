@@ -16,7 +16,8 @@ use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
-/// Maps each series of a layout to its position in the summed layout.
+/// Maps each series in a snapshot's layout (its list of recorded series) to a position in the
+/// layout of the sums.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     /// The ID of the recorded layout that the plan was made for.

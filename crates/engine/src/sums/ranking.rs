@@ -4,8 +4,8 @@
 //! Groups are ranked by their most urgent alert, and then by a score computed from a metric.
 //!
 //! Each selected group keeps its worst rank for the [hold](Worst::hold) time. To replace the group,
-//! a candidate must be clearly worse than that (see `MARGIN`). This keeps the selection stable when
-//! ranks fluctuate.
+//! a candidate must be clearly worse than that rank (see `MARGIN`). This keeps the selection stable
+//! when ranks fluctuate.
 //!
 //! There is one exception. A candidate with a firing alert is compared with the alerts that the
 //! selected groups have now, not with their alerts within the hold time. Otherwise groups whose
@@ -38,7 +38,7 @@ const STARTUP_GRACE: Duration = Duration::from_secs(60);
 /// The quantile by which histograms are ranked.
 const QUANTILE: f64 = 0.99;
 
-/// A greater rank is worse. The score is never NaN.
+/// How unhealthy a group is. A greater rank is worse. The score is never NaN.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 struct Rank {
     alert: Option<Urgency>,

@@ -89,8 +89,8 @@ impl Rules {
 pub(super) struct Rule<'a> {
     /// The names of the labels that the metric is summed over, which its sums do not have.
     summed_labels: Vec<&'a str>,
-    /// The labels that mark the remainder, if [`Worst`] applies to the metric. The first has the
-    /// name of the group label.
+    /// The labels that mark the remainder, if [`Worst`] applies to the metric. The first is the
+    /// label whose values are the groups, such as `queue="(other)"`.
     remainder_labels: Option<&'a [Label; 2]>,
 }
 

@@ -253,7 +253,7 @@ fn combine(method: Combine, kind: Kind, left: u64, right: u64) -> u64 {
     let value = match method {
         Combine::Sum if !left.is_nan() && !right.is_nan() => left + right,
         Combine::Min => left.min(right),
-        // `max` returns the other value if one is NaN.
+        // This arm also handles a sum with a NaN operand: `max` returns the other operand.
         _ => left.max(right),
     };
     value.to_bits()

@@ -45,7 +45,8 @@ impl EndedMetric {
             .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
     }
 
-    /// Takes the final value of an ended `series` back out of its sum, because it has resumed.
+    /// Subtracts the baseline of a resumed `series` from its sum. The baseline is the final value
+    /// that was added to the sum when the series ended.
     fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let Some(sum) = self.sums.get_mut(&labels) else { return };

@@ -18,11 +18,11 @@ use tachometer_model::layout::Labels;
 /// What the caller of [`DynamicFamily::get_or_insert`] does with the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// It makes one update.
+    /// The caller makes one update.
     Update,
-    /// It creates a handle, which keeps the member from expiring.
+    /// The caller creates a handle, which keeps the member from expiring.
     Handle,
-    /// It creates a handle, and the member is removed once all its handles are dropped.
+    /// The caller creates a handle, and the member is removed once all its handles are dropped.
     OwningHandle,
 }
 

@@ -91,7 +91,7 @@ impl DynamicFamily {
 
 impl RegistryInner {
     /// [Balances](DynamicFamily::balance) each family of up-down counters that has overflowed.
-    /// Called after each complete cut.
+    /// Called during a snapshot, and only if `cutter` has collected the updates of all threads.
     pub(crate) fn balance_overflows(&self, cutter: &mut Cutter) {
         self.visit_in_chunks(
             |tables| &mut tables.overflowed_families,

@@ -100,6 +100,7 @@ impl DynamicFamily {
             return Ok(existing.family.clone());
         }
 
+        // Allocate the slots of the overflow series.
         let allocation = Allocation::new(&mut slots, definition, 1)?;
         if options.limit.is_none() {
             options.limit = Some(tables.settings.finalize(&definition.name).family_limit);

@@ -37,8 +37,8 @@ impl Removals {
         let count = self.count();
         if keeps_hash {
             let ring = || Box::new((0..RING_LEN).map(|_| AtomicU64::new(ALL_MEMBERS)).collect());
-            // Release: a reader that sees an overwritten entry also sees a count that shows the
-            // ring has wrapped.
+            // Release: a reader that sees an overwritten entry can then tell from the count that
+            // the ring has wrapped.
             self.hashes.get_or_init(ring)[(count % RING_LEN) as usize]
                 .store(hash, Ordering::Release);
         }

@@ -130,14 +130,14 @@ impl DynamicFamily {
             entry.is_forgotten = false;
         }
 
-        let is_in_use = match kind {
+        let must_keep_value = match kind {
             // Keep a non-zero up-down counter. If it expired and restarted from zero, the
             // outstanding decrements would make it negative.
             Kind::UpDownCounter => value != 0,
             Kind::Gauge => !entry.had_handle,
             _ => false,
         };
-        let expire_after = if is_in_use { None } else { self.config.expire_after };
+        let expire_after = if must_keep_value { None } else { self.config.expire_after };
         let is_immediate = entry.is_owned_by_handles || entry.is_forgotten;
         let is_due = |idle| is_immediate || expire_after.is_some_and(|limit| idle >= limit);
         entry.idle.step(context, is_updated && !was_skipped || has_handle, is_due)

@@ -47,8 +47,8 @@ pub(super) fn apply_edits(
     constant_labels: &Labels,
     created_at: Duration,
 ) -> Option<Layout> {
-    // Edits find their series by labels that include the constant labels. That fails if a series
-    // was left without the constant labels to avoid a duplicate.
+    // The series of an edit is looked up by its labels plus the constant labels. That lookup would
+    // miss a series whose constant labels were omitted to avoid a duplicate.
     if last.has_collisions {
         return None;
     }

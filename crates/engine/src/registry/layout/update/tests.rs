@@ -149,11 +149,11 @@ fn columns_shrink_once_many_indices_are_unused() {
     engine.refresh();
     // Each pair has the number of series to keep and the expected length of the scalar column, in
     // units of `UNUSED_ALLOWANCE`. One unit of unused indices is allowed, but two force a rebuild.
-    for (series_units, columns) in [(2, 3), (1, 1)] {
+    for (series_units, column_units) in [(2, 3), (1, 1)] {
         all.drain(series_units * UNUSED_ALLOWANCE..).for_each(|counter| counter.unregister());
         engine.refresh();
         let snapshot = engine.refresh();
-        assert_eq!(snapshot.columns().scalars.len(), columns * UNUSED_ALLOWANCE);
+        assert_eq!(snapshot.columns().scalars.len(), column_units * UNUSED_ALLOWANCE);
         assert_eq!(
             (snapshot.len(), snapshot.counter("a_total").unwrap()),
             (all.len(), all.len() as u64)
