@@ -55,7 +55,7 @@ pub(crate) const REMAINDER_LABEL: &str = "remainder";
 /// another group leaves, a new series with a later Unix time in its label replaces it. A group that
 /// is selected again after its series was removed starts a new series at zero.
 ///
-/// Summaries cannot be combined, and keep the label.
+/// Summaries cannot be combined, so they keep the label.
 #[derive(Clone, Debug, PartialEq)]
 #[must_use]
 pub struct Worst {
@@ -120,8 +120,8 @@ impl Worst {
         ///
         /// PromQL's `rate` ignores what happens before the first sample of a series and after the
         /// last, so every scraper must see both the zero and the final value. A single scraper or a
-        /// push target always does. If several scrapers use one listener, set at least their
-        /// longest scrape interval. The default is 30 seconds.
+        /// push target always does. If several scrapers use one listener, set this time to at
+        /// least their longest scrape interval. The default is 30 seconds.
         handover(time: Duration) => handover;
     }
 

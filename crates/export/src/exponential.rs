@@ -168,7 +168,7 @@ impl<T: WrappingCount> Cumulative<T> {
     }
 
     /// Adds the first octave. Its values are small integers, so consecutive ones can be several
-    /// exponential buckets apart. Returns its total count, excluding zeros.
+    /// exponential buckets apart. Returns the number of nonzero values in the octave.
     fn fill_first_octave<C: Copy + Into<u64>>(&mut self, indexes: &[i16], hdr_counts: &[C]) -> T {
         let mut total = T::default();
         let counts = hdr_counts.iter().map(|&count| count.into());

@@ -106,7 +106,7 @@ impl NativeWriter {
 
 impl Workspace {
     /// Computes the blocks at the finest schema that has at most `max_buckets` buckets, and returns
-    /// that schema.
+    /// that schema. `fill_blocks` is `fill_narrow` or `fill_wide`, whichever matches `T`.
     fn fill<T: WrappingCount>(
         &mut self,
         counts: &mut Cumulative<T>,

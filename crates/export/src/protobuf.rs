@@ -81,8 +81,8 @@ enum Placeholder {
     Scalar(usize, Kind, Unit),
     /// The series of the histogram family with this index. The preceding bytes are its header.
     Histograms(usize),
-    /// Inserts no data. Each histogram series has one separator after its labels, and another after
-    /// its creation time.
+    /// Inserts no data. Marks the end of a histogram series' labels or of its creation time, so
+    /// that the template returns the two as separate slices.
     Separator,
     /// The points of the summary with this index. The preceding bytes are its header.
     Summary(usize),

@@ -124,8 +124,8 @@ impl Rows {
     }
 }
 
-/// Renders the bounds of each histogram family whose kind satisfies `has_buckets`, indexed by
-/// family. `+Inf` is not included.
+/// Returns one list of rendered bucket bounds for each family, without `+Inf`. The list is empty if
+/// `has_buckets` returns `false` for the family's kind.
 pub(super) fn bound_texts(
     layout: &Layout,
     has_buckets: impl Fn(Kind) -> bool,

@@ -14,8 +14,9 @@ use crate::limits::MAX_SCALARS;
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU32, Ordering};
 
-/// The lowest bit of a route that is not part of the slot. A fast path accepts only values below
-/// the number of usable slots, so a route with any flag set fails every fast path.
+/// The lowest bit of a route that is not part of the slot. The flags start at this bit, so a route
+/// with any flag set is greater than every slot. It therefore fails every fast path, because a fast
+/// path accepts only values below the number of usable slots.
 const SLOT_END: u32 = 1 << 22;
 /// Set if the slot is a *sink*, which is shared by all metrics whose registration was refused. A
 /// handle that normally uses several adjacent slots must then use only the sink.

@@ -16,8 +16,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 const TOLERANCE_NS: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
+/// How long a jump must last before the engine's time follows the wall clock.
 const LASTING_JUMP_NS: u64 = CLOCK_PATIENCE.as_nanos() as u64;
-const SLEW_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
+/// The largest gap that is closed by running slow (*slewing*) instead of stepping back.
+const MAX_SLEW_GAP_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
 /// While the engine's clock is ahead of the wall clock, it runs slow by one part in this many.
 /// Rates that are computed meanwhile are too high by the same fraction.
 const SLEW_DIVISOR: u64 = 1_000;
@@ -114,7 +116,7 @@ impl State {
         let was_unset = self.time < MIN_PLAUSIBLE_TIME_NS && MIN_PLAUSIBLE_TIME_NS <= now.wall_ns;
         let gap_ns = wall_offset.unsigned_abs();
         if gap_ns <= TOLERANCE_NS || is_persistent || was_unset {
-            if wall_offset < 0 && gap_ns <= SLEW_NS {
+            if wall_offset < 0 && gap_ns <= MAX_SLEW_GAP_NS {
                 // The wall clock is slightly behind, so run slow instead of stepping back.
                 self.time -= gap_ns.min(elapsed / SLEW_DIVISOR);
             } else {

@@ -52,8 +52,8 @@ struct InstalledClock {
 /// So that a simulation is repeatable, [sampled timers](crate::SampledTimer) time every call while
 /// a clock is installed, and new [samplers](crate::Sampler) get the same seeds in every run.
 ///
-/// A measurement must start and end on the same clock, so install it on each thread that takes part
-/// in one. If a thread has several guards, the newest applies.
+/// A measurement must start and end on the same clock, so install the clock on every thread that
+/// starts or ends the measurement. If a thread has several guards, the newest applies.
 ///
 /// The first guard permanently switches the timers of the whole process from the CPU's counter to
 /// the system's monotonic clock, which is slower to read. A timer that is running on any thread at
@@ -75,7 +75,7 @@ impl TimerClock {
     fn with_wall_time(now: impl Fn() -> Moment + 'static) -> TimerClock {
         clock::use_system_clock();
         reset_sampled_timers();
-        // Relaxed: only this thread depends on seeing it.
+        // Relaxed: only this thread needs to see the store.
         WAS_EVER_INSTALLED.store(true, Ordering::Relaxed);
         let clock = Rc::new(InstalledClock { now: Box::new(now), samplers: Cell::new(0) });
         CLOCKS.with_borrow_mut(|clocks| clocks.push(clock.clone()));

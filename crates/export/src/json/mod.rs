@@ -216,7 +216,8 @@ fn write_float(out: &mut Vec<u8>, value: f64) {
     }
 }
 
-/// Writes the value of a histogram. Only a float histogram has explicit buckets.
+/// Writes the value of a histogram. For a float histogram, this includes the cumulative count at
+/// each bound (its *explicit* buckets).
 fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
     let Some(buckets) = histogram.explicit() else {
         return write_hdr_histogram(out, histogram, hdr);

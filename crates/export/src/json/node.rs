@@ -161,8 +161,8 @@ impl Node<'_> {
         }
     }
 
-    /// Returns a histogram's sum. It is an error if the sum exceeds what [`MAX_JSON_COUNT`] 64-bit
-    /// values can add up to.
+    /// Returns a histogram's sum. It is an error if the sum exceeds [`MAX_JSON_COUNT`] × 2⁶⁴,
+    /// because each recorded value is below 2⁶⁴.
     pub(crate) fn histogram_sum(&self) -> Result<u128, Error> {
         let number = self.as_u64().map(u128::from);
         let sum = self.integer(number, "a non-negative integer (as a number or a string)")?;
@@ -170,7 +170,7 @@ impl Node<'_> {
         if sum > max { Err(self.error(format!("the value exceeds {max}"))) } else { Ok(sum) }
     }
 
-    /// Returns a duration, written as a string of nanoseconds.
+    /// Returns a duration, written in nanoseconds as a number or a string.
     pub fn time(&self) -> Result<Duration, Error> {
         const NANOS_PER_SECOND: u128 = 1_000_000_000;
         let nanos = self.integer(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;

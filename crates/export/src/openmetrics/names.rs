@@ -72,7 +72,8 @@ pub(super) struct Headers {
     /// The header of each family, in the order of the layout. The entry is `None` for a sum or
     /// count that is written as part of its summary.
     pub(super) families: Vec<Option<Header>>,
-    /// The header of [`rejected::NAME`], or `None` if the application has a metric with that name.
+    /// The header of the counter of rejected updates, or `None` if one of the application's metrics
+    /// already has its name, [`rejected::NAME`].
     pub(super) rejected: Option<Header>,
 }
 

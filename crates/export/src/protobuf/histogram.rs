@@ -130,6 +130,7 @@ fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Uni
     out.message(number, |out| {
         out.pair(1, TRACE_ID.as_bytes(), &trace);
         out.pair(1, SPAN_ID.as_bytes(), &span);
+        // `Kind::Counter` only says that the value is a `u64`.
         out.double(2, exported_value(exemplar.value, Kind::Counter, unit));
         out.message(3, |out| write_timestamp(out, exemplar.unix_time));
     });

@@ -148,7 +148,7 @@ impl<'a> Series<'a> {
         labels.push((b"__name__", &name));
         labels.extend(le.map(|le| (&b"le"[..], le.as_bytes())));
         labels.sort_unstable();
-        // A series (1) has labels (1) and a sample.
+        // Field 1 of a request is a series, and field 1 of a series is a label.
         out.message(1, |out| {
             for (name, value) in labels.iter() {
                 out.pair(1, name, value);

@@ -146,8 +146,9 @@ impl<'a> Converter<'a> {
         let metric_type = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
         let stem = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
-        // Metadata needs the family's name, so remove the suffix from the series of a classic
-        // histogram (one that is made of samples), and from the sum and count of a summary.
+        // Metadata needs the family's name, without a suffix. The series of a classic histogram
+        // have suffixes, and so do the sum and count of a summary. A histogram is classic if its
+        // series hold samples.
         let has_suffix =
             (metric_type == HISTOGRAM && has_samples) || (metric_type == SUMMARY && !is_quantile);
         let name = if has_suffix { stem.unwrap_or(name) } else { name };
@@ -214,6 +215,7 @@ mod tests {
     fn invalid_requests_are_rejected() {
         let v2_request = v2_request();
         // A message that is truncated between fields is still valid.
+        // `ends` holds the offsets of these field boundaries.
         let mut ends = vec![0];
         ends.extend(Fields::new(&v2_request).map(|field| field.raw.len()));
         for index in 1..ends.len() {

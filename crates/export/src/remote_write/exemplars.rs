@@ -15,11 +15,11 @@ use tachometer_engine::{Exemplar, Snapshot};
 #[derive(Debug, Default)]
 pub(super) struct ExemplarTracker {
     /// One entry per histogram of the most recently encoded snapshot.
-    series: Vec<Series>,
+    series: Vec<SeriesExemplars>,
 }
 
 #[derive(Debug, Default)]
-struct Series {
+struct SeriesExemplars {
     /// The exemplars of the last snapshot.
     exemplars: Option<Arc<[Exemplar]>>,
     /// One entry per exemplar, sorted by time.
@@ -76,7 +76,7 @@ impl ExemplarTracker {
     }
 }
 
-impl Series {
+impl SeriesExemplars {
     /// Updates the entries to match `exemplars`, which belong to the snapshot of `generation`. Only
     /// new and lost exemplars are due afterwards.
     fn advance(&mut self, exemplars: Option<&Arc<[Exemplar]>>, generation: u64) {

@@ -43,7 +43,8 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 const MAX_CLOCK_STEP_MS: u64 = 1_000;
 
 /// Moves the timestamp `time_ms` past `previous` if necessary, because a receiver accepts only one
-/// value per timestamp. Both are in Unix milliseconds.
+/// value per timestamp. A timestamp that is behind by `MAX_CLOCK_STEP_MS` or more is left
+/// unchanged. Both arguments are in Unix milliseconds.
 fn later_than(previous: Option<u64>, time_ms: u64) -> u64 {
     let Some(previous) = previous else { return time_ms };
     let is_slightly_behind = time_ms <= previous && previous - time_ms < MAX_CLOCK_STEP_MS;
@@ -115,7 +116,7 @@ struct MessageEncoder {
     /// The series that get a staleness marker in the requests for the last snapshot. They either
     /// ended in that snapshot, or ended earlier and had their marker lost.
     ended_series: Vec<EndedSeries>,
-    /// The layout of the last snapshot.
+    /// The layout (set of series) of the last snapshot.
     layout: Arc<Layout>,
     last_requests: Option<LastRequests>,
     /// When metadata was last sent, since the Unix epoch.
@@ -129,11 +130,12 @@ struct MessageEncoder {
 #[derive(Clone, Copy, Debug)]
 struct LastRequests {
     layout_id: u64,
-    /// The sequence number of their snapshot.
+    /// The sequence number of the snapshot.
     generation: u64,
-    /// Their timestamp in Unix milliseconds.
+    /// The timestamp of the requests, in Unix milliseconds.
     time_ms: u64,
-    /// Whether they include the metadata of all families. Only 1.0 sends it separately.
+    /// Whether the requests include the metadata of all families. This matters only in 1.0, which
+    /// sends metadata separately from the series.
     has_metadata: bool,
 }
 

@@ -23,7 +23,8 @@ pub(super) mod metric_type {
     pub const STATE_SET: u64 = 7;
 }
 
-/// The series to send for one layout, and the staleness markers of removed series.
+/// The series to send for one layout (a snapshot's list of families and series), and the staleness
+/// markers of removed series.
 #[derive(Debug, Default)]
 pub(super) struct SeriesPlan {
     /// The ID of the layout that the plan was built for.
@@ -281,9 +282,9 @@ struct PlanBuilder {
     symbols: HashMap<String, u32>,
     /// The encoded labels of all series added so far, for detecting duplicates.
     seen_labels: HashSet<Vec<u8>>,
-    /// The ended series that no live series has replaced so far, as a map from encoded labels to
-    /// the position in the list that was passed to `new`. The first map is for series of samples,
-    /// and the second is for native histograms.
+    /// The ended series that no live series has replaced so far. Each map leads from a series'
+    /// encoded labels to its index in the `ended_series` argument of `new`. The first map is for
+    /// series of samples, and the second is for native histograms.
     ended: [HashMap<Vec<u8>, usize>; 2],
 }
 

@@ -21,7 +21,7 @@ const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 /// The `ResetHint` value that marks the first histogram after a reset of its counts.
 const RESET_YES: u64 = 1;
 
-/// Fields of `WriteRequest`, its `TimeSeries` and `MetricMetadata`.
+/// Field numbers in the 1.0 messages `WriteRequest` and `TimeSeries`.
 mod v1 {
     pub(super) const TIMESERIES: u32 = 1;
     pub(super) const METADATA: u32 = 3;
@@ -29,7 +29,7 @@ mod v1 {
     pub(super) const HISTOGRAMS: u32 = 4;
 }
 
-/// Fields of `Request` and its `TimeSeries`.
+/// Field numbers in the 2.0 messages `Request` and `TimeSeries`.
 mod v2 {
     pub(super) const TIMESERIES: u32 = 5;
     pub(super) const LABELS: u32 = 1;
@@ -400,6 +400,7 @@ fn write_v1_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
 
 /// Writes the fields that follow an exemplar's labels in both versions.
 fn write_exemplar_tail(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
+    // `Kind::Counter` only says that the value is a `u64`.
     out.double(2, exported_value(entry.exemplar.value, Kind::Counter, unit));
     out.uint(3, entry.time_ms);
 }

@@ -119,10 +119,12 @@ impl Bin {
     }
 }
 
-/// Returns the smallest `shift` such that merging each `1 << shift` adjacent buckets leaves at most
-/// [`MAX_STATSD_LINES`] lines. Buckets are merged if their ordinals are equal after the shift. The
-/// first ordinal of each power-of-two range is a multiple of the number of buckets in that range,
-/// so merged buckets have the same relative width in every range.
+/// Returns the smallest `shift` such that merging buckets in groups of `1 << shift` leaves at most
+/// [`MAX_STATSD_LINES`] lines.
+///
+/// Buckets are merged if their ordinals are equal after the shift. The first ordinal of each
+/// power-of-two range is a multiple of the number of buckets in that range, so merged buckets have
+/// the same relative width in every range.
 fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
     // For each pair of consecutive non-empty buckets, find the highest bit in which their ordinals
     // differ. `boundaries[bit]` counts the pairs for that bit. A shift above `bit` merges them.

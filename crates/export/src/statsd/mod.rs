@@ -257,8 +257,8 @@ impl Dialect {
         }
     }
 
-    /// Returns the amount to send for a float total that grew by `amount` from `from` to `to`, or
-    /// `None` if the amount to send is zero or not finite.
+    /// Returns the increment to send for a float total, or `None` if the increment is zero or not
+    /// finite. `from` is the earlier total, `to` the current total, and `amount` the increase.
     fn float_amount(&self, amount: f64, from: f64, to: f64) -> Option<f64> {
         let amount = if self.whole_counters { to.trunc() - from.trunc() } else { amount };
         (amount.is_finite() && amount != 0.0).then_some(amount)

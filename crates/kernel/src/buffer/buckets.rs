@@ -28,8 +28,9 @@ const SUM: usize = 8;
 
 /// The location and bucket width of a block, or zero if the block is not allocated.
 ///
-/// Bits 0 to 5 are the base-2 logarithm of the bucket width. Bits 8 and above are the offset at
-/// which the block would start if its first bucket were that of the value zero.
+/// Bits 0 to 5 are the base-2 logarithm of the bucket width. Bit 6 is the `WIDE` flag. Bits 8 and
+/// above are the offset that the count at index zero would have, if the block extended down to the
+/// value zero.
 #[derive(Clone, Copy, Debug)]
 struct BlockLayout(u64);
 
@@ -81,9 +82,11 @@ pub(crate) fn local_descriptor(buffer: ArenaPtr, slot: usize) -> ArenaPtr {
     resolve_link(buffer, buffer.load_unsync(descriptor_link_offset(slot)))
 }
 
-/// Records a value `n` times in the calling thread's own buffer. Returns `false` if `descriptor`,
-/// from [`local_descriptor`], has no block for the value, if the count is full, or if `n` is not
-/// between 1 and 2³¹.
+/// Records a value `n` times in the calling thread's own buffer. `descriptor` is the result of
+/// [`local_descriptor`].
+///
+/// Returns `false` if there is no block for the value, if its bucket's count is full, or if `n` is
+/// not between 1 and 2³¹.
 #[inline(always)]
 pub(crate) fn try_record(buffer: ArenaPtr, descriptor: ArenaPtr, value: u64, n: u64) -> bool {
     let entry = descriptor.byte_add(entry_offset(value));

@@ -1,8 +1,9 @@
 //! The last exemplar that a thread recorded in each power-of-two range of a histogram's values.
 //!
 //! A histogram's descriptor in the [pool](super::pool) points to a linked list of its exemplars.
-//! The cut reads exemplars only while draining a buffer. No thread writes the buffer at that time,
-//! so the cut never sees a partly written exemplar. Shared buffers store no exemplars.
+//! The cut, which collects what threads have recorded, reads exemplars only while draining a
+//! buffer. No thread writes the buffer at that time, so the cut never sees a partly written
+//! exemplar. Shared buffers store no exemplars.
 
 use super::pool::{EXEMPLARS, Pool, resolve_link};
 use crate::storage::ArenaPtr;

@@ -1,5 +1,5 @@
 //! The journal of a [buffer](super): a ring of histogram values. Its only writer is the buffer's
-//! thread, and its only reader is the aggregator.
+//! thread, and its only reader is the aggregator: the thread that collects all buffers in a *cut*.
 //!
 //! Appending touches one cache line, whichever histogram the value is for. The aggregator sorts the
 //! values into buckets.
@@ -24,11 +24,11 @@ use crate::storage::layout::{
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
 
-/// The number of low bits that hold the slot. A short entry is a single word, whose remaining bits
-/// hold the value.
+/// The number of low bits that hold the histogram's slot and the `LONG` flag. A short entry is a
+/// single word, whose remaining bits hold the value.
 const SLOT_BITS: u32 = 20;
-/// Marks the first word of a long entry, which holds the slot. The next two words are the value and
-/// its *weight*, the number of times that it was recorded.
+/// The flag that marks a long entry, which has three words: the slot with this flag, the value, and
+/// the value's *weight* (the number of times that it was recorded).
 const LONG: u64 = 1 << (SLOT_BITS - 1);
 
 /// The location of a ring, in bytes. Like all positions, `start` is relative to [`JOURNAL`].
@@ -40,7 +40,7 @@ struct Ring {
 
 impl Ring {
     /// Returns the ring that `buffer` uses. [`JOURNAL_RING`] is zero unless the ring is in the
-    /// pool.
+    /// pool. In that case, the upper half of that word is `start` and the lower half is `len`.
     #[inline]
     fn load(buffer: ArenaPtr) -> Ring {
         match buffer.load_exclusive(JOURNAL_RING) {

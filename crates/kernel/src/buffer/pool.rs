@@ -2,6 +2,7 @@
 //! pool has a descriptor, which points to its buckets and exemplars.
 //!
 //! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY_DESCRIPTOR`].
+//! That descriptor is never written, so a link of zero leads to a descriptor without buckets.
 //!
 //! Allocation is lock-free, because several threads use the pool of a shared buffer. A part is
 //! initialized before its link is stored with release ordering, and links are loaded with acquire

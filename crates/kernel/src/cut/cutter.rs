@@ -3,6 +3,8 @@
 //! A cut consists of rounds. Each round flips to the next epoch, waits for the updates of the
 //! old epoch, and reads the buffers that hold them. The [crate documentation](crate)
 //! describes the protocol and its terms.
+//!
+//! `is_weakened` is always `false`, except in mutation tests that break one step of the protocol.
 
 use super::exemplars::Exemplar;
 use super::histograms::Histograms;
@@ -25,9 +27,9 @@ use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The maximum number of flips that a cut makes to find a moment at which no group is open. A flip
-/// *tears* a group if the group writes both before and after it. Such flips have their own count,
-/// with the same limit.
+/// The maximum number of flips that a cut makes to find a moment at which no group is open. It is
+/// also the limit for flips that tear a group, which are counted separately. A flip *tears* a group
+/// if the group writes both before and after the flip.
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
@@ -39,7 +41,7 @@ const HOT_BLOCK_VALUES: u64 = 64;
 const CACHED_POOL_BYTES: usize = 64 << 10;
 /// A pool above [`CACHED_POOL_BYTES`] is kept only if it received at least this many values, enough
 /// to fill the journal sixteen times.
-const SATURATED_VALUES: u64 = 1 << 20;
+const MIN_LARGE_POOL_VALUES: u64 = 1 << 20;
 
 /// The outcome of a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -169,8 +171,8 @@ impl Cutter {
         let began = Instant::now();
         let mut cut = Cut::default();
         let mut torn_rounds = 0;
-        for rounds in 1.. {
-            let round = self.run_round(rounds, timeout, &mut cut);
+        for round_number in 1.. {
+            let round = self.run_round(round_number, timeout, &mut cut);
             if !round.torn.is_empty() {
                 torn_rounds += 1;
                 // The torn group may have had too many updates for its thread's small staging log,
@@ -194,7 +196,7 @@ impl Cutter {
             } else {
                 // After the first round, a deferred group must have been opened after this cut
                 // began, so the cut may leave it out.
-                round.deferred == 0 || rounds >= MAX_ROUNDS || (rounds > 1 && !has_time)
+                round.deferred == 0 || round_number >= MAX_ROUNDS || (round_number > 1 && !has_time)
             };
 
             self.read_buffers(&round, is_last);
@@ -346,7 +348,7 @@ impl Cutter {
 
         let backlog = self.trimmer.take_backlog(buffer);
         let bucket_bytes = pool.used_bytes() - journal::bytes_in_pool(pool.buffer);
-        let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < SATURATED_VALUES;
+        let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < MIN_LARGE_POOL_VALUES;
         // Discard buckets that are no faster than the journal, and resize the journal.
         if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
             self.discarded_pools += u64::from(blocks > 0);
@@ -378,6 +380,7 @@ impl Cutter {
         let stuck = round.stuck.buffers.iter().map(|(buffer, _)| buffer.shard.owner());
         let mut threads: Vec<_> = stuck.chain(round.stuck.shardless.map(|_| 0)).collect();
         cut.deferred = round.deferred;
+        // A state of exactly `GROUPED` means that a group is open, but no update is in progress.
         let are_all_between_updates = round.deferred == 0
             && !self.shared_buffers.contains(&DrainState::StuckShardless)
             && round.stuck.buffers.iter().all(|(_, state)| *state == GROUPED);
@@ -450,8 +453,8 @@ impl Cutter {
         self.histograms.merge(from, to);
     }
 
-    /// The scalars that have changed since [`Cutter::cuts`] was `since`, or `None` if those changes
-    /// are no longer tracked.
+    /// The scalars that have changed after the cut numbered `since` (see [`Cutter::cuts`]), or
+    /// `None` if those changes are no longer tracked.
     pub fn changed_scalars(&self, since: u64) -> Option<impl Iterator<Item = usize>> {
         self.scalars.changes.changed_in_last(self.cuts().checked_sub(since)?)
     }

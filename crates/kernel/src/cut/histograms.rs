@@ -74,8 +74,9 @@ impl Histograms {
     /// Returns the buckets of a histogram, so that the caller can add values that lie within
     /// `extremes`.
     fn buckets_mut(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
-        // `SharedCounts` allocates a log if it expects small batches. The caller writes to the
-        // buckets directly and needs no log, so pass the largest batch size.
+        // If `SharedCounts` expects small batches, it allocates a log in which to buffer their
+        // values. The caller writes to the buckets directly and needs no log, so pass the largest
+        // batch size.
         self.counts_mut(slot, extremes, usize::MAX).make_mut()
     }
 

@@ -25,7 +25,7 @@ use crate::sync::{Ordering, fence, spin_loop};
 use std::ops::Range;
 
 /// A reader yields after this many failed attempts, in case the cutting thread needs its CPU.
-const SPINS: u32 = 64;
+const ATTEMPTS_PER_YIELD: u32 = 64;
 
 /// The buffers that can hold updates of some slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub fn latest(slots: Range<usize>, buffers: Buffers) -> u64 {
             }
         }
         attempts += 1;
-        if attempts % SPINS == 0 {
+        if attempts % ATTEMPTS_PER_YIELD == 0 {
             std::thread::yield_now();
         }
         spin_loop();

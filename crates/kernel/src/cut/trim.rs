@@ -90,6 +90,7 @@ impl Trimmer {
                 buffer.release_memory(pool_start..pool_start + pool_bytes);
             } else {
                 buffer.release_memory(HEADER_BYTES..arena.plan.buffer_end(pool_bytes));
+                // Sampled timers keep one word of state for each histogram.
                 shard.sampling.release_memory(0..8 * arena.committed_histograms());
             }
             shard.free_buffer(index);
@@ -99,8 +100,8 @@ impl Trimmer {
         });
     }
 
-    /// Empties the shared pool of an epoch that has been drained. The pool's memory is released if
-    /// that epoch did not use the pool, but the pool's previous epoch did.
+    /// Empties the shared pool of an epoch that has been drained. Epochs alternate between two such
+    /// pools. A pool's memory is released if it was used two epochs earlier, but not in `epoch`.
     pub(super) fn clear_shared(&mut self, shared: &Shared, epoch: u64) {
         let pool = shared.pool(epoch);
         let is_used = pool.used_bytes() > 0;

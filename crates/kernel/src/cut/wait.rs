@@ -2,7 +2,8 @@
 //! preempted.
 //!
 //! The state of a thread's buffer is nonzero during an update or a group of updates. Shardless
-//! writers have no such state, and are counted instead. See the [crate documentation](crate).
+//! writers, which record in a shared buffer, have no such state. The cut instead checks how many of
+//! them are still writing. See the [crate documentation](crate).
 
 use crate::domain::domain;
 use crate::epoch::parity;
@@ -116,7 +117,8 @@ impl WaitTimer {
 }
 
 /// If the scheduler state is unknown, assumes that a thread in a group is blocked. A group runs
-/// the application's code, which may block. A single update does not, so its state stays unknown.
+/// the application's code, which may block. A single update never blocks, so the state of a thread
+/// that is not in a group stays unknown.
 fn guess_if_unknown(activity: Activity, is_group: bool) -> Activity {
     if activity == Activity::Unknown && is_group { Activity::Blocked } else { activity }
 }
