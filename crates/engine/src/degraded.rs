@@ -172,7 +172,7 @@ impl Conditions {
         let mut lines = LogLines::new();
         let mut state = self.state.lock();
         let result = change(&mut state, &mut lines);
-        // Unlock before logging, because standard error can block and health reports must not.
+        // Unlock before logging, so that a blocked write to stderr cannot block health reports.
         drop(state);
         for (level, line) in lines {
             log_message(level, line);
@@ -210,8 +210,8 @@ impl Conditions {
         Condition { conditions: self.clone(), id }
     }
 
-    /// Returns the active problems, oldest first. Before that, ends the problems that are over and
-    /// starts the scheduled problems that are due.
+    /// Ends the problems that are over, and starts the scheduled problems that are due. Then
+    /// returns the active problems, oldest first.
     pub(crate) fn current(&self) -> Vec<Degradation> {
         let moment = self.clock.now();
         let now = moment.elapsed;

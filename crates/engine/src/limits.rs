@@ -33,16 +33,15 @@ pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
 pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum number of an engine's callbacks that can be blocked at once, each on its own thread.
 pub const MAX_BLOCKED_CALLBACKS: usize = 256;
-/// How long monitoring is reported as degraded after the last loss of data. If two snapshot
-/// intervals are longer, that time is used instead.
+/// How long monitoring is reported as degraded after the last loss of data. The engine extends this
+/// time to at least two snapshot intervals.
 pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// A degradation that returns within this time is flapping. It then ends only after it has been
 /// absent for twice [`DEGRADATION_QUIET`]. The required absence doubles each time the degradation
 /// returns, up to the value of this constant.
 pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
-/// When an export sums series over a label, each sum keeps the final values of its series that have
-/// ended. This is the maximum number of sums that keep such values. Beyond it, sums without a live
-/// series are dropped.
+/// The maximum number of sums that keep the final values of ended series, when an export sums
+/// series over a label. Beyond this limit, sums without a live series are dropped.
 pub const MAX_ENDED_SUMS: usize = 10_000;
 /// The default interval between snapshots.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);

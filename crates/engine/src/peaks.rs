@@ -56,8 +56,8 @@ impl Peaks {
         /// Sets how long a peak is exported. A peak can stay for an extra 1/16 of the window. Use
         /// at least the longest scrape or push interval.
         ///
-        /// A history extends the window to twice the time between the samples of its coarsest
-        /// tier, so that every peak is stored at every resolution.
+        /// A history extends the window to two sample intervals of its coarsest resolution, so that
+        /// every peak is stored at every resolution.
         window(window: Duration) => window;
     }
 

@@ -30,8 +30,8 @@ impl Default for ProcessSettings {
 }
 
 impl ProcessSettings {
-    /// Creates the default settings: the [limits](crate::limits), and `membarrier` if the system
-    /// has it.
+    /// Creates the default settings, which use the sizes in [`limits`](crate::limits), and the
+    /// `membarrier` system call if it is available.
     pub fn new() -> Self {
         ProcessSettings { arena_bytes: None, max_shards: MAX_SHARDS, barrier: None }
     }

@@ -16,10 +16,9 @@ use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
 /// `reason`. `facade` names the adapter. Monitoring is degraded while the counter increases.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
-/// Snapshots with up to this many series are cheap to search for [`FullFamilies`], so
-/// `SEARCH_PERIOD` does not apply to them.
+/// A snapshot with up to this many series is cheap to search for [`FullFamilies`].
 const SMALL_SNAPSHOT_SERIES: usize = 10_000;
-/// The minimum time between two searches of larger snapshots.
+/// The minimum time between two searches for full families, unless the snapshot is small.
 const SEARCH_PERIOD: Duration = Duration::from_secs(10);
 
 /// One condition for each way in which an engine can lose data or fall behind.
@@ -170,11 +169,11 @@ impl FullFamilies {
             self.pending_searches = 2;
         }
         let now = snapshot.elapsed();
-        let is_recent =
+        let searched_recently =
             self.last_search.is_some_and(|last| now.saturating_sub(last) < SEARCH_PERIOD);
         if self.pending_searches == 0
             || self.overflows.last_value == 0
-            || is_recent && snapshot.len() > SMALL_SNAPSHOT_SERIES
+            || searched_recently && snapshot.len() > SMALL_SNAPSHOT_SERIES
         {
             return;
         }

@@ -14,8 +14,8 @@ use tachometer_model::layout::FamilyLayout;
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// Returns a version that changes whenever either slot changes. It is greater than every version of
-/// the first slot alone, so a row that was read from only that slot is seen as out of date.
+/// Returns a version that changes whenever either slot changes. The `+ 1` makes it greater than the
+/// first slot's own version, so that a row that was read from only that slot counts as out of date.
 pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
     cutter.version(slot) + cutter.version(second_of_pair(slot)) + 1
 }

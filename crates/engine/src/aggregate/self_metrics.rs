@@ -161,9 +161,11 @@ impl SelfMetrics {
         self.rejected_registrations.set(snapshot.rejected_records().len() as f64);
     }
 
-    /// Records the stragglers, which are the threads that made the cut time out. A straggler's
-    /// gauge shows its total delay, including `waited`, and is reset once the thread has resumed.
-    /// `gauges` keeps the non-zero gauges between calls, by thread name.
+    /// Records the stragglers, which are the threads that made the cut time out.
+    ///
+    /// A straggler's gauge shows its total delay, including the time that this cut has `waited`.
+    /// The gauge is reset once the thread has resumed. `gauges` keeps the non-zero gauges between
+    /// calls, by thread name.
     pub(crate) fn record_stragglers(
         &self,
         snapshot: &Snapshot,

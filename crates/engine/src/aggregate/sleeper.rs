@@ -32,7 +32,8 @@ pub(super) struct Sleeper {
     /// The time between two reads of the journals.
     poll_period: Duration,
     /// The value of [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when
-    /// the previous sleep began.
+    /// the previous sleep began. It is the amount of data read, as a multiple of one journal's
+    /// initial capacity.
     journals_read: f64,
     /// The value of [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools)
     /// when the previous sleep began. It counts how often a thread's dense buckets were discarded.
@@ -76,8 +77,8 @@ impl Sleeper {
     /// Returns whether journals are busy enough to be read during the next sleep.
     ///
     /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
-    /// histograms. Polling would prevent that switch, so polling begins only after a snapshot has
-    /// found a thread's dense buckets no faster than its journal, and has discarded them.
+    /// histograms. Polling would prevent that switch. It therefore begins only after a snapshot has
+    /// discarded a thread's dense buckets because they were no faster than the journal.
     fn check_journals_busy(&mut self) -> bool {
         let cutter = locks::cutter();
         let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());

@@ -80,8 +80,9 @@ impl SnapshotBuilder {
         let ended_count = registry.ended_count();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
 
-        // The series that ended before the cut have their final values, unless a thread is stuck in
-        // an update. In that case, leave all of them to a later snapshot.
+        // `ended_count` registrations ended before the cut. Their series now have their final
+        // values, unless a thread is stuck in an update. In that case, leave all of them to a later
+        // snapshot.
         let ended_count = if cut.is_settled() { ended_count } else { 0 };
         // Update the series that were reset, registered again or merged, before reading any totals.
         registry.apply_resumption_rules(ended_count, &cutter, last.columns());
@@ -155,7 +156,7 @@ impl SnapshotBuilder {
     }
 
     /// Brings the histograms of the spare snapshot up to date, unless a reader still holds that
-    /// snapshot. This frees the old bucket counts that it kept in memory.
+    /// snapshot. This frees the old bucket counts that only the spare still refers to.
     pub(super) fn release_old_counts(&mut self) {
         if let Some(spare) = self.spare.as_mut().and_then(Arc::get_mut)
             && let Some(last_complete) = &self.last_complete

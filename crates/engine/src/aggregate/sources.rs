@@ -56,9 +56,9 @@ impl Sources {
         }
         let last = std::mem::replace(&mut self.layout, layout.clone());
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
-        // Add the changes to `reassigned`. If the changes are unknown, or the list is longer than
-        // the layout, leave it as `None` so that all values are read again. The list grows that
-        // long only during consecutive incomplete snapshots.
+        // Add the changes to `reassigned`. If the changes are unknown, or `reassigned` has more
+        // entries than the layout has series, set it to `None` so that all values are read again.
+        // It grows that long only during consecutive incomplete snapshots.
         if let Some(mut reassigned) = self.reassigned.take()
             && reassigned.len() <= last.len()
             && let Some(changes) = changes
@@ -142,8 +142,8 @@ impl Sources {
     }
 
     /// Brings the scalars that have a slot up to date. On entry, `values` has the layout of the
-    /// last complete snapshot, and holds the totals of the cut number `last_cut`. If `last_cut` is
-    /// zero, all values are read.
+    /// last complete snapshot, and holds the totals as of the cut whose number is `last_cut`. A cut
+    /// adds the updates of all threads to the totals. If `last_cut` is zero, all values are read.
     pub(super) fn read_slots(&self, cutter: &Cutter, last_cut: u64, values: &mut Vec<u64>) {
         let changed = if last_cut > 0 { cutter.changed_scalars(last_cut) } else { None };
         let (Some(changed), Some(reassigned)) = (changed, &self.reassigned) else {

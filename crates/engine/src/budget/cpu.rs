@@ -36,7 +36,7 @@ crate::labels! {
 /// The number of kinds of work.
 pub(crate) const WORK_KINDS: usize = Work::ALL.len();
 
-/// The interval between plans.
+/// How often the throttling plan is recomputed.
 const PLAN_PERIOD: Duration = Duration::from_secs(1);
 /// The time constant of the moving averages.
 const AVERAGING_SECONDS: f64 = 5.0;

@@ -206,10 +206,11 @@ impl Reservation {
     /// Grows the reservation to a total of `bytes`, releasing caches if necessary. If the memory is
     /// not available, returns the request's limit in bytes as the error.
     ///
-    /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. A
-    /// scrape may use the whole pool. A query succeeds only if all queries together fit in
-    /// `quarters` quarters of the pool, and all queries and scrapes together fit in one quarter
-    /// more.
+    /// `quarters` is the request's priority, as a number of quarters of the pool:
+    ///
+    /// - 4 for a scrape, which may use the whole pool.
+    /// - 3 for a rule's query, and 2 for any other query. All queries together must fit in that
+    ///   many quarters. Queries and scrapes together may use one extra quarter.
     ///
     /// The extra quarter lets rules run while scrape responses are still being sent. Queries other
     /// than rules never get the last quarter of the pool.

@@ -1,8 +1,8 @@
 //! Decides what to throttle when the CPU budget is exceeded. The plan depends only on current
 //! costs, so throttling ends as soon as they fall.
 //!
-//! Two periodic tasks can be slowed down: evaluating rules, and appending a snapshot to a history.
-//! The plan gives each task a minimum interval between two runs.
+//! Two periodic tasks can be slowed down: evaluating rules, and storing a snapshot as a row of a
+//! history. The plan gives each task a *step*, the minimum interval between two runs.
 
 use crate::limits::LONGEST_STEP;
 use std::time::Duration;
@@ -55,7 +55,8 @@ impl Plan {
     pub(super) fn new(budget: f64, fixed_load: f64, rules: Task, rows: Task) -> Plan {
         let query_reserve = budget / 4.0;
         let available = budget - query_reserve - fixed_load;
-        // Slow down rules first, as if rows ran at their full rate. Rows then get what rules leave.
+        // Slow down rules first, assuming that rows are stored at their full rate. Rows then get
+        // the CPU time that the throttled rules leave.
         let rules_step = rules.interval(available - rows.load(Duration::ZERO));
         let rows_step = rows.interval(available - rules.load(rules_step));
         let used = fixed_load + rules.load(rules_step) + rows.load(rows_step);
@@ -85,7 +86,7 @@ mod tests {
 
     #[test]
     fn queries_are_throttled_first_then_rules_then_rows() {
-        // Everything else needs exactly three quarters of the budget.
+        // The fixed load, rules and rows need exactly three quarters of the budget.
         let plan = Plan::new(0.1, 0.02, each_second(0.035), each_second(0.02));
         assert_eq!((plan.rules_step, plan.rows_step), (Duration::ZERO, Duration::ZERO));
         assert!((plan.query_share - 0.025).abs() < 1e-9);
@@ -96,7 +97,7 @@ mod tests {
         assert_eq!(plan.rows_step, Duration::ZERO);
         assert!((plan.query_share - 0.025).abs() < 1e-9);
 
-        // Rows get 0.035: the three quarters, less the fixed load and the slowest rules.
+        // Rows get 0.035: the three quarters, less the fixed load and the fully throttled rules.
         let plan = Plan::new(0.1, 0.02, each_second(0.3), each_second(0.07));
         assert_eq!(plan.rules_step, LONGEST_STEP, "rules still use 0.02 of a CPU");
         assert!((seconds(plan.rows_step) - 0.07 / 0.035).abs() < 1e-6);

@@ -28,9 +28,9 @@ impl Bundle {
         let mut names: Vec<&str> = related_names.concat();
         names.extend(series.iter().map(Series::name));
         let rename = Rename { from: declared_prefix, to: prefix, names: &names };
-        let mut section = String::new();
+        let mut current_section = String::new();
         for series in &mut series {
-            series.apply_prefix(prefix, &rename, &mut section);
+            series.apply_prefix(prefix, &rename, &mut current_section);
         }
 
         let title = if title.is_empty() { declared_prefix.trim_end_matches('_') } else { title };

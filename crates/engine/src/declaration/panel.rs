@@ -168,7 +168,8 @@ impl Panel {
 }
 
 impl Apart {
-    /// Finds or adds this panel in `panels`, skipping the first, which is the series' main panel.
+    /// Finds this panel in `panels`, or adds it. The search skips `panels[0]`, which is the series'
+    /// main panel.
     pub(super) fn find_or_add<'a>(&self, panels: &'a mut Vec<Panel>) -> &'a mut Panel {
         let matches = |panel: &Panel| panel.title == self.title && panel.unit == self.unit;
         let existing_index = panels.iter().skip(1).position(matches).map(|index| index + 1);

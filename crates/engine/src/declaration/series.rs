@@ -35,15 +35,15 @@ pub enum Combine {
     Max,
     /// The smallest value.
     Min,
-    /// The remainder has no such gauge. This suits IDs and enumerations.
+    /// The gauge is left out of the remainder. This suits IDs and enumerations.
     Omit,
 }
 
 /// One declared metric.
 ///
-/// The methods that return `Self` are the settings available in a declaration. In a declaration,
-/// the settings that mirror [`MetricBuilder`](crate::MetricBuilder) are written before `=>`, and
-/// those for the question, panels and alerts after it.
+/// The methods that return `Self` are the settings available in `bundle!`. Settings that mirror
+/// [`MetricBuilder`](crate::MetricBuilder) go before `=>`. Settings for the question, panels and
+/// alerts go after `=>`.
 ///
 /// A `Series` is the size of one pointer, because a declaration passes it by value through a long
 /// chain of calls.
@@ -175,7 +175,8 @@ impl Series {
         };
         if let Some(expression) = &mut data.expression {
             *expression = rename.apply(expression);
-            // A derived series has no field whose type turns its keys into labels, so do that here.
+            // `Series::of` turns the keys of a recorded series into labels. It is not called for a
+            // derived series, so convert the keys here.
             let keys = std::mem::take(&mut data.keys);
             data.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
         }

@@ -52,8 +52,8 @@ pub enum CollectedValue {
 #[derive(Debug)]
 pub struct Collected {
     pub(crate) table: Table,
-    /// Whether to follow `metrics-exporter-prometheus`, which does not add `_sum` or `_count` to a
-    /// summary's name if it already ends in that word.
+    /// Whether to omit the suffix `_sum` if a summary's name already ends in `sum`, and likewise
+    /// for `_count`. This matches `metrics-exporter-prometheus`.
     pub(crate) omits_repeated_suffixes: bool,
 }
 
@@ -117,7 +117,7 @@ impl CollectedFamily {
                 CollectedValue::Histogram { ref buckets, sum, count } => {
                     let Some(definition) = &histogram_definition else {
                         // Without a common definition, publish `_bucket`, `_sum` and `_count`
-                        // series. They use only the name and help text of this definition.
+                        // series. They ignore the kind that `describe` returns.
                         let describe = || (self.definition("", Kind::Gauge), labels.clone());
                         let buckets = buckets.iter().copied();
                         update.set_split_histogram(key, buckets, sum, count, &describe);

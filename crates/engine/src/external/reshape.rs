@@ -21,7 +21,7 @@ pub(super) fn reshape(
     let counts = match (histogram.explicit(), target.kind) {
         (Some(explicit), Kind::FloatHistogram) => {
             let count_up_to = |bound: &f64| {
-                let below = explicit.bounds().partition_point(|source| source <= bound);
+                let below = explicit.bounds().partition_point(|upper| upper <= bound);
                 explicit.cumulative()[..below].last().copied().unwrap_or(0)
             };
             target.bounds().iter().map(count_up_to).collect()
@@ -50,7 +50,8 @@ fn to_hdr(
         Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None }.assemble()
     };
 
-    // The count of each HDR bucket, with the bucket's index across all power-of-two ranges.
+    // The ordinal and count of each HDR bucket. An ordinal is an index that runs across all
+    // power-of-two ranges.
     let mut buckets = Vec::<(usize, u64)>::new();
     for (low, high, count) in histogram.buckets() {
         // The last bucket has no upper bound, so use its lower bound.

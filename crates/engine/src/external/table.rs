@@ -119,7 +119,7 @@ impl Table {
     /// A histogram may have the same name as an existing histogram that is of another kind, or that
     /// the application registered. It is then converted to the existing histogram's buckets.
     ///
-    /// `fill` is called a second time in the update that first splits or converts a histogram.
+    /// The first update that has to split or convert a histogram in this way calls `fill` twice.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.run_update(&fill);
         if refusals
@@ -165,8 +165,8 @@ impl Table {
         self.series.contains_key(&bytes[..])
     }
 
-    /// Stores in the registry the observations from which the quantile series `key` is computed.
-    /// Call this just before the series [ends](Table::end).
+    /// Gives the registry `values`, the observations from which the quantile series `key` is
+    /// computed. Call this just before the series [ends](Table::end).
     pub(crate) fn keep_quantile_values(&self, key: SeriesKey<'_>, values: FinalQuantile) {
         let mut bytes = Vec::new();
         key.encode_into(&mut bytes);

@@ -179,8 +179,8 @@ impl<'a> Update<'a> {
         self.set_series(key, kind, value, &describe, is_counted_from_zero);
     }
 
-    /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns the
-    /// result and that metric's definition.
+    /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns that
+    /// metric's definition and the converted histogram.
     fn reshape_if_needed(
         &mut self,
         key: SeriesKey<'_>,
@@ -333,8 +333,8 @@ impl<'a> Update<'a> {
             return refusals;
         };
 
-        // A collected series whose last value no snapshot has read stays for one more snapshot,
-        // with that value frozen. Any other removed series is discarded at once.
+        // If no snapshot has read the last value of a collected series, freeze that value and keep
+        // the series for one more snapshot. Any other removed series is discarded at once.
         let needs_final_snapshot = |handle: &ExternalHandle| {
             table.origin == Origin::Collected
                 && !handle.is_evicted()
@@ -411,8 +411,8 @@ impl Entry {
                 // Use `max` to keep the previous total if the new one is NaN. A stored NaN would
                 // hide a later reset, because no total compares as less than NaN.
                 self.total = total.zip(self.total).map(|(current, previous)| current.max(previous));
-                // An integer counter keeps its previous value instead of NaN. It would export NaN
-                // as zero, which looks like a reset.
+                // Do not store NaN in an integer counter. It would be exported as zero, which looks
+                // like a reset.
                 if !(number.is_nan() && handle.definition().kind == Kind::Counter) {
                     values.scalars[index] = number;
                 }

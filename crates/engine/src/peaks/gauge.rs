@@ -54,8 +54,10 @@ struct Inner {
     _registry: Registry,
 }
 
-/// The state that snapshots use. It holds no metric handle, because a sweep may be its last owner,
-/// and dropping a handle can wait for the snapshot that is running the sweep.
+/// The state that snapshots use.
+///
+/// It must hold no metric handle. A sweep may drop the last reference to the tracker, and dropping
+/// a handle there could wait for the same snapshot that is running the sweep.
 #[derive(Debug)]
 struct Tracker {
     /// The bits of the current value.
@@ -66,7 +68,7 @@ struct Tracker {
     /// that lock, so a child never inherits this mutex in a locked state.
     window: Mutex<Window>,
     /// The bits of the value, minimum and maximum in the snapshot that is being taken. The engine
-    /// orders the sweep that writes them before the callbacks that read them.
+    /// ensures that the sweep writes them before the gauge callbacks read them.
     exported: [AtomicU64; 3],
 }
 

@@ -27,8 +27,8 @@ pub(crate) struct HistogramPeaks {
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `peaks` belong to.
     layout_id: u64,
-    /// Whether the check for patterns that match nothing has run. It runs once, after the first
-    /// window.
+    /// Whether the name patterns have been checked. The check runs once, after the first window,
+    /// and warns about each pattern that matches no histogram.
     has_checked_patterns: bool,
     /// Keyed by the histogram's name, then by its labels.
     peaks: BTreeMap<String, BTreeMap<Labels, SeriesPeak>>,

@@ -152,8 +152,8 @@ impl MetricBuilder<'_> {
         self
     }
 
-    /// Names the labels of a family whose values are only known at run time, for
-    /// [`MetricBuilder::keyed_family`].
+    /// Sets the label names for [`MetricBuilder::keyed_family`]. The values of these labels are
+    /// known only at run time.
     ///
     /// Prefer [`MetricBuilder::family`], which takes the label names and registers the family.
     pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {

@@ -170,7 +170,7 @@ impl Fields {
     ///
     /// `declaration` builds the bundle's declaration, with its panels and alerts. It costs about
     /// as much as the registration, so it is called only if the registry does not have the
-    /// declaration yet, or if a field is named in the style of a recording rule.
+    /// declaration yet, or if a metric's name has the form `level:metric:operation`.
     ///
     /// # Errors
     /// See [`MetricBuilder::counter`].
@@ -230,9 +230,9 @@ impl Fields {
 ///   series.
 ///
 /// The first string after the struct's name is the prefix of all metric names, which can be
-/// replaced at registration. An optional second string is the bundle's title. `; beside` lists
-/// other bundles that are registered under the same prefix, so that expressions can refer to their
-/// series.
+/// replaced at registration. An optional second string is the bundle's title. The strings can be
+/// followed by `; beside OtherMetrics`, with one or more bundles that are registered under the same
+/// prefix. Expressions can then refer to the series of those bundles.
 ///
 /// The macro also generates these associated items:
 ///

@@ -305,7 +305,7 @@ fn record(slot: u32, value: u64, n: u64) {
     }
 }
 
-/// Records a duration in a histogram that does not store nanoseconds in `slot`.
+/// Records a duration that must be converted to another unit, or stored in the series' second slot.
 ///
 /// `slot` and `scale` are separate arguments, because passing a whole [`HistogramRef`] would force
 /// callers to spill it to the stack.

@@ -48,7 +48,7 @@ pub(super) struct Metadata {
     bits: u32,
     /// If [`HAS_GUARD`] is set, an owning pointer from [`SlotGuard::into_raw`]. Otherwise the
     /// metric's name, a `&'static str` of [`NAME_LEN`] bytes.
-    name_or_slot: *const u8,
+    name_or_guard: *const u8,
     /// If any setter is [`IGNORED`], the `&'static Location` of the last ignored call. Otherwise
     /// the help text, a `&'static str` of [`HELP_LEN`] bytes.
     help_or_location: *const u8,
@@ -60,7 +60,8 @@ unsafe impl Send for Metadata {}
 // SAFETY: as above.
 unsafe impl Sync for Metadata {}
 
-/// Returns the length of the longest prefix of `text` whose length fits in `field`.
+/// Returns the length of `text` in bytes, cut back to a character boundary if it exceeds the
+/// maximum value of `field`.
 const fn fitting_len(text: &str, field: BitField) -> u32 {
     let mut len = if text.len() < field.max() as usize { text.len() } else { field.max() as usize };
     while !text.is_char_boundary(len) {
@@ -72,7 +73,7 @@ const fn fitting_len(text: &str, field: BitField) -> u32 {
 impl Metadata {
     pub(super) const fn declared(name: &'static str, help: &'static str) -> Metadata {
         let mut metadata =
-            Metadata { bits: 0, name_or_slot: name.as_ptr(), help_or_location: help.as_ptr() };
+            Metadata { bits: 0, name_or_guard: name.as_ptr(), help_or_location: help.as_ptr() };
         metadata.set(NAME_LEN, fitting_len(name, NAME_LEN));
         metadata.set(HELP_LEN, fitting_len(help, HELP_LEN));
         metadata
@@ -81,7 +82,7 @@ impl Metadata {
     pub(super) fn with_guard(guard: SlotGuard) -> Metadata {
         Metadata {
             bits: 1 << HAS_GUARD.shift,
-            name_or_slot: guard.into_raw().cast(),
+            name_or_guard: guard.into_raw().cast(),
             help_or_location: "".as_ptr(),
         }
     }
@@ -133,9 +134,9 @@ impl Metadata {
 
     /// The declared name; empty for a handle from a registry.
     pub(super) fn name(&self) -> &'static str {
-        // SAFETY: without a slot guard, `name_or_slot` points to the name. With a slot guard, the
+        // SAFETY: without a slot guard, `name_or_guard` points to the name. With a slot guard, the
         // length is zero and the pointer is not null.
-        unsafe { text(self.name_or_slot, self.get(NAME_LEN)) }
+        unsafe { text(self.name_or_guard, self.get(NAME_LEN)) }
     }
 
     /// The declared help text, unless a setter was ignored.
@@ -147,9 +148,10 @@ impl Metadata {
 
     /// Returns a clone of the slot guard, if there is one.
     pub(super) fn guard(&self) -> Option<SlotGuard> {
-        // SAFETY: `borrow` is called only if `HAS_GUARD` is set, so `name_or_slot` comes from
+        // SAFETY: `borrow` is called only if `HAS_GUARD` is set, so `name_or_guard` comes from
         // `SlotGuard::into_raw`. The value that is rebuilt from the pointer is not dropped.
-        let borrow = || ManuallyDrop::new(unsafe { SlotGuard::from_raw(self.name_or_slot.cast()) });
+        let borrow =
+            || ManuallyDrop::new(unsafe { SlotGuard::from_raw(self.name_or_guard.cast()) });
         (self.get(HAS_GUARD) == 1).then(|| SlotGuard::clone(&borrow()))
     }
 }
@@ -165,17 +167,18 @@ unsafe fn text(start: *const u8, len: u32) -> &'static str {
 
 impl Clone for Metadata {
     fn clone(&self) -> Metadata {
-        let name_or_slot = self.guard().map_or(self.name_or_slot, |guard| guard.into_raw().cast());
-        Metadata { bits: self.bits, name_or_slot, help_or_location: self.help_or_location }
+        let name_or_guard =
+            self.guard().map_or(self.name_or_guard, |guard| guard.into_raw().cast());
+        Metadata { bits: self.bits, name_or_guard, help_or_location: self.help_or_location }
     }
 }
 
 impl Drop for Metadata {
     fn drop(&mut self) {
         if self.get(HAS_GUARD) == 1 {
-            // SAFETY: `HAS_GUARD` is set, so `name_or_slot` comes from `SlotGuard::into_raw`. The
+            // SAFETY: `HAS_GUARD` is set, so `name_or_guard` comes from `SlotGuard::into_raw`. The
             // pointer is not used again.
-            drop(unsafe { SlotGuard::from_raw(self.name_or_slot.cast()) });
+            drop(unsafe { SlotGuard::from_raw(self.name_or_guard.cast()) });
         }
     }
 }

@@ -18,7 +18,7 @@ use tachometer_kernel::record::Access;
 ///
 /// Register `static` handles first, with their `register` method: the first use of an unregistered
 /// handle registers it, which locks and allocates. Calling `prepare_thread` again is harmless, and
-/// also makes the memory of series that were registered since the previous call resident.
+/// makes the storage of newly registered series resident too.
 ///
 /// ```
 /// use tachometer::Counter;

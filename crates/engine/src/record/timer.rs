@@ -190,8 +190,8 @@ fn draw(slot: u32, one_in: u32) -> u32 {
 #[cold]
 #[inline(never)]
 fn start_next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
-    // A simulation times every call. A sampling word keeps its countdown when it is reused by
-    // another thread or histogram, so sampling would differ between two runs.
+    // A simulation must be reproducible, so it times every call. Sampling could differ between two
+    // runs, because a sampling word keeps its countdown when another thread or histogram reuses it.
     if cfg!(madsim) || timer_clock::is_installed() {
         return 1;
     }

@@ -235,7 +235,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self.raw.resolve(M::KIND, &self.buckets, combinations::<L>)
     }
 
-    /// Returns the distance between consecutive series, in slots.
+    /// Returns the distance between consecutive series, in slots. This is 2 for histograms that
+    /// store durations in a second slot, and 1 otherwise.
     #[inline(always)]
     fn stride(route: Route) -> usize {
         match M::KIND {

@@ -70,8 +70,8 @@ impl<K: AsRef<[&'static str]>> LazyFamily<K> {
         if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
             let family = mem::replace(&mut self.family, OnceBox::new());
             // A `const fn` cannot drop the previous value of `awaiting_warning`, so forget it. That
-            // value is empty unless an earlier setter was ignored and its warning was logged, so
-            // leaks are rare.
+            // value is usually empty. It leaks a reference only if an earlier setter was ignored
+            // and the family has been used since.
             mem::forget(mem::replace(&mut self.awaiting_warning, family));
         } else if self.ignored.is_empty() {
             return true;

@@ -61,8 +61,8 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
             && let Some(member) = family.get(&access, hash, &values)
             && access.try_apply(update(member.lease.peek(&access)))
         {
-            // Mark a gauge as used. An unchanged value does not show that a gauge is idle and may
-            // expire, because a gauge can be set to the same value repeatedly.
+            // Mark a gauge as used, so that it does not expire. Its value cannot show whether it is
+            // idle, because a gauge can be set to the same value repeatedly.
             if M::KIND == Kind::Gauge {
                 member.touch();
             }
@@ -181,7 +181,7 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     #[inline(always)]
     pub(crate) fn record_reserved(self, duration: Duration, reservation: SeriesReservation) {
         let Some(family) = self.family else { return };
-        // Some histograms store durations in a second slot, `offset` slots after the series' first.
+        // The offset is 1 if the histogram stores durations in a second slot, and 0 otherwise.
         let offset = family.scale.slot(0);
         let value = family.scale.value(duration);
         self.apply_to(family, reservation, move |slot| Update::Record {

@@ -99,8 +99,10 @@ pub trait TypedLabels: sealed::Labels + 'static {
 #[derive(Debug)]
 pub struct Target<'a>(pub(super) Option<&'a DynamicFamily>);
 
-/// Implements [`TypedLabels`] for `$labels`, which has `$len` labels. A lookup takes the type
-/// `$values`, and `$pattern` destructures it into one variable `$value` for each label `$type`.
+/// Implements [`TypedLabels`] for the type `$labels`, which has `$len` labels.
+///
+/// `$values` is the argument type of a lookup, and `$pattern` destructures that argument. Each
+/// `$type $value` pair names one label's type and the variable that `$pattern` binds to its value.
 /// The second rule is a shorthand for tuples.
 macro_rules! typed_labels {
     ($len:literal, $labels:ty, $values:ty, $pattern:pat, $($type:ident $value:ident),+) => {

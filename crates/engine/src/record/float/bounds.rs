@@ -12,10 +12,10 @@ use tachometer_model::definition::DefinitionExt as _;
 const MAX_KEY_SPAN: i64 = 256;
 /// The smallest right shift that turns a float's bits into a key. It leaves the sign, the exponent
 /// and the top four mantissa bits.
-const FINEST_SHIFT: u32 = 48;
+const MIN_SHIFT: u32 = 48;
 /// The shift that leaves only the sign and the exponent in a key. A larger shift is used only to
 /// stay within [`MAX_KEY_SPAN`].
-const COARSEST_SHIFT: u32 = 52;
+const EXPONENT_SHIFT: u32 = 52;
 
 /// The ascending upper bounds of a histogram's buckets, without `+Inf`.
 ///
@@ -62,9 +62,9 @@ impl Bounds {
         };
         // Shorten the keys while the table is too large, or while shorter keys would still be
         // distinct for all positive bounds.
-        let mut shift = FINEST_SHIFT;
+        let mut shift = MIN_SHIFT;
         while key(high, shift) - key(low, shift) > MAX_KEY_SPAN
-            || shift < COARSEST_SHIFT && has_distinct_keys(shift + 1)
+            || shift < EXPONENT_SHIFT && has_distinct_keys(shift + 1)
         {
             shift += 1;
         }

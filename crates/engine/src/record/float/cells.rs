@@ -1,6 +1,7 @@
 //! The cells of a float histogram, and how a value is added to them.
 //!
 //! A series has consecutive one-word cells: an `f64` for the sum, and a counter for each bucket.
+//! The index of a cell is called its slot.
 //!
 //! The series also has an HDR histogram of the same values, which gives accurate quantiles. One
 //! update writes both the cells and the HDR histogram, so a complete snapshot has each value in
