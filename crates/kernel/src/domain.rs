@@ -1,7 +1,7 @@
 //! The state that all registries and engines of a process share.
 //!
 //! Each thread records in its own [`Shard`]. The shards and the shared storage each reserve a range
-//! of address space, and commit its memory as series are added.
+//! of address space, and *commit* it (make it writable) as series are added.
 
 use crate::epoch::EpochCell;
 use crate::histogram::Shape;
@@ -137,9 +137,8 @@ impl Domain {
         SlotCounts { scalars, histograms }
     }
 
-    /// Commits the `needed` slots in the shared storage and in every shard. Also
-    /// commits the shared pools. `worst_case_bytes` is the most that all histograms together can
-    /// need in one pool.
+    /// Commits the `needed` slots in the shared storage and in every shard, and commits the shared
+    /// pools. `worst_case_bytes` is the most that all histograms together can need in one pool.
     ///
     /// Returns `false` if the shared storage cannot be committed. If a shard cannot be committed,
     /// its thread uses the shared buffers instead. Calls must not be concurrent.
@@ -189,7 +188,7 @@ impl Domain {
     }
 
     /// Returns the bucket layout of a histogram whose slot is committed. A relaxed load suffices,
-    /// because publishing the slot to a handle also publishes the figures.
+    /// because publishing the slot to a handle also publishes its entry in `figures`.
     pub(crate) fn shape(&self, slot: usize) -> Shape {
         Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1))
     }

@@ -8,8 +8,8 @@ use crate::sync::{AtomicU64, Ordering};
 /// Set while the cut is closing the gates or keeping them closed. (An open gate lets a thread
 /// record on the fast path.) No gate may open while this flag is set.
 const CLOSING: u64 = 1;
-/// Set when the cut flips to this epoch. A cut can flip more than once, and clears the flag when it
-/// has read the gauges after its last flip.
+/// Set when the cut flips to this epoch, and cleared when the cut has read the gauges. A cut that
+/// flips more than once keeps the flag set until after its last flip.
 const CUTTING: u64 = 2;
 /// The bits above the two flags count the flips.
 const NUMBER_SHIFT: u32 = 2;
@@ -71,7 +71,7 @@ impl EpochCell {
 }
 
 /// Returns 0 for an even epoch number and 1 for an odd one. This is the index of the epoch's shared
-/// buffer, because consecutive epochs alternate between two of them.
+/// buffer, because consecutive epochs alternate between the two shared buffers.
 pub(crate) fn parity(epoch: u64) -> usize {
     epoch as usize % 2
 }

@@ -3,8 +3,9 @@
 //! A *float cell* is a counter whose deltas and total are the bits of an `f64`. It is written and
 //! read like any other counter, so the claims in the [crate documentation](crate) hold for it.
 //!
-//! There is one exception. If a stuck thread keeps a cut from emptying a buffer, the cut leaves out
-//! the float deltas in that buffer, because it could not subtract them again exactly.
+//! There is one exception. If a stuck thread keeps a cut from emptying a buffer, the cut adds that
+//! buffer's deltas to the totals provisionally, and they are subtracted again before the next cut.
+//! Float deltas are left out of this step, because the subtraction would not be exact.
 
 use crate::slot_set::SlotSet;
 

@@ -12,9 +12,9 @@
 //! makes snapshots) revokes the lease and makes a [cut](crate::cut). It ends the lease if that cut
 //! is [settled](crate::cut::Cut::is_settled) and shows no change to the series.
 //!
-//! The cut flips to a new epoch after the revocation, so an update that found the lease live did
-//! not see the flip and is in the cut. Any other update finds the lease revoked. Then either the
-//! update's `claim` or the aggregator's `end` succeeds, but not both.
+//! The cut *flips* to a new epoch after the revocation. An update that found the lease live cannot
+//! have seen the flip, so the cut includes that update. Any other update finds the lease revoked.
+//! Then either the update's `claim` or the aggregator's `end` succeeds, but not both.
 
 use crate::record::InUpdate;
 use crate::sync::weaken::{Site, is_weakened};

@@ -11,7 +11,8 @@
 //! - A *cut* adds what all threads have recorded to the totals of the process. The result is a
 //!   consistent cut in the sense of distributed systems. The *aggregator* is the thread that cuts.
 //! - A *scalar* is a counter or a gauge. A *slot* is the index of a scalar or of a histogram.
-//! - A *shard* is one thread's storage for its updates. An *epoch* is a period that a cut ends.
+//! - A *shard* is one thread's storage for its updates. An *epoch* is a period of recording. A cut
+//!   ends the current epoch and starts the next.
 //! - A *group* is a set of updates that are in a cut together or not at all. A group is *torn* if
 //!   it wrote both before and after the end of an epoch, and *staged* if its updates are held back
 //!   until it closes.
@@ -41,14 +42,13 @@
 //!
 //! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several
 //! times (claims 5 and 6). From its second flip on, the new epoch begins with the closing flag
-//! already set, so no gate opens. The cut can end such an epoch with the flip alone, without a
-//! barrier, unless it has cleared the flag during a long wait.
+//! already set, so no gate opens. Ending such an epoch needs no barrier, only the flip, unless the
+//! cut has cleared the flag during a long wait.
 //!
-//! *Claim 1: at the flip, no gate of an old buffer lets a new update pass.* A thread that opens a
-//! gate then checks the epoch, with a fence between. The cut sets the closing flag and then closes
-//! the gates, also with a fence between. So either the cut closes the gate afterwards, or the
-//! thread sees the flag and closes the gate itself. In an epoch whose flag was set throughout, no
-//! gate has opened.
+//! *Claim 1: at the flip, no gate of an old buffer lets a new update pass.* A thread opens a gate,
+//! passes a fence, and checks the epoch. The cut sets the closing flag, passes a fence, and closes
+//! the gates. So either the cut closes the gate after the thread opened it, or the thread sees the
+//! flag and closes the gate itself. In an epoch whose flag was set throughout, no gate has opened.
 //!
 //! *Claim 2: after the wait, nothing writes an old buffer, and the cut sees all earlier writes.* A
 //! fast update sets the state before it loads the gate, and the cut closes the gate before it loads
@@ -69,10 +69,9 @@
 //! totals provisionally, and subtracted again before the next cut.
 //!
 //! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before
-//! it closed.* A group that writes its buffer directly checks, when it closes, that the epoch has
-//! not flipped. If the epoch is unchanged, the group lies in one epoch from its start to its end,
-//! and claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its
-//! close.
+//! it closed.* When an unstaged group closes, it checks that the epoch has not flipped. If the
+//! epoch is unchanged, the group lies in one epoch from its start to its end, and claim 3 applies.
+//! Otherwise the cut flips again. A staged group is written as a single update when it closes.
 //!
 //! The cut stops flipping eventually, because a group that opens during a cut is staged, and so
 //! cannot be torn by the next flip. There are three exceptions: the group of a shardless writer, a

@@ -113,7 +113,8 @@ pub fn hold_across_forks(locks: &'static [&'static dyn AcrossForks]) {
     }
 }
 
-/// The number of forks between this process and the first one that used the engine.
+/// The fork depth of this process: 0 in the process that first used the engine, 1 in its forked
+/// children, and so on.
 pub fn forks() -> u64 {
     FORKS.load(Ordering::Relaxed)
 }

@@ -8,7 +8,7 @@
 //!          end
 //! ```
 //!
-//! Each slot is one word. [`Table::begin`] claims a free slot by swapping its start time in, and
+//! Each slot is one word. [`Table::begin`] claims a free slot by writing a start time to it, and
 //! returns the [`Ticket`] that is required to free that slot again. An operation that finds no free
 //! slot is counted, but its start time is not stored. A *reading* is one call of [`Table::read`].
 //!
@@ -26,8 +26,8 @@
 //!   that is read belongs to an operation that was open at some moment of the reading.
 //!
 //! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes one
-//! attempt on its preferred slot and then at most one per slot, so it is wait-free. The models are
-//! in `loom-tests/tests/models/operations.rs`.
+//! attempt on its preferred slot and then at most one per slot, so it is wait-free. The loom models
+//! are in `loom-tests/tests/models/operations.rs`.
 
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering};

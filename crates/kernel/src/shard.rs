@@ -95,13 +95,13 @@ impl Shard {
         self.stamps[buffer].store(FREE, order(Site::FreeBuffer, Ordering::Release));
     }
 
-    /// Returns the index, 0 or 1, of one of this shard's buffers.
+    /// Returns 1 if `buffer` is this shard's second buffer, and 0 otherwise.
     pub(crate) fn index_of(&self, buffer: ArenaPtr) -> usize {
         usize::from(buffer == self.arena.buffers[1])
     }
 
-    /// Makes the slots in `scalars` and the first `journal_bytes` of each journal resident, so that
-    /// the owner's updates do not cause page faults.
+    /// Makes memory resident in each buffer, so that the owner's updates cause no page faults: the
+    /// slots in `scalars`, and the first `journal_bytes` of the journal of histogram values.
     pub(crate) fn prefault(&self, scalars: Range<usize>, journal_bytes: usize) {
         let Range { start, end } = scalars.start..scalars.end.min(self.arena.committed_scalars());
         let has_journal = self.arena.plan.has_journal && self.arena.committed_histograms() > 0;

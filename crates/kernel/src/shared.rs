@@ -50,8 +50,8 @@ pub enum Statistic {
     LostRecords,
 }
 
-/// The bits of an arbitrary NaN. A saved gauge is XORed with them, so that zero can mean "not
-/// saved".
+/// The bits of an arbitrary NaN. A gauge's value is XORed with these bits when it is saved, so that
+/// zero can mean "not saved".
 ///
 /// A gauge with exactly these bits is saved as if it were `UNSAVED + 1`. A float gauge then reads
 /// as another NaN, and an integer gauge is too high by one.
@@ -180,7 +180,7 @@ impl Shared {
         self.arena.column(Shared::TOTALS + 1).word(8 * (slot / SLOTS_PER_LINE % VERSIONS))
     }
 
-    /// The word that holds the value that a gauge had when `epoch` began, or zero if none is saved.
+    /// The word in which a gauge's value at the start of `epoch` is saved. Zero means "not saved".
     fn saved(&self, epoch: u64, slot: usize) -> &AtomicU64 {
         self.arena.column(1 + parity(epoch)).word(8 * slot)
     }
@@ -212,11 +212,12 @@ impl Shared {
         must_be_in_epoch: bool,
     ) -> bool {
         let epoch_before = epoch_cell.load();
-        // During a cut, save the gauge first, except for an ungrouped update of an earlier epoch.
-        // Saving would hide such an update from the cut that waits for it. Saving also marks the
-        // shared buffer of the current epoch, in which the writer is not counted. If a cut has
-        // stopped waiting for a shardless writer, that writer could set the mark while the next cut
-        // drains the buffer.
+        // During a cut, save the gauge first. An ungrouped update of an earlier epoch skips the
+        // save, for two reasons:
+        // - Saving would hide the update from the cut that waits for it.
+        // - Saving sets a mark in the shared buffer of the current epoch, but the writer has not
+        //   entered that epoch. If a cut has stopped waiting for a shardless writer, that writer
+        //   could set the mark while the next cut drains the buffer.
         if epoch_before.is_cutting() && (epoch_before.number() == epoch || must_be_in_epoch) {
             self.save(epoch_before.number(), slot);
         }

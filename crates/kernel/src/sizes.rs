@@ -34,7 +34,7 @@ const SMALL_BYTES: usize = 8 << 20;
 /// once, and take only one mapping each.
 pub(crate) const MEDIUM_SHARDS: usize = 1_024;
 
-// Relaxed: settings are made before other threads use them, and each shard keeps its own plan.
+// Relaxed: settings are made before other threads use them, and a shard's size never changes.
 /// The shard size that was passed to [`configure`], or zero if none was.
 static CONFIGURED_BYTES: AtomicUsize = AtomicUsize::new(0);
 static SHARD_LIMIT: AtomicUsize = AtomicUsize::new(MAX_SHARDS);
@@ -102,7 +102,7 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
     let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
     // A small shard may have no space left for the pools of histogram buckets. Each of its two
     // buffers can then keep its pool in the unused space before the journal (see
-    // `Plan::gap_bytes`), using up to half of the bytes by which the shard exceeds the minimum.
+    // `Plan::gap_bytes`). The two pools share a budget of `bytes - MIN_ARENA_BYTES`.
     let pool_in_gap = plan.gap_bytes().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
     Plan {
         pool_bytes: plan.pool_bytes.max(pool_in_gap),

@@ -6,7 +6,8 @@
 //! from all threads.
 //!
 //! To *prepare* a thread is to give it storage and make that storage resident, so that its updates
-//! cause no page faults.
+//! cause no page faults. The storage includes a *journal*, which queues histogram values, and a
+//! *pool*, from which histogram buckets are allocated.
 
 use crate::buffer::buckets::worst_case_bytes;
 use crate::domain::{busy_pool_bytes, domain};
@@ -20,9 +21,8 @@ use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
-/// The slot that is shared by all `static` handles that could not get a slot of their own. Their
-/// updates are counted together. There is one such slot among the scalars and one among the
-/// histograms.
+/// The fallback slot for `static` handles that could not get a slot of their own. Their updates are
+/// counted together. There is one such slot among the scalars and one among the histograms.
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
 pub const DISCARD_SLOT: usize = 1;

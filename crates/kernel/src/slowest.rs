@@ -1,9 +1,9 @@
 //! The slowest operations of an interval, in a table that any thread can write without a lock.
 //!
 //! The table has a pool of *records*, which hold the descriptions of operations, and a few *ranks*.
-//! A rank holds one of the slowest operations in one word: zero, or a duration and the index of a
-//! record. The *floor* is a lower bound on the durations in all ranks, so a faster operation is
-//! rejected with one load and one comparison.
+//! A rank is a word that identifies one of the slowest operations by its duration and the index of
+//! its record. An empty rank is zero. The *floor* is a lower bound on the durations in all ranks,
+//! so a faster operation is rejected with one load and one comparison.
 //!
 //! Any thread can *offer* an operation to the table. A *take* empties the table and ends the
 //! interval. An offer and a take have these steps:
@@ -36,14 +36,14 @@
 //!
 //! An offer repeats its scan only if another thread has changed a rank, so it is lock-free. A
 //! thread that stops in an offer holds one record and delays no other thread. An offer that finds
-//! no free record is dropped, and counted as missed. The models are in
+//! no free record is dropped, and counted as missed. The loom models are in
 //! `loom-tests/tests/models/slowest.rs`.
 
 use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU64, Ordering};
 
-/// The number of low bits that hold a record's index in a rank, and the interval's number in the
-/// floor. In both words, the remaining bits hold a duration.
+/// The width of the low field of a rank or of the floor. A rank stores a record's index there, and
+/// the floor stores the interval's number. In both words, the remaining bits hold a duration.
 const LOW_BITS: u32 = 16;
 const LOW_MASK: u64 = (1 << LOW_BITS) - 1;
 /// About 78 hours. Longer durations are clamped to this, and so rank as equal.

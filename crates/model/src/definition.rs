@@ -22,8 +22,8 @@ use tachometer_support::sync::Mutex;
 /// overflow 64 bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// Returns the unit of a float histogram's HDR buckets, which it keeps in addition to
-/// the counts at its `bounds`.
+/// Returns the unit of a float histogram's HDR buckets. These are the fine internal buckets that
+/// the histogram keeps in addition to the counts at its `bounds`.
 ///
 /// The unit's divisor depends only on `bounds`. `name` just chooses between nanoseconds and
 /// billionths, which have the same divisor.
@@ -156,7 +156,7 @@ impl Precision {
     }
 }
 
-/// The inverse of [`Precision::figures`].
+/// The inverse of [`Precision::figures`]. An unsupported number gives three figures.
 pub const fn precision_of(figures: u8) -> Precision {
     match figures {
         1 => Precision::One,

@@ -14,7 +14,8 @@ use std::ops::Range;
 ///
 /// Only the octaves (power-of-two ranges) that have values take memory. All counts are stored with
 /// the same integer width, from 8 to 64 bits, which grows when a count needs it. There is no spare
-/// capacity, and only a new octave or a new width allocates. Equality ignores the width.
+/// capacity, and memory is allocated only to add an octave or to widen the counts. Equality ignores
+/// the width.
 ///
 /// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches
 /// `u64::MAX`, which takes an unrealistically large `n` in [`Counts::record_n`], each bucket is

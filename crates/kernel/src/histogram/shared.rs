@@ -226,7 +226,7 @@ impl SharedCounts {
         }
 
         let capacity = inner.log.len();
-        inner.limit = if lineage.is_some() { capacity } else { first_limit(values, capacity) };
+        inner.limit = if lineage.is_some() { capacity } else { first_log_limit(values, capacity) };
         inner.lineage = lineage.unwrap_or_else(|| NEXT_LINEAGE.fetch_add(1, Ordering::Relaxed));
         *inner.claimed.get_mut() = 0;
         let is_appended = self.try_append(values);
@@ -272,13 +272,13 @@ impl SharedCounts {
     }
 }
 
-/// Returns how many of the `len` entries of a lineage's first log may be used. That log begins with
-/// `values`.
+/// Returns the number of entries that the first log of a lineage may use. The log has `len` entries
+/// and begins with `values`.
 ///
 /// When a log fills up, the histogram's buckets are copied, which doubles their memory for one
 /// snapshot. The limit is a hash of the values, so that histograms with equal rates are not all
 /// copied in the same snapshot.
-fn first_limit(values: &[u64], len: usize) -> usize {
+fn first_log_limit(values: &[u64], len: usize) -> usize {
     // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
     let mix = |hash: u64, value: &u64| (hash ^ value).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let hash = values.iter().fold(0, mix) >> 32;
@@ -331,7 +331,7 @@ impl fmt::Debug for SharedCounts {
 mod tests {
     use super::*;
 
-    /// Any clone may be changed, so handles compete for one log.
+    /// Updates old clones as well as the newest, so that several handles compete for one log.
     #[test]
     fn every_clone_equals_a_plain_histogram_of_its_own_values() {
         // A xorshift generator with an arbitrary seed.

@@ -90,8 +90,7 @@ mod system {
         unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
     }
 
-    /// Maps `bytes` of uncommitted, anonymous memory. `flags` are passed to `mmap` with the usual
-    /// ones.
+    /// Maps `bytes` of uncommitted, anonymous memory. `flags` holds any extra flags for `mmap`.
     ///
     /// # Safety
     /// With `MAP_FIXED` in `flags`, the range is ours and not in use.
@@ -107,9 +106,8 @@ mod system {
         // SAFETY: the range is our own mapping.
         unsafe { libc::munlock(base, bytes) };
         #[cfg(target_os = "linux")]
-        // Disable huge pages, with which a thread that has one counter would use 2 MiB. Also
-        // exclude the range from core dumps, or debuggers would write the uncommitted pages to
-        // them.
+        // Disable huge pages, or a thread with a single counter would use 2 MiB. Also exclude the
+        // range from core dumps, because debuggers would dump even the uncommitted pages.
         // SAFETY: advice on our own mapping.
         unsafe {
             libc::madvise(base, bytes, libc::MADV_NOHUGEPAGE);

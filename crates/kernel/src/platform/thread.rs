@@ -140,9 +140,9 @@ pub(crate) fn activity(_: u32) -> Activity {
 /// token, and cannot fail.
 ///
 /// A thread-local destructor would allocate when it is registered, which a signal handler must not
-/// do. A pthread key does not allocate if it is among the first 32 of the process. The token is
-/// stored as the key's value rather than in a thread-local, because macOS frees thread-locals
-/// before it calls the hook.
+/// do. Setting a pthread key does not allocate if the key is among the process's first 32. The
+/// token is stored as the key's value rather than in a thread-local, because macOS frees
+/// thread-locals before it calls the hook.
 #[cfg(all(unix, not(miri)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     // Relaxed: the value never changes, and each thread stores it before it loads it.

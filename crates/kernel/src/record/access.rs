@@ -158,7 +158,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Writes the staged updates of the shard that the buffer `from` belongs to.
+    /// Writes the updates that are staged in `from.shard` to this target.
     ///
     /// `ends_staged_group` must be set if the group is closing. In that case no later step checks
     /// whether a flip happened during the writes, so each gauge write makes that check itself.
@@ -208,8 +208,8 @@ impl Target {
         self.active.filter(|active| (slot as usize) < usable_slots(active.shard).scalars)
     }
 
-    /// Returns the histogram storage of the thread's own buffer, if it has one with space for
-    /// `slot`.
+    /// Returns the histogram storage of the thread's own buffer. Returns `None` if the thread has
+    /// no buffer, or if the buffer has no space for `slot`.
     fn pool_for(self, slot: u32) -> Option<Pool<'static>> {
         let active =
             self.active.filter(|active| (slot as usize) < usable_slots(active.shard).histograms)?;

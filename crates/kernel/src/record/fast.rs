@@ -75,8 +75,8 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
     true
 }
 
-/// Adds `value` to the float cell in `slot` and one to the counter `offset` slots after it, as one
-/// update. These are the sum and one bucket of a float histogram.
+/// Records `value` in a float histogram. As one update, this adds `value` to the sum in `slot` and
+/// increments the bucket's counter in `slot + offset`.
 #[inline(always)]
 pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     // Only the counter is checked against the gate, because it has the higher of the two slots.
@@ -197,8 +197,8 @@ pub(super) fn record_batch(buffer: ArenaPtr, slot: usize, values: &[u64]) {
     }
 }
 
-/// Records one value of a batch. `descriptor` caches the location of the histogram's buckets, and
-/// is reloaded after the slow path, which may allocate them.
+/// Records one value of a batch. `descriptor` caches the location of the histogram's buckets. The
+/// slow path may allocate the buckets, so `descriptor` is reloaded afterwards.
 #[inline(always)]
 fn record_in_batch(buffer: ArenaPtr, slot: usize, descriptor: &mut ArenaPtr, value: u64) {
     if !(buckets::try_record(buffer, *descriptor, value, 1)

@@ -13,8 +13,8 @@ use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 thread_local! {
-    /// The state of the forking thread's buffer, which is saved here because the system wipes the
-    /// buffer before the child can read it.
+    /// The state of the forking thread's buffer, which is nonzero during an update or a group. It
+    /// is saved here because the system wipes the buffer before the child can read it.
     static STATE_AT_FORK: Cell<u64> = const { Cell::new(0) };
     /// The slots and values of the gauges that the child keeps. This thread-local has no
     /// destructor, so that an exiting thread can still fork.

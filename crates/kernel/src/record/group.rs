@@ -81,7 +81,8 @@ impl Group {
         }
     }
 
-    /// Records a value `n` times in a histogram. Returns `false` as [`Group::try_add`] does.
+    /// Records a value `n` times in a histogram. Returns `false` without an effect if the update
+    /// must take the slow path.
     #[inline(always)]
     pub fn try_record(&self, slot: u32, value: u64, n: u64) -> bool {
         let is_admitted = self.try_enter_histogram(slot);
@@ -91,7 +92,8 @@ impl Group {
         is_admitted
     }
 
-    /// Records each of `values` once in a histogram. Returns `false` as [`Group::try_add`] does.
+    /// Records each of `values` once in a histogram. Returns `false` without an effect if the
+    /// update must take the slow path.
     pub fn try_record_all(&self, slot: u32, values: &[u64]) -> bool {
         let is_admitted = self.try_enter_histogram(slot);
         if is_admitted {
@@ -107,7 +109,7 @@ impl Group {
     fn try_enter_histogram(&self, slot: u32) -> bool {
         let is_admitted = self.buffer.gate_admits::<HISTOGRAM_GATE>(slot.into());
         if is_admitted {
-            // Prevents a signal handler from writing the journal.
+            // Keeps a signal handler from writing to the buffer's journal of histogram values.
             self.buffer.store(STATE, UPDATING);
             compiler_fence(Ordering::SeqCst);
         }

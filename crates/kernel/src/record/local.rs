@@ -175,9 +175,9 @@ impl Local {
     /// Restores the ownership of the shard that the exit token names. If a group is open in that
     /// shard, also makes the group's buffer the current buffer.
     ///
-    /// macOS frees the thread-locals of an exiting thread before it runs the destructors of pthread
-    /// keys that were created later. Those destructors, including the exit hook, then find a
-    /// `Local` in its initial state.
+    /// macOS frees the thread-locals of an exiting thread before it has run the destructors of all
+    /// pthread keys. The remaining destructors, including the exit hook, then find a `Local` in its
+    /// initial state.
     #[cold]
     fn recover_shard(&self, token: usize) -> Option<&'static Shard> {
         let index = token.checked_sub(1)?;

@@ -16,7 +16,8 @@ use crate::domain::domain;
 use crate::storage::layout::STAGED;
 use crate::update::Update;
 
-/// Applies `updates` atomically, adding to a shared buffer, and returns the number of their epoch.
+/// Applies `updates` atomically, and returns the number of their epoch. Additions to counters go to
+/// that epoch's shared buffer.
 ///
 /// Returns `None` without an effect if the thread has a staged group open. Such a group holds its
 /// updates back until it closes, and then writes them to the thread's own buffer.

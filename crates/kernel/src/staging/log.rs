@@ -8,7 +8,7 @@ use crate::floats;
 use crate::update::{GaugeChange, TracedValue, Update};
 use std::cell::Cell;
 
-/// The length in words of the largest entry, which is one with an exemplar.
+/// The length in words of the largest entry, which is of the kind `Traced`.
 pub(super) const MAX_ENTRY_WORDS: usize = 5;
 
 /// The meaning of an entry's data.
@@ -185,8 +185,8 @@ impl Log {
         Header::decode(self.entries[position].get())
     }
 
-    /// The word of the index for `slot`. Fibonacci hashing spreads both neighbouring and evenly
-    /// spaced slots.
+    /// The bucket of the hash index that `slot` maps to. Fibonacci hashing (multiplying by 2³²
+    /// divided by the golden ratio) spreads both neighbouring and evenly spaced slots.
     fn bucket(self, slot: u32) -> &'static Cell<u64> {
         let hash = u64::from(slot.wrapping_mul(0x9E37_79B9));
         &self.index[((hash * self.index.len() as u64) >> 32) as usize]

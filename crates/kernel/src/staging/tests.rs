@@ -5,6 +5,7 @@ use crate::update::TracedValue;
 
 /// An empty staging area that has only its small log.
 fn staging() -> Staging {
+    // Claiming that `usize::MAX` shards already exist selects the plan of a small shard.
     Staging::new(Arena::create(crate::sizes::shard_plan(usize::MAX), |arena| arena).unwrap())
 }
 

@@ -51,9 +51,9 @@ impl Plan {
 
     /// The number of unused bytes before a buffer's journal.
     ///
-    /// The journal is at a fixed offset, after an array of links that has space for the
-    /// process-wide limit of `MAX_HISTOGRAMS`. If this plan's capacity is lower, the end of that
-    /// array is unused and can hold a small pool.
+    /// The journal is at a fixed offset, after an array with one link for each histogram. That
+    /// array is sized for the process-wide limit of `MAX_HISTOGRAMS`. If this plan's capacity is
+    /// lower, the end of the array is unused and can hold a small pool.
     pub(crate) const fn gap_bytes(self) -> usize {
         JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
     }
@@ -70,8 +70,7 @@ impl Plan {
         if self.is_pool_in_gap() { self.gap_start() } else { cell_offset(self.capacity.scalars) }
     }
 
-    /// The offset, within a buffer, at which the buffer ends if `committed_bytes` of its pool are
-    /// committed.
+    /// The end of a buffer relative to its start, counting only `committed_bytes` of its pool.
     pub(crate) const fn buffer_end(self, committed_bytes: usize) -> usize {
         cell_offset(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { committed_bytes }
     }

@@ -4,7 +4,7 @@
 //! ```text
 //! 0                 header: the state, the gates and the journal's position share a cache line
 //! EMPTY_DESCRIPTOR  never written: the target of a null link
-//! MARKS             one byte for each cache line of scalars
+//! MARKS             one dirty flag (a byte) for each cache line of scalars
 //! DESCRIPTOR_LINKS  one link for each histogram
 //! JOURNAL           a ring of histogram values
 //! CELLS             one word for each scalar
@@ -33,7 +33,7 @@ pub(crate) const GAUGE_GATE: usize = 16;
 pub(crate) const HISTOGRAM_GATE: usize = 24;
 /// Where the thread writes its next journal entry, relative to [`JOURNAL`].
 pub(crate) const JOURNAL_HEAD: usize = 32;
-/// The journal position up to which the thread may write without reloading the tail.
+/// The journal position up to which the thread may write without reloading `JOURNAL_TAIL`.
 pub(crate) const JOURNAL_END: usize = 40;
 /// The link to the newest descriptor in the pool, which starts the list of all descriptors.
 pub(crate) const NEWEST_DESCRIPTOR: usize = 48;

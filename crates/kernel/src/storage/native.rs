@@ -1,7 +1,8 @@
 //! [`ArenaPtr`], a pointer into an arena, for targets that can reserve address space.
 //!
 //! An [arena](super::arena) is a reservation of address space that holds two buffers. Its memory
-//! cannot be accessed until it is committed.
+//! cannot be accessed until it is committed. The header of a buffer holds its *gates*, which are
+//! slot limits for the fast paths, and its *state*, which is nonzero during an update or a group.
 
 use super::layout::GAUGES;
 use crate::platform::memory;
@@ -96,7 +97,7 @@ impl ArenaPtr {
     }
 
     /// Whether the gate at offset `GATE` is above `value`. This is equivalent to a relaxed load,
-    /// but the compiler would not fold an atomic load into the comparison.
+    /// but uses assembly because the compiler would not fold an atomic load into the comparison.
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn gate_admits<const GATE: usize>(self, value: u64) -> bool {
@@ -230,7 +231,7 @@ impl ArenaPtr {
     /// Sets the one-byte dirty mark at `offset`. The cut reads marks a word at a time.
     #[inline(always)]
     pub(crate) fn set_mark(self, offset: usize) {
-        // SAFETY: the type's invariant, for any alignment.
+        // SAFETY: the type's invariant. A single byte is always aligned.
         unsafe { self.0.add(offset).cast::<AtomicU8>().as_ref() }.store(1, Ordering::Relaxed);
     }
 
@@ -248,7 +249,7 @@ impl ArenaPtr {
         ArenaPtr(unsafe { NonNull::new_unchecked(pointer) })
     }
 
-    /// Makes the pages of an committed range resident without changing them.
+    /// Makes the pages of a committed range resident without changing them.
     pub(crate) fn prefault(self, range: Range<usize>) {
         // Touches one word in every 4 KiB, the smallest page size, and also the last word, in case
         // the range does not begin at a page boundary. Exchanging zero for zero counts as a write,

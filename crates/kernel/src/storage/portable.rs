@@ -47,8 +47,8 @@ impl std::fmt::Debug for ArenaPtr {
 
 /// Allocates `len` default values. Returns `None` if there is no memory.
 ///
-/// An allocator that records a metric can re-enter this function. The inner call then returns
-/// `None` too, which prevents endless recursion.
+/// If the global allocator records a metric, it can re-enter this function. The inner call then
+/// returns `None`, which prevents endless recursion.
 fn allocate<T: Default>(len: usize) -> Option<Box<[T]>> {
     thread_local!(static IS_ALLOCATING: Cell<bool> = const { Cell::new(false) });
     if IS_ALLOCATING.replace(true) {

@@ -89,8 +89,8 @@ pub enum Site {
     OperationClaim,
     /// The swap that publishes the record of a slow operation.
     SlowestPublish,
-    /// The interval number that is stored with the floor, the minimum duration for an operation to
-    /// count among the slowest.
+    /// Advancing the interval number in the table of slowest operations, which keeps one interval's
+    /// minimum duration from applying to the next.
     SlowestInterval,
 }
 

@@ -171,6 +171,7 @@ fn dense_buckets_match_reference_counts_at_each_precision() {
             // The second round reuses the blocks of the first.
             for edges in [&[1, 0, 2, 3, u64::MAX, 1 << 63][..], &[1, 2, u64::MAX - 1]] {
                 let mut values = edges.to_vec();
+                // Add six random values for each of these positions of the highest set bit.
                 for position in [4, 5, 11, 40] {
                     values.extend((0..6).map(|_| (random.next() | 1 << 63) >> (63 - position)));
                 }
@@ -214,7 +215,7 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
 
 #[test]
 fn a_32_bit_count_rejects_values_once_it_is_full() {
-    // A count accepts a weight of up to 2³¹ for as long as it is below 2³¹.
+    // While a count is below 2³¹, it accepts any weight of up to 2³¹.
     let (pool, shape, max) = (pool(1 << 16), Shape::DEFAULT, 1 << 31);
     let record = |value, n| buckets::record(pool, 3, shape, value, n);
     assert!(!record(100, max + 1) && record(101, max - 1) && record(101, max));

@@ -46,7 +46,7 @@ fn only_a_group_amends_a_saved_gauge() {
     assert!(shared.arena.commit_slots(SlotCounts { scalars: 8, histograms: 0 }));
     let cell = EpochCell(AtomicU64::new(0));
     // Changes the gauge in slot 3 from within `epoch`. Returns its value at the end of epoch 1, and
-    // its current value.
+    // its current value. `must_be_in_epoch` marks a change that is part of a group.
     let change = |epoch, gauge_change, must_be_in_epoch| {
         assert!(shared.change_gauge(&cell, epoch, 3, gauge_change, must_be_in_epoch));
         [shared.gauge_at_end(1, 3), shared.gauge(3)].map(f64::from_bits)

@@ -46,7 +46,8 @@ fn a_direct_group_uses_the_fast_paths() {
         // values 3, 4, 4, 5 and 6.
         let expected = if has_fast_paths() { (24, (10, 44)) } else { (20, (0, 0)) };
         assert_eq!((total(counter), count_and_sum(histogram)), expected);
-        // The cut flipped once. It ignores gauges in slot 0, which is reserved for refused metrics.
+        // The cut flipped once. It ignores gauges in slot 0, which is reserved for metrics that
+        // got no slot of their own.
         assert_eq!((epoch(), total(0)), (2, 0));
     });
 }
@@ -194,7 +195,7 @@ fn large_groups_are_staged_once_one_has_been_torn() {
                 update(Update::AddFloat { slot: float, value: 0.5 });
             }
         };
-        // Checks the totals after `groups` calls of `begin_group`.
+        // Checks the totals after `begin_group` has run `groups` times.
         let check = |groups: u64| {
             assert_eq!(
                 count_and_sum(histogram),
@@ -219,7 +220,7 @@ fn large_groups_are_staged_once_one_has_been_torn() {
         assert!(running.join().unwrap().is_complete());
         check(5);
 
-        // Idle threads return their logs.
+        // The large logs are freed when idle, so the next large group is direct again.
         for _ in 0..MAX_IDLE_CUTS {
             cut();
         }

@@ -182,7 +182,7 @@ fn an_idle_buffer_releases_its_histogram_storage() {
         // and whether the buffer's memory is then released. Memory is released after two idle cuts,
         // if the buffer used its pool or more than 16 KiB (2,048 values) of its journal. The first
         // 16 KiB of the journal are always kept.
-        for (values, n, is_trimmed) in
+        for (values, n, is_released) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {
             record::record_all(slot, &vec![1; values]);
@@ -195,7 +195,7 @@ fn an_idle_buffer_releases_its_histogram_storage() {
             cut();
             assert_eq!([kept, released, pool].map(|offset| buffer.load(offset)), [1; 3]);
             cut();
-            let expected = u64::from(!is_trimmed);
+            let expected = u64::from(!is_released);
             assert_eq!(
                 [kept, released, pool].map(|offset| buffer.take(offset)),
                 [1, expected, expected]
@@ -248,9 +248,9 @@ fn the_whole_buffer_of_an_exited_thread_is_released() {
         let words =
             || [shard.arena.buffers[0].load(JOURNAL), shard.sampling.load(8 * slot as usize)];
         // The first cut drains the buffer, which is released after two more cuts without use.
-        for is_trimmed in [false, false, true] {
+        for is_released in [false, false, true] {
             cut();
-            assert_eq!(words().map(|word| word == 0), [is_trimmed; 2]);
+            assert_eq!(words().map(|word| word == 0), [is_released; 2]);
         }
         Worker::new().run(move || observe(slot, 2));
         cut();
@@ -271,6 +271,7 @@ fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
                 shardless.run(move || observe(slot, 1));
             }
             pool.buffer.store(far_offset, 1);
+            // Epochs alternate between two shared pools, so two cuts make `pool` current again.
             cut();
             cut();
             assert_eq!((pool.used_bytes(), pool.buffer.take(far_offset) == 0), (0, is_released));

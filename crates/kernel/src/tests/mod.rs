@@ -39,7 +39,7 @@ const FOREVER: Duration = Duration::from_secs(3_600);
 /// An update that changes nothing, for [`end_update`].
 const NO_OP: Update = Update::Add { slot: 0, n: 0 };
 
-/// Runs `test` in a new process, by executing the calling test again.
+/// Runs `test` in a new process, by starting the test binary with only the calling test selected.
 fn in_new_process(test: fn()) {
     const IS_FRESH: &str = "TACHOMETER_KERNEL_TEST_IS_FRESH";
     if std::env::var_os(IS_FRESH).is_some() {
@@ -240,6 +240,7 @@ fn begin_cut() -> JoinHandle<Cut> {
     cut
 }
 
+/// Waits until `cut` has switched to the epoch `number`. Panics if the cut finishes before that.
 fn wait_for_epoch(number: u64, cut: &JoinHandle<Cut>) {
     while epoch() < number && !cut.is_finished() {
         thread::yield_now();

@@ -50,25 +50,25 @@ fn shardless_writers_are_counted_by_parity() {
 #[test]
 fn a_lease_is_either_claimed_or_ended() {
     in_new_process(|| {
-        let (lease, inside) = (Lease::new(7), Access::enter());
+        let (lease, access) = (Lease::new(7), Access::enter());
         assert!(!lease.end());
-        assert_eq!((lease.claim(), lease.peek(&inside)), (Some(7), 7));
+        assert_eq!((lease.claim(), lease.peek(&access)), (Some(7), 7));
         lease.revoke();
-        assert!(lease.peek(&inside) as usize >= MAX_SCALARS);
-        assert_eq!((lease.claim(), lease.peek(&inside), lease.end()), (Some(7), 7, false));
+        assert!(lease.peek(&access) as usize >= MAX_SCALARS);
+        assert_eq!((lease.claim(), lease.peek(&access), lease.end()), (Some(7), 7, false));
         lease.revoke();
         assert!(lease.end() && lease.end());
         assert_eq!((lease.claim(), lease.claim(), lease.end()), (None, None, true));
-        assert!(lease.peek(&inside) as usize >= MAX_SCALARS);
+        assert!(lease.peek(&access) as usize >= MAX_SCALARS);
         lease.renew(9);
-        assert_eq!((lease.claim(), lease.peek(&inside)), (Some(9), 9));
+        assert_eq!((lease.claim(), lease.peek(&access)), (Some(9), 9));
     });
 }
 
 #[test]
 fn only_a_ready_route_passes_a_gate() {
-    // A gate admits an update to the fast path if the route's `scalar` or `histogram` value is a
-    // valid slot. The tag 0xA5 is arbitrary.
+    // A route is the word in which a handle stores its slot. A gate admits an update to the fast
+    // path if the route's `scalar` or `histogram` value is a valid slot. The tag 0xA5 is arbitrary.
     let flags =
         |route: Route| [route.is_ready(), route.is_bound(), route.is_sink(), route.is_diverted()];
     let (last_slot, route) = (MAX_SCALARS as u32 - 1, Route::new(MAX_SCALARS - 1, 0xA5));

@@ -24,8 +24,8 @@ fn in_child(test: impl FnOnce()) {
 #[test]
 fn a_forked_child_starts_from_zero() {
     in_new_process(|| {
-        static OUTER_LOCK: ForkLock<u8> = ForkLock::new(7);
-        static LOCKS: [&dyn AcrossForks; 1] = [&OUTER_LOCK];
+        static REGISTERED_LOCK: ForkLock<u8> = ForkLock::new(7);
+        static LOCKS: [&dyn AcrossForks; 1] = [&REGISTERED_LOCK];
         locks::hold_across_forks(&LOCKS);
         let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         let record = move || {
@@ -57,7 +57,7 @@ fn a_forked_child_starts_from_zero() {
         });
         cut();
         in_child(|| {
-            assert_eq!((locks::forks(), *OUTER_LOCK.lock(), Usage::now().owned), (1, 7, 1));
+            assert_eq!((locks::forks(), *REGISTERED_LOCK.lock(), Usage::now().owned), (1, 7, 1));
             assert_eq!((statistic(Statistic::OverflowRecords), locks::cutter().cuts()), (0, 2));
             assert!(Busy::begin().is_some());
             check(0);
@@ -72,7 +72,7 @@ fn a_forked_child_starts_from_zero() {
             worker.run(close_group);
         }
         assert!(cut().is_complete());
-        assert_eq!((locks::forks(), *OUTER_LOCK.lock()), (0, 7));
+        assert_eq!((locks::forks(), *REGISTERED_LOCK.lock()), (0, 7));
         // The main thread recorded twice, and each worker once.
         check(4);
     });

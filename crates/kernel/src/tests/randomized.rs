@@ -14,7 +14,7 @@ enum Path {
     /// Always by the slow path.
     Slow,
     /// Through a `FastAccess` if possible, and otherwise by the slow path.
-    Entry,
+    Fast,
     /// In this many nested groups.
     Groups(usize),
     /// Like `Handle`, but while the thread's journal of histogram values is full.
@@ -24,7 +24,7 @@ enum Path {
 /// The paths to choose from. The first five need no journal.
 const PATHS: [Path; 7] = {
     use Path::*;
-    [Handle, Slow, Entry, Groups(1), Groups(2), FullJournal, FullJournal]
+    [Handle, Slow, Fast, Groups(1), Groups(2), FullJournal, FullJournal]
 };
 
 fn apply_by_path(path: Path, updates: &[Update]) {
@@ -40,7 +40,7 @@ fn apply_by_path(path: Path, updates: &[Update]) {
                 record::apply(update);
             }
         }
-        Path::Entry => {
+        Path::Fast => {
             for &update in updates {
                 if !FastAccess::try_enter().is_some_and(|access| access.try_apply(update)) {
                     record::apply(update);
@@ -80,7 +80,7 @@ fn compare_with_totals(seed: u64) {
             for _ in 0..random.below(12) {
                 let (index, n) = (random.below(8), random.next());
                 updates.push(if random.below(2) == 0 {
-                    // Most values have a weight of 1. They have up to 1, 5, 9 or 50 bits.
+                    // Most values have a weight of 1. A value has up to 1, 5, 9 or 50 bits.
                     let histogram = index % 3;
                     let weight = [1, 1, 1, 3][random.below(4)];
                     let value = random.next() >> [63, 59, 55, 14][random.below(4)];

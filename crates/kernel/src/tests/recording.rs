@@ -37,7 +37,7 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
             assert!(FastAccess::try_enter().is_none() && !update(first));
             for next in updates {
                 assert_eq!(update(next), has_fast_paths());
-                let is_fast = FastAccess::try_enter().is_some_and(|entry| entry.try_apply(next));
+                let is_fast = FastAccess::try_enter().is_some_and(|access| access.try_apply(next));
                 assert_eq!(is_fast, has_fast_paths());
                 if !is_fast {
                     record::apply(next);
@@ -68,7 +68,7 @@ fn uncommitted_slots_are_ignored() {
             let untraced = traced(histogram, 1, 0);
             for change in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
                 assert!(!update(change));
-                assert!(!FastAccess::try_enter().is_some_and(|entry| entry.try_apply(change)));
+                assert!(!FastAccess::try_enter().is_some_and(|access| access.try_apply(change)));
             }
             record::record_all(histogram, &[1]);
             assert_eq!(record::gauge(scalar), 0);
@@ -276,7 +276,7 @@ fn an_update_that_interrupts_another_is_a_shardless_writer() {
         for change in one_of_each(counter, gauge, histogram) {
             assert!(!update(change));
         }
-        // The counter and the histogram went to the shared buffer. The gauge is not counted.
+        // The counter and the histogram went to the shared buffer. Gauges never count as overflow.
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
         assert!(!record::try_add(UPDATING as u32 | counter, 1));
         end_update(Update::Add { slot: counter, n: 10 });
@@ -310,7 +310,7 @@ fn exemplars_are_kept_unless_a_shardless_writer_records_them() {
         record::apply(traced(slot, 5, 1));
         record::apply(traced(slot, 6, 0));
         let is_fast =
-            FastAccess::try_enter().is_some_and(|entry| entry.try_apply(traced(slot, 70, 2)));
+            FastAccess::try_enter().is_some_and(|access| access.try_apply(traced(slot, 70, 2)));
         assert_eq!(is_fast, has_fast_paths());
         if !is_fast {
             record::apply(traced(slot, 70, 2));
@@ -348,10 +348,11 @@ fn a_small_shard_uses_the_shared_buffer_for_later_histograms() {
     in_new_process(|| {
         allocate(Class::Histogram(1), SlotCounts::SMALL.histograms);
         sizes::configure(Some(8 << 20), 8);
-        let beyond = SlotCounts::SMALL.histograms as u32;
-        Worker::new().run(move || (beyond - 1..=beyond).for_each(|slot| observe(slot, 5)));
+        let beyond_shard = SlotCounts::SMALL.histograms as u32;
+        Worker::new()
+            .run(move || (beyond_shard - 1..=beyond_shard).for_each(|slot| observe(slot, 5)));
         cut();
-        assert_eq!([beyond - 1, beyond].map(count_and_sum), [(1, 5); 2]);
+        assert_eq!([beyond_shard - 1, beyond_shard].map(count_and_sum), [(1, 5); 2]);
         assert_eq!(statistic(Statistic::OverflowRecords), 1);
     });
 }

@@ -81,8 +81,8 @@ fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
             locks::setup().allocate(Class::Histogram(figures), len).map(|range| range.slot)
         };
         let full = |limit| Err(AllocError::TooMany { what: "histograms in the process", limit });
-        // Two slots are reserved. All other slots fit in the shared pool with one significant
-        // figure, but not with three.
+        // Two slots are reserved. The shared pool can hold a histogram for every remaining slot at
+        // one significant figure, but not at three.
         assert_eq!([allocate(3, MAX_HISTOGRAMS - 2), allocate(1, usize::MAX)], [full(2); 2]);
         assert_eq!(
             [allocate(1, MAX_HISTOGRAMS - 1), allocate(1, MAX_HISTOGRAMS - 2)],
@@ -103,7 +103,8 @@ fn slots_are_committed_in_steps_in_every_shard() {
         assert_eq!(local_shard().arena.committed_pool_bytes(), 0);
         // Each case has the class and the number of the slots to allocate, followed by the numbers
         // of scalar and histogram slots that are then committed. When more slots are needed,
-        // a quarter is added, and the result is rounded up to 512 scalars or 64 histograms.
+        // a quarter is added, and the result is rounded up to a multiple of 512 for scalars, or of
+        // 64 for histograms.
         for (class, len, scalars, histograms) in [
             (Class::Scalar, 510, 512, 0),
             (Class::Scalar, 1_488, 2_560, 0),

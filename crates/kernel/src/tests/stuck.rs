@@ -1,8 +1,8 @@
 //! Tests of cuts that stop waiting for a thread that is stuck in an update or a group.
 //!
 //! `Cut::stragglers` counts such threads and `Cut::threads` has their IDs, where zero stands for
-//! the shardless writers. A cut that leaves no such thread behind is *complete*. See also
-//! [`Cut::is_settled`].
+//! the *shardless writers*, which record in a shared buffer instead of their own. A cut without
+//! stragglers is *complete*. See also [`Cut::is_settled`].
 
 use super::*;
 use crate::limits::MAX_STRAGGLERS;

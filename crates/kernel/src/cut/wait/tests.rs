@@ -1,4 +1,5 @@
-//! Tests of when a cut gives up on a thread.
+//! Tests of when a cut, which collects the updates of all threads, stops waiting for a thread to
+//! finish its update.
 
 use super::*;
 use crate::shard::Shards;
