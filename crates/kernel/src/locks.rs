@@ -151,13 +151,17 @@ extern "C" fn before_fork() {
 /// Releases all locks after a fork.
 extern "C" fn after_fork() {
     if FORK_HANDLER_DEPTH.replace(FORK_HANDLER_DEPTH.get() - 1) == 1 {
-        for lock in registered_locks() {
-            lock.unlock();
+        // SAFETY: the depth was 1, so `before_fork` has taken all of these locks on this thread.
+        // The registered locks are the same as then, because registering needs `RETIRED`.
+        unsafe {
+            for lock in registered_locks() {
+                lock.unlock();
+            }
+            RETIRED.unlock();
+            SETUP.unlock();
+            CUTTER.unlock();
+            EXTERNAL.unlock();
         }
-        RETIRED.unlock();
-        SETUP.unlock();
-        CUTTER.unlock();
-        EXTERNAL.unlock();
     }
 }
 

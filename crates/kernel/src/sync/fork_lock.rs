@@ -15,7 +15,12 @@ pub trait AcrossForks: Sync {
     fn hold(&'static self);
 
     /// Releases the lock that [`AcrossForks::hold`] took.
-    fn unlock(&'static self);
+    ///
+    /// # Safety
+    ///
+    /// The calling thread must hold the lock through a call to [`AcrossForks::hold`]. In a forked
+    /// child, the only thread counts as the thread that forked.
+    unsafe fn unlock(&'static self);
 }
 
 /// A mutex that the fork handlers can hold.
@@ -49,8 +54,8 @@ impl<T: Send> AcrossForks for ForkLock<T> {
         unsafe { *self.fork_guard.get() = Some(guard) };
     }
 
-    fn unlock(&'static self) {
-        // SAFETY: the calling thread has held the lock since `hold`.
+    unsafe fn unlock(&'static self) {
+        // SAFETY: the caller holds the lock, so access is exclusive.
         drop(unsafe { (*self.fork_guard.get()).take() });
     }
 }
