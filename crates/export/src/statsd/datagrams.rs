@@ -4,9 +4,11 @@
 /// as fit, without a trailing newline.
 ///
 /// A negative gauge is sent as two lines, `name:0|g` and then the value (see
-/// [`StatsdEncoder`](super::StatsdEncoder)). Both lines stay in the same datagram, because
-/// datagrams can arrive out of order. The encoder never writes a line longer than the maximum
-/// datagram size, but such a line would get its own datagram.
+/// [`StatsdEncoder`](super::StatsdEncoder)). Datagrams can arrive out of order, so the two lines
+/// stay together unless their combined length exceeds the maximum datagram size.
+///
+/// The encoder never writes a line longer than that size, but such a line would get its own
+/// datagram.
 #[derive(Clone, Debug)]
 pub struct Datagrams<'a> {
     rest: &'a [u8],

@@ -29,7 +29,7 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 /// | Metric | Lines |
 /// |---|---|
 /// | Counter | `name:3\|c` with the increase, or no line if there was none. For Telegraf, see [`StatsdEncoder::whole_counters`] |
-/// | Up-down counter, gauge | `name:-17\|g`, or no line if the value is not finite. StatsD, Telegraf and statsd_exporter treat a signed value as a relative change, so a negative value is preceded by `name:0\|g` in the same datagram |
+/// | Up-down counter, gauge | `name:-17\|g`, or no line if the value is not finite. StatsD, Telegraf and statsd_exporter treat a signed value as a relative change, so a negative value is preceded by `name:0\|g`, in the same datagram if both lines fit |
 /// | Histogram | `name:0.0125\|h\|@0.01` for each bucket whose count increased. The value is the bucket's midpoint in the exported unit, and the sample rate is the reciprocal of the increase. Plain StatsD uses `\|ms`, and milliseconds if the histogram records nanoseconds |
 /// | Float histogram | The counters `name_bucket` with an `le` label, `name_sum` and `name_count`, which are exact. If all new values are known individually, also the lines of a histogram |
 /// | Summary | Its quantiles and `name_sum` as gauges, and `name_count` as a counter |
