@@ -17,7 +17,7 @@ use tachometer_engine::standalone::{Handle, Series, Type};
 #[derive(Debug)]
 pub struct GenericGauge<P: Atomic> {
     series: Handle,
-    /// Holds the value instead of `series` if `P` is a type that the engine does not support.
+    /// If the engine does not support `P`, the value is stored here and not in `series`.
     custom: Option<Arc<P>>,
 }
 

@@ -47,8 +47,8 @@ macro_rules! timer_methods {
             result
         }
 
-        /// Like [`observe_closure_duration`](Self::observe_closure_duration), with the faster
-        /// clock.
+        /// Like [`observe_closure_duration`](Self::observe_closure_duration), with a clock that is
+        /// faster to read and slightly less accurate.
         #[cfg(feature = "nightly")]
         #[inline]
         pub fn observe_closure_duration_coarse<F: FnOnce() -> T, T>(&self, f: F) -> T {
@@ -219,7 +219,8 @@ impl HistogramVecBuilder {
     }
 }
 
-/// Validates `opts`, and returns the engine's series type for them. Its bounds omit a final `+Inf`.
+/// Validates `opts`, and returns the engine's series type with their bucket bounds. A final `+Inf`
+/// bound is left out.
 fn checked_type(opts: &HistogramOpts) -> Result<Type> {
     let invalid = |reason| Err(Error::Msg(format!("the histogram {:?} {reason}", opts.fq_name())));
     let common = &opts.common_opts;

@@ -57,8 +57,8 @@ impl Native {
     }
 }
 
-/// Creates a series with the label values `values`, outside the engine's map of any vector.
-/// `value_type` is called only if `opts` and the number of values are valid.
+/// Creates a series with the label values `values`, without adding it to a vector. `value_type` is
+/// called only if `opts` and the number of values are valid.
 pub(crate) fn new_series(
     value_type: impl FnOnce() -> Result<Type>,
     opts: &impl Describer,

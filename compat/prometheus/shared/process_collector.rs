@@ -78,7 +78,8 @@ impl ProcessCollector {
     }
 }
 
-/// Returns the number after `prefix`, on the first line of the file that begins with `prefix`.
+/// Reads the file at `path`, finds the first line that begins with `prefix`, and returns the number
+/// after the prefix.
 fn number_after(path: &str, prefix: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     text.lines().find_map(|line| line.strip_prefix(prefix))?.split_whitespace().next()?.parse().ok()

@@ -44,8 +44,8 @@ struct Tables {
 /// The locked tables of a registry.
 struct TablesGuard<'a> {
     tables: MutexGuard<'a, Tables>,
-    /// Keeps the targets alive until the lock is released. Dropping a target takes the same lock,
-    /// so dropping one earlier would deadlock.
+    /// Keeps the targets alive until `tables` is unlocked. A target's destructor locks the tables
+    /// too, so running it earlier would deadlock.
     _targets: Vec<tachometer_engine::Registry>,
 }
 

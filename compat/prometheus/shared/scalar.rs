@@ -28,10 +28,11 @@ macro_rules! scalar_metric {
                 value.expect("the engine has only these types")
             }
 
+            /// Returns the atomic that holds the value if the engine does not support `P`.
             #[inline(always)]
             fn custom(&self) -> Option<&P> {
-                // The condition is a compile-time constant, so the number types that the engine
-                // supports never read the field.
+                // The condition is a compile-time constant, so the field is never read for a
+                // supported type.
                 if Self::engine_type().is_some() { None } else { self.custom.as_deref() }
             }
         }

@@ -28,8 +28,8 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
         }
     }
 
-    /// Returns the engine's type for the vector's series if tachometer's engine can create them. In
-    /// that case, `build` is not called.
+    /// Returns the series type if tachometer's engine can create the vector's series itself. If
+    /// this returns `Some`, `build` is never called.
     #[doc(hidden)]
     fn tachometer_type(_: &Self::P) -> Option<Private<Type>> {
         None
@@ -100,8 +100,8 @@ fn to_strings(values: &[impl AsRef<str>]) -> Vec<String> {
 /// Defines the methods that take label values. Since version 0.14, they are generic over the value
 /// type.
 ///
-/// `$list` and `$map` are the generic parameters of the methods that take a slice and a map.
-/// `$value` is the element type of the slice, and `$labels` is the type of the map.
+/// The methods that take a slice have the generic parameters `$list` and the element type `$value`.
+/// The methods that take a map have the generic parameters `$map` and the map type `$labels`.
 macro_rules! label_methods {
     ([$($list:tt)*] [$($map:tt)*] $value:ty, $labels:ty) => {
         /// Returns the series with the label values `vals`, and creates it if necessary.

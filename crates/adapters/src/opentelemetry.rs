@@ -218,7 +218,8 @@ macro_rules! set {
 struct Instrument<M, F> {
     registrar: Arc<Registrar>,
     name: Cow<'static, str>,
-    /// The unit that the instrument was built with, if that is a unit of time or size.
+    /// How values in the instrument's unit are converted to integers. `None` unless the instrument
+    /// was built with a unit of time or size.
     conversion: Option<Conversion>,
     series: Cache<Arc<[KeyValue]>, Arc<ResolvedSeries<M>>>,
     record: F,

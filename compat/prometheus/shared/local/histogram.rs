@@ -19,7 +19,7 @@ pub struct LocalHistogram {
     ///
     /// Borrowing fails only on reentry, when a global allocator records in this histogram. The
     /// allocator's values are then counted in `counts`, but not in the HDR buckets.
-    detail: RefCell<LocalHdrBuckets>,
+    hdr_buckets: RefCell<LocalHdrBuckets>,
 }
 
 /// Local histograms by label values.
@@ -38,8 +38,8 @@ impl Histogram {
     /// Returns a local histogram that flushes to this one.
     pub fn local(&self) -> LocalHistogram {
         let counts = vec![Cell::new(0); self.series().bounds().as_slice().len() + 1].into();
-        let (count, sum, detail) = Default::default();
-        LocalHistogram { shared: self.clone(), counts, count, sum, detail }
+        let (count, sum, hdr_buckets) = Default::default();
+        LocalHistogram { shared: self.clone(), counts, count, sum, hdr_buckets }
     }
 }
 
@@ -50,8 +50,8 @@ impl LocalHistogram {
         self.counts[self.shared.series().bounds().bucket(v)].update(|count| count + 1);
         self.count.update(|count| count + 1);
         self.sum.update(|sum| sum + v);
-        if let Ok(mut detail) = self.detail.try_borrow_mut() {
-            detail.observe(self.shared.series(), v);
+        if let Ok(mut hdr_buckets) = self.hdr_buckets.try_borrow_mut() {
+            hdr_buckets.observe(self.shared.series(), v);
         }
     }
 
@@ -64,19 +64,19 @@ impl LocalHistogram {
         }
         self.count.set(0);
         self.sum.set(0.0);
-        if let Ok(mut detail) = self.detail.try_borrow_mut() {
-            detail.clear();
+        if let Ok(mut hdr_buckets) = self.hdr_buckets.try_borrow_mut() {
+            hdr_buckets.clear();
         }
     }
 
     /// Moves the values to the shared histogram.
     pub fn flush(&self) {
         if self.count.get() > 0
-            && let Ok(detail) = self.detail.try_borrow()
+            && let Ok(hdr_buckets) = self.hdr_buckets.try_borrow()
         {
             let counts = self.counts.iter().map(Cell::get);
-            self.shared.series().add_buckets(self.sum.get(), counts, &detail);
-            drop(detail);
+            self.shared.series().add_buckets(self.sum.get(), counts, &hdr_buckets);
+            drop(hdr_buckets);
             self.clear();
         }
     }

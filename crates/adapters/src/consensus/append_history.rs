@@ -21,9 +21,8 @@ const MAX_RUNS: usize = crate::limits::MAX_OPENRAFT_MARKS;
 /// An append extends the newest run if that run began less than this long ago.
 const RESOLUTION_NS: u64 = 1_000_000;
 
-/// The time that a merged run spans is at most its age divided by one of these numbers. They are
-/// tried in order until at most `RUNS_AFTER_MERGING` runs remain. The second divisor suffices for
-/// a log that spans a year.
+/// A merged run may span at most `age / divisor`. The divisors are tried in order until at most
+/// `RUNS_AFTER_MERGING` runs remain. The second divisor suffices for a log that spans a year.
 const AGE_DIVISORS: [u64; 2] = [16, 8];
 
 /// The maximum number of runs that remain after merging.

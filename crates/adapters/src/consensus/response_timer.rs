@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::Stamp;
 
-/// How much of the time after a response, a tick or a failed call counts as waiting. The value
+/// How long the waiting time keeps growing after a response, a tick or a failed call. The value
 /// equals TiKV's tick interval, which is longer than the tick interval of most applications.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -35,8 +35,8 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    /// Returns the stages of one write in this batch, which lasted from `proposed_at` until `now`.
-    /// `log_ticks` is the value of [`Batches::log_ticks`] at the proposal.
+    /// Returns the stage durations of one write in this batch. The write lasted from `proposed_at`
+    /// until `now`, and `log_ticks` is the value that [`Batches::log_ticks`] had at `proposed_at`.
     ///
     /// A node may delay an append until earlier entries are written. That delay counts as the
     /// `LogWrite` stage instead of the `Waiting` stage.
@@ -74,8 +74,8 @@ impl Batch {
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
     list: VecDeque<Batch>,
-    /// The sequence number of the latest append that became durable, and when it did. This is kept
-    /// because the log can report an append as durable before [`Batches::append`] is called for it.
+    /// The sequence number of the latest durable append, and when it became durable. The log can
+    /// report durability before [`Batches::append`] adds the batch, so the report is kept here.
     last_durable: Option<(u64, Stamp)>,
     /// The total time of finished log writes, in clock ticks.
     log_ticks: u64,

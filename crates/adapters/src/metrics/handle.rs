@@ -1,8 +1,9 @@
-//! The handle that a `metrics` macro returns. The handle records into a slot, which is the
-//! series' storage in the engine. An idle series can release its slot, and the next update then
-//! acquires a slot again.
+//! The handle that a `metrics` macro returns.
 //!
-//! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
+//! The handle records into a *slot*, which is the series' storage in the engine. An idle series can
+//! release its slot, and the next update then acquires a slot again.
+//!
+//! With an [idle timeout](super::Recorder::idle_timeout), a series expires in two steps (see
 //! [`IdleState`]). The first step revokes the [`Lease`], which is the handle's permission to write
 //! to the slot. The second step unregisters the series. An update that finds the lease revoked
 //! restores the series before recording, so no update is lost. The restored series keeps its slot

@@ -15,7 +15,8 @@ use tachometer_support::sync::Mutex;
 pub(super) struct CompatSummaries {
     settings: PrometheusCompat,
     cache: Cache<AnyKey, Arc<Handle>>,
-    /// A list of the entries in `cache`, which cannot be iterated. Locked while an entry is added.
+    /// The same entries as in `cache`, listed here because a `Cache` cannot be iterated. Locked
+    /// while an entry is added.
     entries: Mutex<Vec<Entry>>,
 }
 
@@ -82,7 +83,7 @@ impl CompatSummaries {
         let new_handle =
             |series| Arc::new(Handle { series, refused: registrar.refused.value.clone() });
         let Some((series, is_new)) = family.series(labels, registrar.limit()).ok()? else {
-            // The metric is at its series limit. Use the overflow series, which is exempt from it.
+            // The metric is at its series limit. The limit does not apply to the overflow series.
             registrar.refused.limit.inc();
             let (overflow, _) = family.series(overflow_labels(), usize::MAX).ok()??;
             return Some(new_handle(overflow));

@@ -77,7 +77,7 @@ pub(super) fn insert<M: ThreadCached<K>, K: Key>(
 ) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
-        // Reuse the handle's own key if it is equal to `key`. It can be unequal, because several
+        // Reuse the handle's own key if it is equal to `key`. The two can differ, because several
         // keys can name the same series.
         let handle_key = K::from_any(&handle.key).filter(|handle_key| *handle_key == key);
         let key = handle_key.map_or_else(|| key.retained(), K::clone);
@@ -145,7 +145,7 @@ fn first_slot(key: &impl Key, len: usize) -> usize {
 }
 
 impl<M, K: Key> CachedHandle<M, K> {
-    /// Whether this is a recorder's entry for `key`. Compares the keys by address if possible.
+    /// Whether this entry has the given recorder and key. Compares the keys by address if possible.
     #[inline(always)]
     fn matches(&self, recorder_id: u64, key: &K) -> bool {
         self.recorder_id == recorder_id

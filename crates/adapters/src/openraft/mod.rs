@@ -38,7 +38,7 @@
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
-//! writes. This takes five clock reads and four acquisitions of a per-node lock per write, on the
+//! writes. Timing a write reads the clock five times and takes a per-node lock four times, on the
 //! leader only.
 //!
 //! # Cost

@@ -35,13 +35,13 @@
 //! its series start from zero.
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
-//! writes, applies and snapshot installations in progress. Its alert fires if such an operation
-//! hangs. If the log makes entries durable after `append` has returned, use an [`AppendTimer`] to
-//! track the log's writes.
+//! writes, state machine updates and snapshot installations that are in progress. Its alert fires
+//! if such an operation hangs. If the log makes entries durable after `append` has returned, use an
+//! [`AppendTimer`] to track the log's writes.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
-//! writes. This takes five clock reads and four acquisitions of a per-node lock per write, on the
+//! writes. Timing a write reads the clock five times and takes a per-node lock four times, on the
 //! leader only.
 //!
 //! # Cost

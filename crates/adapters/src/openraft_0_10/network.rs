@@ -81,8 +81,8 @@ debug_wrapper! { ProbedLink, transport }
 
 type Responses<'s, C> = BoxStream<'s, Result<StreamResponse<C>, RPCError<C>>>;
 
-// openraft derives the individual `Net*` traits from `RaftNetworkV2` through blanket
-// implementations. Implementing them directly would conflict with those implementations.
+// openraft implements the individual `Net*` traits for every `RaftNetworkV2`. Implementing those
+// traits here instead would conflict with openraft's blanket implementations.
 impl<C, N, K> network::RaftNetworkV2<C> for ProbedLink<C, N, K>
 where
     C: RaftTypeConfig,

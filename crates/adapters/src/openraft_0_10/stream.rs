@@ -1,8 +1,7 @@
 //! Pairs the requests of an append-entries stream with its responses.
 //!
 //! Responses arrive in order, but a transport may merge or split requests. A response therefore
-//! completes the oldest pending request, and any later requests up to the entry that it
-//! acknowledges.
+//! completes the oldest pending request, and any later requests up to the last acknowledged entry.
 
 use crate::openraft_common::{Connection, Request, UNTIMED};
 use std::collections::VecDeque;
@@ -139,7 +138,8 @@ mod tests {
         for last_index in [10, 20, 20, 30, 40, 50] {
             stream.on_sent(Some(last_index), 1);
         }
-        // The first request is split, the third has no entries, and the next two are merged.
+        // The first request is split, the third has no entries, and the fourth and fifth are
+        // merged.
         for (index, succeeded) in [(5, 1), (10, 1), (20, 2), (20, 3), (40, 5)] {
             stream.on_acknowledged(Some(index));
             assert_eq!(results(&recorder), [succeeded, 0], "after {index}");

@@ -75,6 +75,7 @@ impl<Id, K> Connection<Id, K> {
         if bytes == 0 {
             return self.appends_sent.inc();
         }
+        // Group the updates, so that a metrics snapshot contains either both or neither.
         let group = tachometer_engine::group();
         group.add(&self.appends_sent, 1);
         group.add(&self.append_bytes_sent, bytes);

@@ -95,7 +95,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     }
 
     /// Starts a write to the log other than an append. The write counts as in progress until the
-    /// result is dropped.
+    /// returned guard is dropped.
     #[inline]
     pub fn start_log_write(&self) -> Option<Operation<'_>> {
         Some(state_if_recording(&self.shared)?.log_writes.start())
@@ -141,8 +141,8 @@ pub(crate) struct Append<'a, Id, K> {
     /// Counts the append as in progress until it is dropped.
     write: Operation<'a>,
     started: Stamp,
-    /// The append's sequence number. `None` if no client write was in progress, in which case the
-    /// append cannot contain a client write.
+    /// The sequence number by which `ClientWrites` tracks this append. `None` if no client write
+    /// was in progress, so there is nothing to track.
     number: Option<u64>,
     /// Whether the entries are durable when the log's `append` returns.
     is_durable_on_return: bool,

@@ -32,8 +32,8 @@ use std::num::NonZeroU32;
 
 /// The sampling interval for timing appends, state machine applies and append-entries RPCs.
 ///
-/// One in this many operations is timed, and each measurement is recorded this many times, to
-/// represent the untimed operations.
+/// One in `SAMPLE_EVERY` operations is timed. Its duration is recorded `SAMPLE_EVERY` times, to
+/// represent the untimed operations too.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// The trait bounds that both versions of openraft place on the ID of a node.

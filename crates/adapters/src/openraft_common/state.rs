@@ -177,8 +177,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Counts entries up to `index` as committed, skipping those that any probe has already
-    /// counted. A restarted node begins at a lower commit index, so its entries would otherwise be
-    /// counted again. `shared_index` comes from `shared_counted_index`.
+    /// counted. Skipping matters after a restart, when the node begins at a lower commit index and
+    /// reports the same entries again. `shared_index` comes from `shared_counted_index`.
     pub fn count_committed(&self, index: u64, shared_index: &AtomicU64) {
         // Relaxed: the increment depends only on these two atomics, which guard no other data.
         let counted_by_this_probe = self.last_counted_commit.fetch_max(index, Ordering::Relaxed);

@@ -22,8 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Updates the gauges of a node from any thread, and returns `false` once the node has stopped.
 type SendUpdater = Box<dyn Fn() -> bool + Send + Sync>;
 
-/// Holds the updater of the node whose gauges are kept up to date, if there is such a node. Locked
-/// while the gauges are set.
+/// Holds a node's updater while the node is running. Locked while the gauges are set.
 #[derive(Default)]
 pub(crate) struct GaugeUpdates(Mutex<Option<SendUpdater>>);
 
@@ -55,9 +54,9 @@ impl GaugeUpdates {
         updater: Arc<F>,
         sleep: fn(Duration) -> S,
     ) -> impl Future<Output = ()> + use<F, S> {
-        // `start` needs a `Send` closure, so that closure holds only a token, and uses the token to
-        // find the updater in a thread-local list. On any other thread, it finds nothing to run.
-        // When the closure is removed or replaced, the token is dropped, which ends the task.
+        // `start` needs a `Send` closure, which cannot hold the updater. The closure instead holds
+        // a token that identifies the updater in a thread-local list, so it does nothing on other
+        // threads. Removing or replacing the closure drops the token, which ends the task.
         let token = Arc::new(());
         let weak_token = Arc::downgrade(&token);
         let weak_updater = Arc::downgrade(&updater);

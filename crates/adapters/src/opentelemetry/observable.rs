@@ -24,8 +24,8 @@ const RETAINED_CALLBACKS: usize = 64;
 /// The most callbacks that an instrument holds, including those added since the last snapshot.
 const MAX_CALLBACKS: usize = 16_384;
 
-/// A callback for any number type. The second argument is the callback's own position in the
-/// instrument's list of callbacks.
+/// A callback whose number type is erased. The second argument is the callback's own position in
+/// the instrument's list of callbacks.
 type AnyCallback = Box<dyn Fn(&ObservableInstrument, usize) + Send + Sync>;
 
 /// One observable instrument, shared by all providers of a registry's scope.

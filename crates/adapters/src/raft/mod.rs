@@ -25,7 +25,7 @@
 //! | `step`, `campaign` | Elections, leader changes, responses with their round-trip times, and requests received and rejected |
 //! | `propose`, [`propose_bytes`](ProbedNode::propose_bytes), `propose_conf_change` | Proposals |
 //! | `ready` | Requests and bytes sent, the size of the log, commits with their latency, Raft snapshots received, and the last, committed and applied indexes |
-//! | `advance` and its parts | The time until entries are persisted, and the time until they are applied |
+//! | `advance`, `advance_*`, `on_persist_ready` | The time until entries are persisted, and the time until they are applied |
 //! | `apply_conf_change` | Membership changes |
 //! | `report_unreachable`, `report_snapshot` | Failed requests, and Raft snapshots sent |
 //! | [`snapshot_created`](ProbedNode::snapshot_created), which `RawNode` does not have | Raft snapshots taken |
