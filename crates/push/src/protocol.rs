@@ -249,9 +249,9 @@ pub struct Page<E> {
     time_parameter: Option<&'static str>,
     /// The size of the previous output, used to preallocate the next.
     last_len: usize,
-    /// Whether large output may be split into several payloads between lines.
+    /// Whether large output may be split at line boundaries into several payloads.
     splits_at_lines: bool,
-    /// The snapshot whose delta awaits delivery. `AssertUnwindSafe` keeps `Page` `UnwindSafe`.
+    /// The snapshot whose delta awaits delivery. The wrapper lets `Page` implement `UnwindSafe`.
     unacknowledged: AssertUnwindSafe<Option<Arc<Snapshot>>>,
 }
 

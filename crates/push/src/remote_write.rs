@@ -18,7 +18,7 @@ use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersio
 #[derive(Debug)]
 pub(super) struct RemoteWrite {
     encoder: RemoteWriteEncoder,
-    /// Whether all series are ended when the pusher stops.
+    /// Whether to send a staleness marker for every series when the pusher stops.
     end_series: bool,
     /// The snapshots whose [`SentOnce`] data is not yet acknowledged, oldest first.
     pending: VecDeque<PendingSnapshot>,

@@ -65,8 +65,8 @@ impl Sender {
         let sender = Sender { mailbox: mailbox.clone(), transport: transport.clone() };
         let timeout = settings.timeout;
         let run = move |mailbox: &Mailbox<Delivery<SpoolHead>>| {
-            // Ignore the time that remains until the shutdown deadline. At that deadline, the
-            // `Sender` is dropped, which aborts the attempt.
+            // The closure's second argument is the time left until the shutdown deadline. It is not
+            // needed, because at that deadline the `Sender` is dropped, which aborts the attempt.
             delivery::run(mailbox, |(payload, ticket), _| {
                 on_finished(make_attempt(&transport, &payload, ticket, timeout));
             });

@@ -486,8 +486,8 @@ pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<()
             Credential::Text(text) => text.reveal(),
             Credential::File(_) => "",
         };
-        // `Headers::new` validates the name and the value. It would also read a file, so pass it an
-        // empty value instead.
+        // `Headers::new` validates the name and the value. It would read a value that comes from a
+        // file, so such a value is replaced with an empty string.
         let without_file = Header { secret: Credential::text(text), ..header.clone() };
         Headers::new(&[without_file], Redactor::default())?;
 

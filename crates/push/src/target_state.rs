@@ -49,8 +49,8 @@ pub(super) struct TargetState {
     removed_series: RemovedSeries,
     /// The capacity of `removed_series`. It grows to the size of the largest snapshot.
     max_removed: usize,
-    /// The gauge values of the last prepared snapshot. If a gauge is removed with the same value,
-    /// that value is not sent again. Reset when a payload is lost.
+    /// The gauge values of the last prepared snapshot. If a gauge is removed without having changed
+    /// since then, its value is not sent again. Reset when a payload is lost.
     sent_gauges: Cursor,
     /// The removed series in queued payloads, with one entry per prepared snapshot.
     queued_removals: VecDeque<RemovedSeries>,

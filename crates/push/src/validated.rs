@@ -65,6 +65,7 @@ impl ValidatedTarget {
 /// Returns an error if a setting of the target called `name` is invalid, without connecting to it.
 /// With `read_files`, its certificates and credentials are read too.
 pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), Error> {
+    // Skip a target that an environment variable, such as `OTEL_SDK_DISABLED`, turns off.
     if target.environment.disabled_by.is_some() {
         return Ok(());
     }

@@ -90,6 +90,7 @@ pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Aggregate) -> Result<Ve
             Some(Point { step: step as u32, value })
         });
         let series = StepSeries { labels, points: points.collect() };
+        // The group's accumulators no longer count towards the memory limit.
         evaluator.request.set_bytes_since(bytes_before, 0)?;
         evaluator.push_series(&mut out, series)?;
     }
@@ -410,7 +411,7 @@ fn count_values(
         }
     }
     let vector = counts.iter_mut().map(|(labels, by_step)| {
-        // Each map is freed as soon as its points exist.
+        // Take each map, so that it is freed as soon as it has been converted to points.
         let by_step = std::mem::take(by_step).into_iter();
         let points = by_step.map(|(step, count)| Point::float(step as usize, count));
         StepSeries { labels: labels.clone(), points: points.collect() }

@@ -85,7 +85,7 @@ impl Annotations {
     }
 }
 
-/// The warning for a series that has both types of sample where only one is allowed.
+/// The warning for a series that has both floats and histograms where only one type is allowed.
 pub(crate) const MIXED_SAMPLES: &str = "encountered a mix of histograms and floats";
 
 /// Adds annotations about one position in a query, in the wording of Prometheus.

@@ -157,7 +157,8 @@ impl Node {
         }
     }
 
-    /// See [`Inspect::selectors`](crate::syntax::Inspect::selectors).
+    /// Returns the matchers of each selector, and how many milliseconds its offsets and ranges
+    /// reach into the past. See [`Inspect::selectors`](crate::syntax::Inspect::selectors).
     pub(crate) fn selectors(&self) -> Vec<(&[Matcher], i64)> {
         let mut selectors = Vec::new();
         self.add_selectors(0, &mut selectors);

@@ -14,7 +14,7 @@ use super::value::{LabelSetIds, Point, Sample, StepSeries, Value, merge_duplicat
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// The step of an event that has not occurred.
+/// A step index that equals no real step. It marks a signature that has not been seen yet.
 const NEVER: usize = usize::MAX;
 
 pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Binary) -> Result<Value> {
@@ -66,7 +66,7 @@ pub(crate) fn apply_to_floats(expr: &Binary, lhs: f64, rhs: f64) -> Option<f64> 
     if expr.is_filter() { (result == 1.0).then_some(lhs) } else { Some(result) }
 }
 
-/// An operation is undefined for the types or bucket layouts of its operands.
+/// The error for an operation that is undefined for the types or bucket layouts of its operands.
 struct Undefined;
 
 type OpResult = Result<Option<Sample>, Undefined>;

@@ -45,7 +45,7 @@ pub(crate) struct Evaluator<'a> {
     pub(crate) request: Rc<Request>,
     /// Whether the size of the result has been estimated, or is being estimated.
     pub(crate) size_check: SizeCheck,
-    /// The largest size after evaluating any node.
+    /// The highest memory use and point count so far, measured after each node is evaluated.
     pub(crate) size: Size,
     /// The elapsed time of `settings.clock` at which the evaluation times out.
     pub(crate) deadline: Duration,
@@ -87,7 +87,8 @@ impl<'a> Evaluator<'a> {
         Annotator { collector: self.annotations, position }
     }
 
-    /// Counts samples that were read towards the request's sample limit, and as work.
+    /// Records that `samples` samples were read. They count towards the request's sample limit and
+    /// towards the next timeout check.
     pub(crate) fn count_samples(&mut self, samples: usize) -> Result<()> {
         self.request.count_samples(samples)?;
         self.count_work(samples)
@@ -209,7 +210,8 @@ impl<'a> Evaluator<'a> {
         node: &Node,
         needs: HistogramNeeds,
     ) -> Result<(Vec<StepSeries>, bool)> {
-        // `needs` only applies to a direct selector. Any other expression may use the histograms.
+        // `needs` only applies if `node` is itself a selector. Any other expression may use the
+        // histograms.
         let is_selector = matches!(node.unwrap_parens(), Node::Selector(_));
         self.histogram_needs = if is_selector { needs } else { HistogramNeeds::All };
         let vector = self.vector(node);

@@ -68,7 +68,7 @@ impl SharedLabel {
         &self.0.value
     }
 
-    /// Returns `true` if the label has a clone.
+    /// Returns `true` if any clone of this label is still alive.
     pub fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
     }

@@ -17,11 +17,11 @@ pub fn unquote(input: &str) -> Result<(String, usize), String> {
             '\n' => break,
             '\\' => {
                 let Some((_, escaped)) = chars.next() else { break };
-                // Parses the number in an escape sequence. Its digits are `first`, which was
+                // Parses the number in an escape sequence. Its digits are `first_digit`, which was
                 // already consumed, followed by the next `digit_count` characters.
-                let mut code = |first: &str, digit_count: usize, radix: u32| {
+                let mut code = |first_digit: &str, digit_count: usize, radix: u32| {
                     let digits = chars.by_ref().take(digit_count).map(|(_, c)| c);
-                    let digits: String = first.chars().chain(digits).collect();
+                    let digits: String = first_digit.chars().chain(digits).collect();
                     // `from_str_radix` accepts a leading sign, but Go does not.
                     let code = u32::from_str_radix(&digits, radix).ok();
                     let code = code.filter(|_| !digits.starts_with('+'));

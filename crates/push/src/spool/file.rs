@@ -47,8 +47,8 @@ impl SpoolFile {
         let max_len = 4 * MAX_PUSH_SPOOL_BYTES as u64;
         let mut bytes = Vec::new();
         (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes)?;
-        // Read the rest only if the magic number matches. The path could be that of a large
-        // unrelated file or an endless device, which `record::read` rejects below.
+        // Read the rest only if the magic number matches. Otherwise, the path could name a large
+        // unrelated file or an endless device. `record::read` rejects such a file below.
         if bytes == MAGIC {
             (&file).take(max_len).read_to_end(&mut bytes)?;
         }

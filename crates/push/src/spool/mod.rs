@@ -178,6 +178,7 @@ impl Spool {
     /// Returns the maximum size of the queued entries, excluding the entry in flight. It is less
     /// than `capacity.bytes` if the memory budget is tight.
     fn max_bytes(&self) -> usize {
+        // The other half of the claim is for the entry in flight.
         self.memory_claim.limit() / 2
     }
 
@@ -248,7 +249,8 @@ impl Spool {
         self.record_removal(&old);
     }
 
-    /// Removes `bytes` that were already delivered from the start of the first entry's body.
+    /// Removes the start of the first entry's body after a partial delivery. `bytes` is the number
+    /// of bytes that were delivered.
     pub(super) fn trim_first(&mut self, bytes: usize) {
         if bytes > 0
             && let Some(first) = self.first()

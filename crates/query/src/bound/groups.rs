@@ -11,7 +11,7 @@ use crate::request::Request;
 
 /// The entry of [`SeriesGroups::ids`] for an index at which the input's table has no series.
 const UNUSED: u32 = u32::MAX;
-/// The memory that a request is charged for each series that is looked up.
+/// The bytes that each lookup of a series counts towards the request's memory limit.
 const BYTES_PER_LOOKUP: usize = 48;
 
 /// Assigns an ID to each series of one or two vectors. Two series get the same ID if they agree in

@@ -1,4 +1,5 @@
-//! Evaluates an instant query repeatedly, processing the labels of each series only once.
+//! Bound evaluation, which runs an instant query repeatedly but processes the labels of each series
+//! only once.
 //!
 //! An alerting or recording rule reads the same series every second. For each node of the rule's
 //! expression, [`Bindings`] stores which series the node selects and how they are grouped and

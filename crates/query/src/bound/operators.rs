@@ -176,8 +176,8 @@ impl BoundEvaluator<'_> {
 
     /// Applies an arithmetic operator or a comparison to the matching series of two vectors. `many`
     /// and `one` are the two sides of a many-to-one match; in a one-to-one match, `many` is the
-    /// left operand. Returns `None` if a match is ambiguous, which the stateless evaluator then
-    /// reports.
+    /// left operand. Returns `None` if a match is ambiguous, so that the stateless evaluator
+    /// reports the error.
     fn match_vectors(
         &self,
         state: &mut NodeState,

@@ -18,8 +18,8 @@ use crate::select::SampleField;
 use crate::source::is_stale;
 
 impl BoundEvaluator<'_> {
-    /// Returns the series of a selector, binding it on first use, and the window of `length_ms`
-    /// that it reads. Returns `None` if the selector cannot be bound.
+    /// Returns a selector's series and the window that it reads, which is `length_ms` long. Binds
+    /// the selector on first use. Returns `None` if the selector cannot be bound.
     fn selection<'s>(
         &self,
         state: &'s mut NodeState,
@@ -47,12 +47,12 @@ impl BoundEvaluator<'_> {
     fn build_result(
         &mut self,
         state: &mut NodeState,
-        found: Option<ReadResult>,
+        read: Option<ReadResult>,
         samples: Vec<(u32, f64)>,
         read_count: usize,
         keeps_name: bool,
     ) -> NodeResult {
-        let Some(ReadResult { series_table, has_data }) = found else { return Ok(None) };
+        let Some(ReadResult { series_table, has_data }) = read else { return Ok(None) };
         (self.inputs.on_read)(has_data);
         self.stateless.count_samples(read_count)?;
         let vector = Vector::new(series_table, samples);
@@ -75,7 +75,7 @@ impl BoundEvaluator<'_> {
         };
         let mut samples = Vec::new();
         let mut read_count = 0;
-        let found = selection.latest(span.oldest_ms(), span.to_ms, &mut |index, time_ms, value| {
+        let read = selection.latest(span.oldest_ms(), span.to_ms, &mut |index, time_ms, value| {
             read_count += 1;
             if !is_stale(value) {
                 let value =
@@ -84,7 +84,7 @@ impl BoundEvaluator<'_> {
             }
         });
         let keeps_name = field == SampleField::Value;
-        self.build_result(state, found, samples, read_count, keeps_name)
+        self.build_result(state, read, samples, read_count, keeps_name)
     }
 
     /// Evaluates a range function that needs only the first and last samples of each window.
@@ -100,15 +100,16 @@ impl BoundEvaluator<'_> {
         let mut samples = Vec::new();
         let mut read_count = 0;
         let mut has_reset_data = true;
-        let found = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
+        let read = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
             read_count += ends.samples as usize;
+            // `lost` is the amount that a counter lost through resets, if the source knows it.
             has_reset_data &= ends.lost.is_some();
             samples.extend(eval_ends(ends, span).map(|value| (index, value)));
         });
         if function.is_rate_or_increase() && !has_reset_data {
             return Ok(None);
         }
-        self.build_result(state, found, samples, read_count, function.keeps_name)
+        self.build_result(state, read, samples, read_count, function.keeps_name)
     }
 
     /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms.
@@ -149,9 +150,9 @@ impl BoundEvaluator<'_> {
             }
         };
         let mut samples = Vec::new();
-        let found = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, increase| {
+        let read = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, increase| {
             samples.extend(quantile(increase).map(|value| (index, value)));
         });
-        self.build_result(state, found, samples, /* read_count */ 0, function.keeps_name)
+        self.build_result(state, read, samples, /* read_count */ 0, function.keeps_name)
     }
 }

@@ -77,9 +77,9 @@ impl PartialEq for Distribution {
 impl Distribution {
     /// Creates a distribution from buckets in any order.
     ///
-    /// `count` is passed separately because it includes observations that are in no bucket (NaN).
-    /// Overlapping buckets are merged. Empty buckets and buckets whose bounds are out of order are
-    /// dropped.
+    /// `count` is passed separately because it includes observations of NaN, which are in no
+    /// bucket. Overlapping buckets are merged. Empty buckets and buckets whose bounds are out of
+    /// order are dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
         let is_valid = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
         // Sources usually pass sorted, disjoint, non-empty buckets, which need no further work.

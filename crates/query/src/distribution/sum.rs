@@ -64,7 +64,8 @@ impl HistogramSum {
         total
     }
 
-    /// Returns the memory that a sum of `first` needs in addition to [`Distribution::bytes`].
+    /// Returns the memory that the rounding compensation needs in a sum that starts with `first`.
+    /// [`Distribution::bytes`] does not include this memory.
     pub(crate) fn extra_bytes(first: &Distribution) -> usize {
         first.buckets.len() * (size_of::<BucketSum>() - size_of::<Bucket>())
     }
@@ -73,7 +74,7 @@ impl HistogramSum {
     pub(crate) fn add(&mut self, other: &Distribution) -> MergeOutcome {
         if self.two_view_total.is_none() && other.hidden_view.is_some() {
             let factor = self.mean_scaling.as_ref().map_or(1.0, |mean| mean.factor);
-            self.two_view_total = Some(Box::new(self.divided(factor)));
+            self.two_view_total = Some(Box::new(self.divided_by(factor)));
         }
         if let Some(total) = &mut self.two_view_total {
             let outcome = total.merge(other, 1.0);
@@ -97,7 +98,7 @@ impl HistogramSum {
                 let (lower, upper) = layout::bounds_in(&existing.bucket(), &self.layout, &common);
                 BucketSum { lower, upper, ..existing }
             });
-            self.buckets = merged(&[], converted);
+            self.buckets = merge_buckets(&[], converted);
             self.layout = common;
         }
 
@@ -123,7 +124,7 @@ impl HistogramSum {
             };
             BucketSum { lower, upper, count: Sum::of([bucket.count * factor]) }
         });
-        self.buckets = merged(&self.buckets, added);
+        self.buckets = merge_buckets(&self.buckets, added);
         outcome
     }
 
@@ -157,7 +158,7 @@ impl HistogramSum {
         let Some(mut total) = self.two_view_total else {
             let divisor =
                 self.mean_scaling.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
-            return self.divided(divisor);
+            return self.divided_by(divisor);
         };
         if let Some(mean) = &self.mean_scaling {
             total.divide(mean.histograms);
@@ -167,7 +168,7 @@ impl HistogramSum {
     }
 
     /// Returns the totals divided by `divisor`, without empty buckets.
-    fn divided(&self, divisor: f64) -> Distribution {
+    fn divided_by(&self, divisor: f64) -> Distribution {
         let buckets = self.buckets.iter().map(BucketSum::bucket);
         let buckets = buckets.map(|bucket| Bucket { count: bucket.count / divisor, ..bucket });
         let mut total = Distribution {
@@ -184,7 +185,7 @@ impl HistogramSum {
 }
 
 /// Merges two ascending sequences of buckets, joining those that overlap.
-fn merged(
+fn merge_buckets(
     existing: &[BucketSum],
     added: impl ExactSizeIterator<Item = BucketSum>,
 ) -> Vec<BucketSum> {

@@ -69,8 +69,8 @@ impl Distribution {
     }
 
     /// Returns the explicit view. A histogram that has only HDR buckets is converted to buckets
-    /// with these `bounds`. As in a scrape, a bound that falls inside an HDR bucket counts all of
-    /// that bucket's values.
+    /// with these `bounds`. As in a scrape, if a bound falls inside an HDR bucket, all of that
+    /// bucket's values count as below the bound.
     pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
         if self.layout != Layout::Free || self.hidden_view.is_some() {
             return Cow::Borrowed(self.explicit().unwrap_or(self));

@@ -102,9 +102,9 @@ impl<'a> Histograms<'a> {
         Ok(Histograms { native: vector, classic, annotator })
     }
 
-    /// Maps each histogram to a float, with the closure for its kind. Both closures receive the
-    /// step. `classic` also receives the buckets in ascending order and the total count, as
-    /// returned by [`normalize`].
+    /// Maps each histogram to a float by calling `native` or `classic`, depending on its kind. Both
+    /// closures receive the step. `classic` also receives the buckets in ascending order and the
+    /// total count, as returned by [`normalize`].
     fn map_to_floats(
         &self,
         evaluator: &mut Evaluator<'_>,

@@ -121,8 +121,8 @@ fn load_infos(evaluator: &mut Evaluator<'_>, selector: &Selector) -> Result<Info
     Ok(infos)
 }
 
-/// Returns `labels` extended by the labels of `infos` that `label_matchers` names, or by all of
-/// them if there are no matchers. Existing labels are not replaced. Returns `None` if there is no
+/// Returns `labels` extended by the labels of `infos`. If there are `label_matchers`, only the
+/// labels that they name are added. Existing labels are not replaced. Returns `None` if there is no
 /// info series, but a matcher requires a non-empty value.
 fn with_info_labels(
     labels: &Labels,

@@ -144,7 +144,8 @@ impl RangeFunction {
         }
     }
 
-    /// These two functions must correct for every counter reset in the window.
+    /// Returns `true` for `rate` and `increase`, which must correct for every counter reset in the
+    /// window.
     pub(crate) fn is_rate_or_increase(&self) -> bool {
         matches!(self.kind, Kind::Change(change) if change.is_counter())
     }
@@ -221,7 +222,8 @@ pub(crate) fn call(
     let steps = evaluator.steps;
     drop(scope_guard);
 
-    // `rate` and `increase` let the source compute the increase of histograms instead.
+    // `rate` and `increase` do not load individual histograms, because the source computes their
+    // increase.
     let needs_histograms = function.kind != Kind::Floats && !function.is_rate_or_increase();
     let mut sliding = SlidingWindow::new(&range_vector, annotator);
     let vector = evaluator.map_series(&range_vector.series, |evaluator, series| {
@@ -278,6 +280,7 @@ fn eval_from_ends(
     let Some(span) = evaluator.plain_selector_span(selector, *range_ms) else { return Ok(None) };
     let summaries = evaluator.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
     let Some(mut summaries) = summaries else { return Ok(None) };
+    // Correcting for counter resets requires `lost`, which a source may not know.
     if function.is_rate_or_increase() && summaries.iter().any(|(_, ends)| ends.lost.is_none()) {
         return Ok(None);
     }
@@ -369,9 +372,10 @@ impl<'a> SlidingWindow<'a> {
         }
 
         // Always read the histograms of a mixed series, so that an annotation can report that they
-        // were ignored. A window with a margin (`anchored` or `smoothed`) also needs each of them.
-        let needs_each = needs_histograms || self.range_vector.margin.before_ms > 0;
-        if content == Content::Mixed || (content == Content::Histograms && needs_each) {
+        // were ignored. A window with a margin (`anchored` or `smoothed`) also needs the individual
+        // histograms.
+        let needs_each_histogram = needs_histograms || self.range_vector.margin.before_ms > 0;
+        if content == Content::Mixed || (content == Content::Histograms && needs_each_histogram) {
             series.histograms(from, to, &mut self.histograms);
         }
         evaluator.count_loaded(bytes_before, &self.floats, &self.histograms)?;

@@ -122,7 +122,8 @@ fn float_change(ends: &Ends, span: Span, kind: Change) -> Option<f64> {
     let ((first_ms, first), (last_ms, last)) = (ends.first, ends.last);
     let mut change = last - first;
     if is_counter {
-        // A counter restarts at zero, so add back its value before each reset.
+        // A counter restarts at zero, so add back `lost`, the sum of its values just before each
+        // reset.
         change += ends.lost?;
     }
 
