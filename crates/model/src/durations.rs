@@ -1,10 +1,10 @@
 //! How a histogram stores durations.
 //!
 //! A histogram records integers, so a histogram that counts in seconds can store `record(3)`, but
-//! not a duration of 250 ms. If a histogram counts in seconds, milliseconds or a similar unit of
-//! time, each of its series therefore has a pair of adjacent histogram slots in the engine's
-//! storage. The first slot is for integers, and the second is for durations, in billionths of the
-//! unit. Each update writes only one of the two.
+//! not a duration of 250 ms. The same is true of milliseconds and similar units of time. Each
+//! series of such a histogram therefore has a pair of adjacent slots in the engine's storage. The
+//! first slot holds the distribution of the integers. The second holds that of the durations, in
+//! billionths of the unit. Each update writes only one of the two slots.
 //!
 //! Snapshots contain only the first slot, in the declared unit, until the engine finds a duration
 //! in any series of the metric. From then on, snapshots contain the sum of both slots in
@@ -24,7 +24,8 @@ pub struct DurationScale(pub u8);
 impl DurationScale {
     /// Durations are stored as nanoseconds, in the same slot as integer values.
     pub const NANOSECONDS: DurationScale = DurationScale(0);
-    /// The histogram's unit is bytes or a ratio, so recording a duration logs a warning.
+    /// The histogram's unit is bytes or a ratio, so recording a duration logs a warning. The unit
+    /// bits hold an index past the end of `TIME_UNITS`.
     const MISMATCH: DurationScale = DurationScale(Self::UNIT_MASK);
     /// The bits that hold an index in [`TIME_UNITS`].
     const UNIT_MASK: u8 = 0b111;

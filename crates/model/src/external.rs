@@ -16,8 +16,9 @@ pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// source adds to all of its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
-/// The value of [`ExternalSeries::last_read_fingerprint`] until a snapshot has read the series. No
-/// histogram has this version, and as an `f64` it is an unusual NaN.
+/// The value of [`ExternalSeries::last_read_fingerprint`] until a snapshot has read the series. A
+/// real fingerprint is unlikely to equal it: no histogram has this version, and as an `f64` these
+/// bits are an unusual NaN.
 pub const UNREAD: u64 = u64::MAX;
 
 /// The position of a value in a store.

@@ -149,6 +149,7 @@ impl HistogramSnapshot {
 
     /// Returns the exact smallest value, if it is known.
     pub fn min(&self) -> Option<u64> {
+        // `not_min` is the bitwise complement of the minimum.
         self.has_extremes().then(|| !self.counts.extremes().not_min)
     }
 
@@ -160,8 +161,8 @@ impl HistogramSnapshot {
     /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
     /// if the histogram is empty or only its count and sum are known.
     ///
-    /// The result is the upper bound of a bucket, or the exact minimum or maximum if that is
-    /// closer. Its error is at most the precision (0.8 % at two figures).
+    /// The result is the upper bound of a bucket, clamped to the exact minimum and maximum. Its
+    /// error is at most the precision (0.8 % at two significant figures).
     pub fn quantile(&self, q: f64) -> Option<u64> {
         if self.is_empty() || q.is_nan() {
             return None;
@@ -243,8 +244,8 @@ pub trait HistogramExt {
     /// An empty histogram of the metric `definition`.
     fn empty_of(definition: &Definition) -> Self;
 
-    /// Returns, for each bound, the number of values up to and including the bucket that holds it.
-    /// `bounds` are ascending and in the recorded unit.
+    /// Returns, for each bound, the number of values in the bucket that contains the bound and in
+    /// all lower buckets. `bounds` are ascending and in the recorded unit.
     fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]>;
 
     /// Creates a float histogram without HDR buckets. `cumulative` has one count for each bound of
@@ -272,15 +273,15 @@ pub trait HistogramExt {
         sum: f64,
     ) -> Self;
 
-    /// Returns `true` if the HDR buckets hold all values. Only
-    /// a float histogram can return `false`, and its HDR buckets may then still hold some values.
+    /// Returns `true` if the HDR buckets hold all values. The result is `false` only for a float
+    /// histogram whose HDR buckets omit some or all of its values.
     fn is_hdr_complete(&self) -> bool;
 
     /// Returns a copy that has only the HDR buckets.
     fn hdr_only(&self) -> HistogramSnapshot;
 
     /// Returns a view of [`HistogramExt::counts`] for iterating over the counts of the HDR buckets.
-    /// They omit some values if [`HistogramExt::is_hdr_complete`] returns `false`.
+    /// The view omits values if [`HistogramExt::is_hdr_complete`] returns `false`.
     fn bucket_counts(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.

@@ -3,8 +3,9 @@
 //!
 //! A new layout is built when the registry changes. Snapshots share it until the next change.
 //!
-//! A slot is the position of a value in the storage in which threads record. Each snapshot reads
-//! all slots in one [consistent cut](tachometer_kernel::cut).
+//! Threads record into storage that is divided into numbered *slots*. Each snapshot reads all
+//! slots in one consistent step, called a [*cut*](tachometer_kernel::cut). The snapshot stores the
+//! values in arrays, called *columns*.
 
 mod constants;
 mod list;
@@ -68,8 +69,8 @@ pub enum ValueSource {
 pub struct Predecessor {
     identity: Identity,
     created_ns: u64,
-    /// The final value of the earlier registration. A reader that saw the series disappear in
-    /// between computes the next increase from this value.
+    /// The final value of the earlier registration. If a reader saw the series disappear between
+    /// the two registrations, it computes the next increase from this value.
     pub baseline: Option<Baseline>,
 }
 
@@ -160,8 +161,8 @@ pub struct Layout {
     /// Whether the engine's constant labels were omitted from any series, because adding them would
     /// have made that series a duplicate of another.
     pub has_collisions: bool,
-    /// For each histogram, the index of its family in `families`. [`Layout::histogram_bounds`]
-    /// builds it when it is first needed.
+    /// For each histogram, the index of its family in `families`. The first call to
+    /// [`Layout::histogram_bounds`] builds this list.
     pub histogram_families: OnceLock<Vec<u32>>,
 }
 
@@ -273,8 +274,11 @@ impl SeriesLayout {
         }
     }
 
-    /// Returns this series as the [`Predecessor`] of a later registration. A layout has no values,
-    /// so the result has this series' own [baseline](SeriesLayout::baseline), not its final value.
+    /// Returns this series as the [`Predecessor`] of a later registration.
+    ///
+    /// A predecessor's baseline is meant to be its final value, but a layout has no values. The
+    /// result therefore gets this series' own [baseline](SeriesLayout::baseline), which the caller
+    /// can replace with the final value.
     pub fn to_predecessor(&self) -> Predecessor {
         let baseline = self.baseline().cloned();
         Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }

@@ -35,7 +35,8 @@ struct State<T> {
     content_hash: u64,
     /// When the last load was attempted, if it failed.
     failed_at: Option<Instant>,
-    /// The metadata of each file at the last access. `None` if it is not an existing regular file.
+    /// The metadata of each file at the last access. An entry is `None` if the file is missing or
+    /// is not a regular file.
     versions: Vec<Option<FileVersion>>,
     /// When the current `versions` were first seen. While this is `Some`, each access reads the
     /// files' contents. It becomes `None` once `versions` has been stable for

@@ -105,7 +105,7 @@ pub fn read_secret(path: &Path) -> Result<String, String> {
 pub struct Redactor(Vec<Secret>);
 
 impl Redactor {
-    /// The length from which a secret is redacted even inside a word. A shorter secret is redacted
+    /// A secret of at least this length is redacted even inside a word. A shorter one is redacted
     /// only as a whole word, so that the secret `a` does not affect every word with that letter.
     const MIN_SUBSTRING_BYTES: usize = 6;
 

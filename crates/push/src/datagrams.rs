@@ -85,7 +85,8 @@ mod tests {
         assert_eq!(whole_lines_len(b"a:1\nb:2\nc:3\n", 4), 4);
         assert_eq!(whole_lines_len(b"a:1\nb:2\nc:3\n", 3), 4);
         assert_eq!(whole_lines_len(b"abcdef", 3), 6);
-        // A negative StatsD gauge stays in the same datagram as the zero that precedes it.
+        // StatsD reads `-5` as a decrement, so a negative gauge is first set to zero. Both lines
+        // must stay in the same datagram.
         assert_eq!(whole_lines_len(b"a:1|c\nb:0|g\nb:-5|g\n", 13), 6);
     }
 }

@@ -298,6 +298,7 @@ impl PusherBuilder {
         let latest = self.engine.latest();
         let labels = self.engine.labels();
         let part = tachometer_engine::diagnostics::Part::Push;
+        // Tracks removed series for the engine's `export_worst` setting, and is `None` without it.
         let tracker = SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), part);
         let start = StartContext {
             engine: &self.engine,
@@ -368,7 +369,7 @@ impl PusherBuilder {
         let subscriber = Arc::downgrade(&inner);
         // The engine can precompute each histogram's increase, but the pusher does not need that.
         inner.engine.subscribe_without_increases(subscriber);
-        // Pick up a snapshot that was published before the subscription began.
+        // Pick up any snapshot that was published between reading `latest` and subscribing.
         inner.shared.record_snapshot(inner.engine.latest());
         Ok(Pusher(inner))
     }

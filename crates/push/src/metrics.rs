@@ -1,5 +1,7 @@
 //! The pusher's log messages, and its metrics about itself. The metrics are registered only if the
 //! engine's `own_metrics` setting is on.
+//!
+//! A *payload* is one encoded message for a target, and the *spool* is the target's queue of them.
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;

@@ -16,10 +16,12 @@ impl HistogramSnapshot {
     /// as an accumulator.
     ///
     /// The [explicit buckets](HistogramSnapshot::explicit) of float histograms are added if both
-    /// have the same bounds. Otherwise they are dropped, provided that the HDR buckets hold all
-    /// values. If some values are known only by their explicit bucket, the result has no minimum or
-    /// maximum, and keeps only the bounds at which both histograms have a known count. A count that
-    /// is derived from HDR buckets is accurate to their precision.
+    /// have the same bounds. Otherwise there are two cases:
+    ///
+    /// - If the HDR buckets hold all values, the explicit buckets are dropped.
+    /// - If some values are counted only in explicit buckets, the result has no minimum or maximum.
+    ///   It keeps only the bounds at which both histograms have a known count. Such a count may be
+    ///   derived from HDR buckets, and is then only as accurate as their precision.
     ///
     /// # Errors
     /// Returns [`Error::ShapeMismatch`] if the precisions differ, and [`Error::UnitMismatch`] if
@@ -28,6 +30,7 @@ impl HistogramSnapshot {
         // A histogram of seconds switches to nanoseconds when it records its first duration. An
         // empty histogram of seconds is therefore compatible with a histogram of nanoseconds.
         match (self.unit, other.unit) {
+            // `check_compatible` fails below, and `self` must then be unchanged.
             _ if self.precision != other.precision => {}
             (Unit::Seconds, Unit::Nanoseconds) if self.is_empty() => self.unit = other.unit,
             (Unit::Nanoseconds, Unit::Seconds) if other.is_empty() => return Ok(()),

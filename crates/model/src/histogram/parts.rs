@@ -39,7 +39,7 @@ pub enum Sums<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct HistogramCells<'a>(pub(crate) &'a Counts);
 
-/// The size of a reference-counted `Counts`.
+/// The heap size of a `Counts` in an `Arc`, which adds two reference counts.
 const SHARED_COUNTS_BYTES: usize = 2 * size_of::<usize>() + size_of::<Counts>();
 
 impl<'a> HistogramCells<'a> {
@@ -54,7 +54,7 @@ impl<'a> HistogramCells<'a> {
         self.0.octaves().map(|octave| octave.cells.len()).sum()
     }
 
-    /// The exact sum of each octave that has values, ascending.
+    /// Returns the exact sum of each non-empty octave, in ascending order of octave.
     pub fn octave_sums(self) -> impl Iterator<Item = u128> + 'a {
         self.0.octaves().map(|octave| octave.sum)
     }
@@ -122,8 +122,8 @@ fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
         rest -= taken;
         taken
     };
-    // Each octave first gets the smallest sum that its count allows, and then as much as possible
-    // up to the largest. Any remainder goes to the last octave.
+    // First, each octave gets the smallest sum that its count allows. Then the octaves are topped
+    // up in turn, each to its largest possible sum. Any remainder goes to the last octave.
     let minimum_sums = counts
         .octaves()
         .map(|octave| u128::from(shape.low(octave.index)) * u128::from(octave.count));

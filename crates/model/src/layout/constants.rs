@@ -49,6 +49,7 @@ impl<'a> ConstantLabels<'a> {
         } else {
             series_labels.union(self.constant)
         };
+        // The result does not keep an empty input alive, so that input's address could be reused.
         if !series_labels.is_empty() {
             self.extended.insert(series_labels.address(), extended.clone());
         }

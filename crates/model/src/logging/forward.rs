@@ -16,7 +16,7 @@ const MAX_QUEUED: usize = 256;
 
 static QUEUE: Mutex<Vec<(Level, String)>> = Mutex::new(Vec::new());
 
-/// Returns `true` if a logger may be installed. This calls no application code.
+/// Returns `true` if the application appears to have a logger. The check runs no application code.
 pub(super) fn has_logger() -> bool {
     #[cfg(feature = "tracing")]
     if tracing::dispatcher::has_been_set() {

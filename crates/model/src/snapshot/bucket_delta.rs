@@ -65,8 +65,8 @@ fn append_increases(
         return None;
     }
     let shape = later.counts().shape();
-    // If the histogram still has a log of the individual new values, no buckets need to be
-    // compared.
+    // A histogram keeps a short log of its most recent values. If that log has all of the new
+    // values, no buckets need to be compared.
     if let Some(values) = later.counts().logged_since(earlier.counts()) {
         append_values(shape, values.clone(), buckets);
         return Some(values.map(u128::from).sum());

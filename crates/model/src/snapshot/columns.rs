@@ -22,8 +22,8 @@ pub struct Columns {
     /// complement integer or the bits of a float.
     pub scalars: Vec<u64>,
     /// The sequence number of the *cut* (the engine's read of all recorded values) that produced
-    /// the scalars, or zero if the scalars have not been filled in. A snapshot that reuses these
-    /// columns applies the changes since that cut.
+    /// the scalars, or zero if the scalars have not been filled in. When these columns are reused
+    /// for a new snapshot, the scalars are updated with the changes since that cut.
     pub cut_number: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
@@ -189,7 +189,7 @@ impl Columns {
         }
     }
 
-    /// Prepares these columns of an old snapshot for reuse, by copying the layout and the changed
+    /// Prepares an old snapshot's columns for reuse, by copying the layout and the changed
     /// histograms from `newer`. The scalars of series that are in both layouts may remain stale;
     /// see [`Columns::cut_number`].
     pub fn catch_up(&mut self, newer: &Columns) {

@@ -1,9 +1,11 @@
 //! Tracks which series started, changed, reset or ended since a reader's last committed snapshot.
 //!
-//! A reader that sends differences works in three steps. It compares a snapshot with the committed
-//! one ([`Cursor::diff`]), and [stages](Cursor::stage) that snapshot once it is encoded. Once the
-//! delivery has succeeded or failed, the reader calls [`Cursor::commit`] or [`Cursor::rollback`].
-//! After a rollback, the next difference covers the lost interval too.
+//! A reader that sends differences, such as a push target, works in three steps:
+//!
+//! 1. It compares a new snapshot with the committed one ([`Cursor::diff`]).
+//! 2. It encodes the difference, and [stages](Cursor::stage) the new snapshot.
+//! 3. It calls [`Cursor::commit`] if the delivery succeeds, and [`Cursor::rollback`] if it fails.
+//!    After a rollback, the next difference covers the lost interval too.
 //!
 //! Series are matched by their [identity](crate::layout::Identity), not by their labels, so a
 //! series that is removed and registered again starts from zero. A series that resumes after an

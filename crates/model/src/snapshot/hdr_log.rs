@@ -9,9 +9,9 @@ use hdrhistogram::serialization::interval_log::{
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// A log may not state whether its timestamps count from the Unix epoch or from its start time. As
-/// in HdrHistogram's own reader, a timestamp counts from the start time if it would otherwise lie
-/// more than a year before that time.
+/// Some logs do not state whether their timestamps count from the Unix epoch or from the log's
+/// start time. As in HdrHistogram's own reader, a timestamp is first read as Unix time. If that
+/// puts it more than a year before the start time, it is taken to count from the start time.
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// One interval of an HdrHistogram log.

@@ -81,7 +81,7 @@ impl HdrV2 {
 /// Sets `out` to the uncompressed form of `histogram`.
 fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.clear();
-    // Two bytes suffice for most counts, so the buffer rarely grows when counts do.
+    // Two bytes suffice for most counts, so the buffer rarely has to grow as the counts increase.
     out.reserve(HEADER_LEN + 2 * histogram.bucket_counts().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
     // Four bytes as a placeholder for the length of the counts, and four for the index offset,
@@ -189,7 +189,7 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
 }
 
 /// Maps a bucket whose values are in units of 2^`magnitude` to the bucket that holds its midpoint.
-/// The target buckets are no wider, so the order is preserved.
+/// The target buckets are no wider than the source buckets, so the order is preserved.
 fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize> {
     let (low, high) = bucket_range(precision, ordinal);
     let middle = (u128::from(low) + u128::from(high) + 1) << (magnitude - 1);
@@ -309,8 +309,9 @@ impl HistogramSnapshot {
     }
 
     /// Decodes a histogram of `unit` from the compressed V2 format. The sum is estimated from the
-    /// midpoints of the buckets, and the minimum and maximum from their bounds. If the lowest
-    /// discernible value is above 1, each count is placed at the midpoint of its wider bucket.
+    /// midpoints of the buckets, and the minimum and maximum from their bounds. If the input's lowest
+    /// discernible value is above 1, its buckets can be wider than those of the result. Each count
+    /// is then placed at the midpoint of its input bucket.
     ///
     /// # Errors
     /// Returns an error if the bytes are malformed, the precision is not 1 to 3 significant

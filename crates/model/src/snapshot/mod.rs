@@ -76,7 +76,7 @@ impl Snapshot {
     }
 
     /// Returns the number of threads whose open `Group` was deferred to the next snapshot. It is
-    /// nearly always zero.
+    /// nearly always zero. (A `Group` is a set of updates that appear in a snapshot together.)
     ///
     /// This matters if a thread sends a message from inside a group, and the receiver records an
     /// update in response. A complete snapshot that contains the receiver's update is guaranteed to
@@ -139,8 +139,8 @@ impl Snapshot {
 
     /// Returns the series of `name` that have all of `labels`.
     ///
-    /// Here and in the other lookups, an empty value selects the series that lack the label, as in
-    /// PromQL.
+    /// Here and in the other lookups, an empty label value selects the series that lack the label,
+    /// as in PromQL.
     pub fn select<'a>(
         &'a self,
         name: &'a str,

@@ -1,12 +1,15 @@
-//! Prepares snapshots for a reader that skips some of them, or that receives series from several
-//! processes and so needs constant labels to tell them apart.
+//! Prepares snapshots for a reader, by adding constant labels and the final values of removed
+//! series.
 //!
-//! A counter or histogram that was removed since the reader's last snapshot appears in the reader's
-//! next snapshot with its final value, so that its last updates are not lost. If a new series has
-//! taken its labels, the new series is deferred by one snapshot. A removed gauge also appears once
-//! more, unless the reader already has its final value or a new gauge has taken its labels. A
-//! removed summary appears with all of its parts, so that encoders can still export it as a
-//! summary.
+//! The constant labels let the reader distinguish the series of several processes. The final values
+//! are needed because a reader that skips snapshots would otherwise miss a series' last updates. A
+//! series that was removed since the reader's last snapshot is handled according to its type:
+//!
+//! - A counter or histogram appears once more, with its final value. If a new series has taken its
+//!   labels, the new series is deferred by one snapshot.
+//! - A gauge also appears once more, unless the reader already has its final value or a new gauge
+//!   has taken its labels.
+//! - A summary appears with all of its parts, so that encoders can still export it as a summary.
 
 use super::bucket_delta::BucketDeltas;
 use super::columns::HistogramRow;
@@ -210,7 +213,7 @@ pub struct SnapshotPreparer {
     /// removed series and so cannot be reused.
     cached_source_id: u64,
     /// The number of series of internal counters that were zero when `cached_layout` was built.
-    cached_zero_series: usize,
+    cached_zero_series_count: usize,
     cached_layout: Arc<Layout>,
 }
 
@@ -254,9 +257,9 @@ fn is_internal_counter(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
-/// Removes an internal counter's zero-valued series for each reason, status or path. Such series
-/// are registered together, so they are recognized by their shared registration ID. A series that
-/// was registered alone is kept.
+/// Removes the zero-valued series of an internal counter that is split by reason, status or path.
+/// Such series are registered together, so they are recognized by their shared registration ID. A
+/// series that was registered alone is kept.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
     let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
     for member in &family.series {
@@ -287,8 +290,9 @@ impl SnapshotPreparer {
         let families = source.layout.families.iter();
         let internal = families.filter(|family| is_internal_counter(&family.definition));
         let internal = internal.flat_map(|family| &family.series);
-        let zero_series = internal.filter(|series| source.scalars[series.value_index] == 0).count();
-        if removed_series.is_empty() && self.constant.is_empty() && zero_series == 0 {
+        let zero_series_count =
+            internal.filter(|series| source.scalars[series.value_index] == 0).count();
+        if removed_series.is_empty() && self.constant.is_empty() && zero_series_count == 0 {
             return (now.clone(), false);
         }
 
@@ -305,8 +309,8 @@ impl SnapshotPreparer {
             demand: source.demand.clone(),
             bucket_deltas: BucketDeltas::default(),
         };
-        let is_cached =
-            self.cached_source_id == source.layout.id && self.cached_zero_series == zero_series;
+        let is_cached = self.cached_source_id == source.layout.id
+            && self.cached_zero_series_count == zero_series_count;
         if is_cached && removed_series.is_empty() {
             return (Arc::new(now.with_columns(columns)), false);
         }
@@ -331,7 +335,7 @@ impl SnapshotPreparer {
         let histograms = columns.histograms.len();
         columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
         self.cached_source_id = if removed_series.is_empty() { source.layout.id } else { 0 };
-        self.cached_zero_series = zero_series;
+        self.cached_zero_series_count = zero_series_count;
         self.cached_layout = columns.layout.clone();
         (Arc::new(now.with_columns(columns)), has_deferred)
     }

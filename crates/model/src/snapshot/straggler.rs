@@ -28,7 +28,7 @@ pub struct Straggler {
 /// Returns the stragglers of a cut made at `now`, longest delay first. `previous` holds the
 /// stragglers of the previous cut.
 pub fn stragglers_of(cut: &Cut, now: Duration, previous: &[Straggler]) -> Vec<Straggler> {
-    // `cut.stragglers` is the number of stragglers. The array entries after them are unused.
+    // Only the first `cut.stragglers` entries of `cut.threads` are in use.
     let threads = cut.threads.iter().take(cut.stragglers);
     let mut stragglers: Vec<_> = threads
         .map(|&thread| {

@@ -82,8 +82,8 @@ impl Socket {
         })
     }
 
-    /// Repeats `operation` until it completes or the deadline passes. Its argument is the remaining
-    /// time, for use as the socket's timeout.
+    /// Repeats `operation` until it completes or the deadline passes. `operation` receives the
+    /// remaining time, for use as the socket's timeout.
     fn retry_until_deadline(
         &self,
         mut operation: impl FnMut(Option<Duration>) -> io::Result<usize>,

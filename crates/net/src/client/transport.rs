@@ -143,8 +143,8 @@ pub(super) struct Connection {
     failures_at_open: u64,
     buffers: LazyBuffers,
     is_tls: bool,
-    /// If the request goes to a proxy, the `http://host:port` to insert before the request's path,
-    /// because a proxy needs the absolute URL. `None` once it has been inserted.
+    /// The `http://host:port` to insert before the request's path, because a forwarding proxy needs
+    /// the absolute URL. `None` if there is no such proxy, or once the text has been inserted.
     origin: Option<String>,
     /// Whether a write has failed. This happens if a server rejects a request and closes the
     /// connection without reading the body. The error is not reported and later writes are skipped,

@@ -3,9 +3,9 @@
 //! `h2` runs on a single-threaded runtime that exists for the duration of the call.
 //!
 //! The memory for a response is bounded. [`MAX_PUSH_RESPONSE_HEAD_BYTES`] limits the headers.
-//! [`MAX_PUSH_RESPONSE_BYTES`] limits the stored part of the message. It is also the size of the
-//! flow-control windows of the stream and the connection. If a server floods the connection with
-//! frames, `h2` closes it.
+//! [`MAX_PUSH_RESPONSE_BYTES`] limits the stored part of the message, and is also the size of the
+//! flow-control windows of the stream and the connection. If a server sends a flood of frames, `h2`
+//! closes the connection.
 
 pub(crate) mod details;
 mod status;

@@ -119,7 +119,8 @@ impl HistogramIncrease {
         self.cumulative.extend(pairs.map(|(now, earlier)| now.saturating_sub(*earlier)));
         self.count = now.count().saturating_sub(earlier.count());
         // If no values were added, replace a NaN or infinite difference of the sums by zero. Keep a
-        // finite difference, because a value can reach the sum later than it reaches the count.
+        // finite difference, because a value can appear in the count of one snapshot, but only in
+        // the sum of a later one.
         let sum = now.sum() - earlier.sum();
         self.sum = if self.count == 0 && !sum.is_finite() { 0.0 } else { sum };
         true

@@ -1,8 +1,9 @@
 //! Matches the series of two layouts, to find the index that each series had in the earlier layout,
 //! and which series have ended.
 //!
-//! If the later layout was derived from the earlier one, the list of changes that it carries is
-//! used. Otherwise both layouts are walked in order.
+//! A *layout* lists the series of a snapshot. If the later layout was derived from the earlier one,
+//! it also lists the changes, and only those are examined. Otherwise both layouts are walked in
+//! order.
 //!
 //! A series can resume after an interruption, such as a failed scrape. Its *baseline* is then its
 //! last value before the interruption.
