@@ -39,8 +39,8 @@ use tachometer_support::limits::MAX_QUERY_STEPS;
 pub struct Query {
     text: String,
     pub(crate) root: Node,
-    /// Whether a duration uses `step()` or `range()`, so that each evaluation must parse the text
-    /// again.
+    /// Whether a duration uses `step()` or `range()`. If so, each evaluation parses the text again
+    /// with its own step and range.
     pub(crate) uses_step_or_range: bool,
     language: Language,
     /// The metric names in the query's selectors.

@@ -15,14 +15,15 @@ use tachometer_engine::resources::{Reservation, query_wait};
 /// How often a query that is waiting for CPU budget wakes to check for cancellation and retry.
 const BUDGET_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The limit on the response to a range query, which lets a large query be refused early.
+/// The size limit for the response to a range query. The evaluator uses it to reject an oversized
+/// query early.
 #[derive(Clone, Debug)]
 pub struct ResponseLimit {
     /// The maximum length of the response.
     pub max_bytes: usize,
     /// Returns the encoded length of a part of the result.
     pub measure: fn(Vec<SampleRange>) -> usize,
-    /// The error for a longer response.
+    /// The error to return if the response would exceed `max_bytes`.
     pub error: QueryError,
 }
 
@@ -48,7 +49,7 @@ pub struct Request {
     reservation: RefCell<Reservation>,
     /// The most bytes reserved in `reservation` so far. The reservation never shrinks.
     reserved_bytes: Cell<usize>,
-    /// Whether a memory limit was exceeded, so that the data read may be incomplete.
+    /// Whether a memory limit was exceeded. If so, the request may have read incomplete data.
     is_exhausted: Cell<bool>,
     /// Whether a source has left data out, or `None` outside [`Request::without_waiting`].
     is_incomplete: Cell<Option<bool>>,
@@ -109,8 +110,8 @@ impl Request {
         self.max_bytes.set(bytes);
     }
 
-    /// Calls `read`, during which sources do not wait for data that they are still loading. Returns
-    /// its result, and whether any source omitted data.
+    /// Calls `read`, and lets sources omit data that is still loading instead of waiting for it.
+    /// Returns the result of `read`, and whether any source omitted data.
     pub fn without_waiting<R>(&self, read: impl FnOnce() -> R) -> (R, bool) {
         self.is_incomplete.set(Some(false));
         (read(), self.is_incomplete.take() == Some(true))

@@ -44,6 +44,7 @@ impl Evaluator<'_> {
         let mut parts = Vec::new();
         let mut points = 0;
         let start_bytes = self.request.bytes();
+        // There is no need to measure if an earlier estimate showed that the whole query fits.
         let mut is_measured = self.size_check == SizeCheck::Fits;
         for (series_done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());

@@ -31,7 +31,7 @@ impl SampleField {
     }
 }
 
-/// How far before and after a window samples are also read, for `anchored` and `smoothed`.
+/// The extra time before and after a window from which `anchored` and `smoothed` read samples.
 #[derive(Clone, Copy)]
 pub(crate) struct Margin {
     pub(crate) before_ms: i64,
@@ -193,6 +193,7 @@ impl Evaluator<'_> {
             histogram_end += remaining.take_while(|(time, _)| *time <= to).count();
             let float = floats[..float_end].last().filter(|(time, _)| *time >= from);
             let histogram = histograms[..histogram_end].last().filter(|(time, _)| *time >= from);
+            // If there is both a float and a histogram, use the later one.
             if let Some((time_ms, value)) = pick_sample(float, histogram, Ordering::Greater)
                 && !value.as_float().is_some_and(is_stale)
             {

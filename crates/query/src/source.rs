@@ -367,8 +367,8 @@ pub struct Ends {
     pub last: (i64, f64),
     /// The number of samples.
     pub samples: u64,
-    /// The sum of the counter's values just before each reset, that is, of all values that are
-    /// followed by a smaller one. `None` if unknown.
+    /// The amount that the counter lost to resets: the sum of its values just before each reset.
+    /// Any decrease counts as a reset. `None` if the amount is unknown.
     pub lost: Option<f64>,
 }
 
@@ -404,8 +404,8 @@ impl Increase {
         let mut delta = Distribution::clone(last);
         let was_reset = |pair: &&[(i64, Arc<Distribution>)]| pair[1].1.is_reset_of(&pair[0].1);
         // The increase is the last histogram minus the first, plus the histogram before each reset.
-        // If the second histogram is a reset, the first would be both subtracted and added. Skip
-        // both steps, because the first histogram may have a different layout.
+        // If a reset directly follows the first histogram, that histogram would be both subtracted
+        // and added. Skip both steps, because it may have a different bucket layout.
         if !was_reset(&&histograms[..2]) {
             delta.sub(first);
         }

@@ -146,7 +146,7 @@ pub(crate) struct LabelSetIds<'a, F> {
 }
 
 impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
-    /// Creates a table for up to `capacity` IDs, and counts its memory.
+    /// Creates a table for up to `capacity` IDs, and charges its memory to `request`.
     pub(crate) fn new(request: &Request, capacity: usize, keep: F) -> Result<Self> {
         const BYTES_PER_SET: usize = 48;
         request.charge(capacity * BYTES_PER_SET)?;
@@ -188,17 +188,19 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
 /// The indices of the series in a group.
 pub(crate) type Members = smallvec::SmallVec<[usize; 6]>;
 
-/// Groups series by the labels whose names `keep` accepts, and skips the series that `include`
+/// Groups series by the labels whose names `keep` accepts, and skips any that `include_series`
 /// rejects. Returns the labels and members of each group, in order of first appearance.
 pub(crate) fn group_series(
     request: &Request,
     vector: &[StepSeries],
-    include: impl Fn(&Labels) -> bool,
+    include_series: impl Fn(&Labels) -> bool,
     keep: impl Fn(&str) -> bool,
 ) -> Result<Vec<(Labels, Members)>> {
     let mut ids = LabelSetIds::new(request, vector.len(), &keep)?;
     let mut groups: Vec<(Labels, Members)> = Vec::new();
-    for (index, series) in vector.iter().enumerate().filter(|(_, series)| include(&series.labels)) {
+    for (index, series) in
+        vector.iter().enumerate().filter(|(_, series)| include_series(&series.labels))
+    {
         let group = ids.id(&series.labels);
         if group == groups.len() {
             let labels = series.labels.filtered(&keep);

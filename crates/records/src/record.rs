@@ -43,10 +43,10 @@ impl Checksum {
 /// Writes the header of a record into its first [`HEADER_BYTES`] bytes. The rest of `record` is the
 /// payload.
 pub fn seal(record: &mut [u8], checksum: &mut Checksum) {
-    let (frame, payload) = record.split_at_mut(HEADER_BYTES);
-    frame[..4].copy_from_slice(&(payload.len() as u32).to_le_bytes());
-    let checksum = checksum.next(&frame[..4], payload);
-    frame[4..].copy_from_slice(&checksum);
+    let (header, payload) = record.split_at_mut(HEADER_BYTES);
+    header[..4].copy_from_slice(&(payload.len() as u32).to_le_bytes());
+    let checksum = checksum.next(&header[..4], payload);
+    header[4..].copy_from_slice(&checksum);
 }
 
 /// Appends a record to `out`, calling `write` to append the payload. Uses [`Checksum::Payload`].
@@ -89,23 +89,23 @@ impl fmt::Display for StopReason {
     }
 }
 
-/// Reads the records in the range `bytes` of a file, and calls `each` with their payloads. `reader`
-/// must be positioned at the start of the range.
+/// Reads the records in the range `bytes` of a file, and calls `on_payload` for each record.
+/// `reader` must be positioned at the start of the range.
 ///
 /// Stops at the first record that is invalid, is longer than `max_payload_len`, or is rejected by
-/// `each`.
+/// `on_payload`.
 pub fn scan(
     mut reader: impl Read,
     bytes: Range<u64>,
     mut checksum: Checksum,
     max_payload_len: usize,
-    mut each: impl FnMut(&[u8]) -> Result<(), &'static str>,
+    mut on_payload: impl FnMut(&[u8]) -> Result<(), &'static str>,
 ) -> ScanResult {
     let mut payload = Vec::new();
     let mut read_record = |remaining: u64| {
-        let mut frame = [0; HEADER_BYTES];
-        reader.read_exact(&mut frame)?;
-        let [a, b, c, d, stored_checksum @ ..] = frame;
+        let mut header = [0; HEADER_BYTES];
+        reader.read_exact(&mut header)?;
+        let [a, b, c, d, stored_checksum @ ..] = header;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         // A length of zero is invalid because, after a power failure, data that was appended but
         // not synced can read as zeros.
@@ -117,10 +117,10 @@ pub fn scan(
         }
         payload.resize(length, 0);
         reader.read_exact(&mut payload)?;
-        if checksum.next(&frame[..4], &payload) != stored_checksum {
+        if checksum.next(&header[..4], &payload) != stored_checksum {
             return Err(StopReason::Damaged("a record has an incorrect checksum"));
         }
-        each(&payload).map_err(StopReason::Damaged)?;
+        on_payload(&payload).map_err(StopReason::Damaged)?;
         Ok((HEADER_BYTES + length) as u64)
     };
 

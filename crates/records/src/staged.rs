@@ -10,7 +10,8 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-/// The number of attempts to open the temporary file while other writers keep renaming it.
+/// The maximum number of attempts to open and lock the temporary file. An attempt is repeated if
+/// another writer renames the file between these two steps.
 const MAX_OPEN_ATTEMPTS: u32 = 8;
 /// The maximum number of symbolic links to follow, as in Linux.
 const MAX_LINKS: u32 = 40;

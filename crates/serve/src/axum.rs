@@ -110,8 +110,8 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
         }
     }
 
-    // When the client disconnects, the server drops this future and therefore `guard`, which
-    // cancels the query.
+    // When the client disconnects, the server drops this future, including `guard`. The query is
+    // then cancelled, because `cancel_token` has no strong reference left.
     let guard = Arc::new(());
     let cancel_token = Arc::downgrade(&guard);
     let respond = move || {

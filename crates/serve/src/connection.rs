@@ -90,8 +90,8 @@ pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     responses_started: u32,
     /// When the connection was accepted, or last finished reading a request or sending a response.
     last_active: Instant,
-    /// Set while the pool is handling a call for this connection. The pool holds a `Weak` reference
-    /// to the value, so dropping the value cancels the call.
+    /// Set while the pool is handling a call for this connection. The pool checks a `Weak`
+    /// reference to this `Arc`, and cancels the call once the `Arc` is dropped.
     cancel_guard: Option<Arc<()>>,
 }
 

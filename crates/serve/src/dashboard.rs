@@ -20,10 +20,12 @@ pub(super) struct UpdateSchedule {
 }
 
 impl UpdateSchedule {
-    /// Returns the schedule for an engine's snapshot `interval`. If the listener serves rules, each
-    /// rule evaluation wakes the stream. Without rules, the stream polls once per `interval`, or
-    /// once per `HTTP_LIVE_PATIENCE` if that is shorter. Updates are further apart if queries are
-    /// forwarded to a remote server (`has_backend`).
+    /// Returns the schedule for an engine's snapshot `interval`.
+    ///
+    /// If the listener serves rules, each rule evaluation wakes the stream. Without rules, the
+    /// stream polls once per `interval`. In both cases, it waits at most `HTTP_LIVE_PATIENCE` for a
+    /// new snapshot. However, updates are further apart if queries are forwarded to a remote server
+    /// (`has_backend`).
     pub(super) fn new(interval: Option<Duration>, has_rules: bool, has_backend: bool) -> Self {
         let min_gap = if has_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
@@ -39,7 +41,7 @@ pub(super) struct DashboardStream {
     pub(super) last_update_at: Instant,
     /// The sequence number of the engine's latest snapshot at `last_update_at`.
     pub(super) generation: Option<u64>,
-    /// Makes each rule evaluation wake the listener.
+    /// While this guard is held, each rule evaluation wakes the listener. `None` without rules.
     pub(super) _guard: Option<Arc<()>>,
 }
 

@@ -40,7 +40,7 @@ impl Parser<'_> {
         self.uses_step_or_range && self.durations.is_none()
     }
 
-    /// Converts seconds to milliseconds, or reports an error at `start`.
+    /// Converts seconds to milliseconds. Reports an error at `start` if the result is out of range.
     fn checked_ms(&self, start: Token<'_>, seconds: f64) -> Result<i64> {
         let ms = (seconds * 1000.0).round();
         if self.has_placeholders() || ms.abs() <= MAX_DURATION_MS as f64 {

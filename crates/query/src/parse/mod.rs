@@ -1,7 +1,7 @@
 //! A recursive-descent parser that produces [`Node`]s. It also checks types, resolves names and
 //! compiles regular expressions.
 //!
-//! A parameter named `start` is the token at whose position an error is reported.
+//! A function with a `start` parameter reports its errors at the position of that token.
 
 mod duration;
 mod matching;
@@ -122,7 +122,7 @@ impl<'a> Parser<'a> {
         if self.eat(symbol) { Ok(()) } else { Err(self.expected(&format!("{symbol:?}"))) }
     }
 
-    /// Consumes the call `name()` if it is next.
+    /// Consumes the call `name()` if it comes next. Returns `true` if the call was consumed.
     fn eat_call(&mut self, name: &str) -> Result<bool> {
         if !self.eat(name) {
             return Ok(false);
@@ -248,7 +248,7 @@ impl<'a> Parser<'a> {
                 height = check_depth(height + usize::from(matches!(node, Node::Subquery(_))))?;
                 self.expect("]")?;
             } else if self.eat("offset") || self.eat("@") {
-                self.shift_modifier(start, &mut node)?;
+                self.time_modifier(start, &mut node)?;
             } else if self.eat("anchored") {
                 self.set_boundary_modifier(start, &mut node, Boundary::Anchored)?;
             } else if self.eat("smoothed") {

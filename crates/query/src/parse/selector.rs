@@ -115,7 +115,7 @@ impl<'a> Parser<'a> {
 
     /// Parses the argument of an `offset` or `@` modifier, and stores it in `node`. `start` is the
     /// modifier's token.
-    pub(super) fn shift_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<()> {
+    pub(super) fn time_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<()> {
         let fail = |what| Err(start.error(format!("`{}` {what}", start.text)));
         let time_modifiers = match node {
             Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.time_modifiers,

@@ -26,7 +26,8 @@ pub(super) struct Token<'a> {
     pub(super) position: Position,
 }
 
-/// The two-character symbols come first, so that `<=` is not read as `<` followed by `=`.
+/// The two-character symbols come first, so that `<=` is not read as `<` followed by `=`. The
+/// operators `</` and `>/` trim histograms.
 const SYMBOLS: [&str; 26] = [
     "</", ">/", "==", "!=", "<=", ">=", "=~", "!~", "=", "<", ">", "+", "-", "*", "/", "%", "^",
     "(", ")", "{", "}", "[", "]", ",", "@", ":",

@@ -7,7 +7,7 @@
 //! | Series | The statistics describe |
 //! |---|---|
 //! | floats | The samples in the window, selected as in `avg_over_time`. |
-//! | histograms | The values recorded in the window. The minimum and maximum are the bounds of the outermost buckets. They are omitted if the application chose the bucket bounds (explicit buckets). |
+//! | histograms | The values recorded in the window. The minimum and maximum are the bounds of the outermost buckets, and are omitted if the application chose the bucket bounds (explicit buckets). |
 //! | counters (by metadata or a `_total` suffix) | The per-second rates between consecutive samples. `…_sum` is the total increase. |
 //!
 //! A decrease in a counter is a reset to zero. With `by=label`, series that have the same value of
@@ -144,8 +144,8 @@ impl Group {
         self.values.capacity() * size_of::<f64>() + self.histogram.bytes()
     }
 
-    /// Returns the values of [`STATISTICS`] in order, or `None` if the group is empty. Histograms
-    /// take precedence over floats.
+    /// Returns the values of [`STATISTICS`] in order, or `None` if the group is empty. If the group
+    /// has both histogram values and floats, the floats are ignored.
     fn statistics(&mut self) -> Option<[Option<f64>; 7]> {
         let histogram = &self.histogram;
         if histogram.count() > 0.0 {

@@ -30,7 +30,8 @@ pub(super) struct AlertEntry<'a> {
 /// The alerts of one rule within a cause.
 struct RuleAlerts<'a> {
     name: &'a str,
-    /// Indices of entries: the firing alerts first, and then by descending badness.
+    /// Indices into the list of `AlertEntry`s. Firing alerts precede pending ones, and alerts in
+    /// the same state are ordered worst first.
     alerts: Vec<usize>,
 }
 
@@ -138,7 +139,7 @@ mod tests {
         let alert_filter = AlertFilter { max_per_rule: 1, group: None };
         let Some(Ok(active)) = summarize_json(&text, alert_filter) else { panic!("a summary") };
         let parse = |text: &str| serde_json::from_str::<JsonTree>(text).unwrap();
-        // Only one alert is listed, and the last one has the highest value.
+        // Only the worst alert is listed: that of group 39, which has the highest value.
         assert_eq!(parse(&active.alerts), json!([alert(39)]));
         let causes = parse(&active.causes);
         assert_eq!((&causes[0]["node"], &causes[0]["groups"]), (&json!("node 3"), &json!(40)));

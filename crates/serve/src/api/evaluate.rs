@@ -224,8 +224,8 @@ fn chunks(result: impl Borrow<Answer>, suffix: String) -> impl Iterator<Item = V
     })
 }
 
-/// Returns the body of a successful response, with `suffix` after the result, and the memory in
-/// bytes that the body uses until it is sent.
+/// Builds the body of a successful response, with `suffix` after the result. Also returns the
+/// number of bytes of memory that the body holds until it is sent.
 ///
 /// A large response is serialized twice: here to compute its length, and again while it is sent.
 pub(super) fn body(

@@ -65,7 +65,8 @@ struct Results {
 
 #[derive(PartialEq, Eq, Hash)]
 enum CacheKey {
-    /// `quantile_bits` is set only for a heat map.
+    /// `quantile_bits` is set only for a heat map. It holds the requested quantiles as bit
+    /// patterns, because floats cannot be hashed.
     Expression {
         text: String,
         quantile_bits: Option<Vec<u64>>,

@@ -73,7 +73,7 @@ fn find_all<T: Ord>(
                 retained_bytes += bytes;
             }
         }
-        // Reset the count to `bytes_before + retained_bytes`. This fails if that exceeds the limit.
+        // Set the request's memory use to the sum of these two, and fail if it exceeds the limit.
         request.set_bytes_since(bytes_before, retained_bytes)?;
     }
 
@@ -87,6 +87,7 @@ fn find_all<T: Ord>(
 /// Decodes a label name from a URL path, including Prometheus's `U__http_2e_status` escaping.
 fn decode_label_name(path: &str) -> Result<String, ApiError> {
     let invalid = || ApiError::bad_data(format!("invalid label name: {}", excerpt(path)));
+    // In a path, `+` is a literal plus sign. Escape it so that it is not decoded as a space.
     let name =
         crate::query_string::percent_decode(&path.replace('+', "%2B")).map_err(|_| invalid())?;
     let name = name.strip_prefix("U__").and_then(unescape).unwrap_or(name);

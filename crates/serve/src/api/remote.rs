@@ -1,7 +1,8 @@
 //! Connects the query API and the dashboard to a remote backend.
 //!
-//! A rate has no result if its window is shorter than the spacing of the samples. This module
-//! therefore probes the backend's spacing periodically, to choose windows and to inform the
+//! A backend is a server that implements the Prometheus API, and its *spacing* is the time between
+//! its samples. A rate has no result if its window is shorter than the spacing, so this module
+//! probes the spacing periodically. The result is used to choose windows, and is sent to the
 //! dashboard.
 
 use super::{ApiCall, Form, Remote, RemoteResult, forward};

@@ -36,8 +36,8 @@ impl Api {
         };
 
         let step = Duration::from_millis(step_ms.unsigned_abs());
-        // The sample spacing of the engine's own series from the time `from_ms` on. It is cached,
-        // because every query in the form needs it.
+        // `engine_spacing` returns the time between the engine's own samples since `from_ms`. The
+        // result is cached, because every query in the form needs it.
         let mut spacing_by_start = HashMap::new();
         let mut engine_spacing = |from_ms| {
             *spacing_by_start.entry(from_ms).or_insert_with(|| self.spacing(from_ms, end_ms))
@@ -79,6 +79,7 @@ impl Api {
         // Extend a short range, which might contain no scrape.
         let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
         // If the engine has no series of its own, everything in the source comes from elsewhere.
+        // Otherwise, look for the `SCRAPE_TIME` gauge, which accompanies scraped series.
         self.engine.latest().series().next().is_none()
             || Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME)
                 .and_then(|name| self.source.select(&[name], from_ms, to_ms))

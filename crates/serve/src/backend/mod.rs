@@ -17,9 +17,9 @@
 //! include staleness markers. Local evaluation therefore detects that a series is stale at the end
 //! of the fetched time range, but not that it was temporarily stale earlier.
 //!
-//! A partial response, which lacks series because one of the backend's stores did not respond, is
-//! an error for the rules and queries of this process. Otherwise the missing series would appear to
-//! have ended.
+//! If one of the backend's stores does not respond, the backend may send a partial response. The
+//! rules and queries of this process treat that as an error, because the missing series would
+//! otherwise appear to have ended.
 //!
 //! Metadata (type, help and unit) comes from the backend, which has no metadata for most series
 //! that it received through remote write.

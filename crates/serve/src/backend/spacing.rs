@@ -26,7 +26,7 @@ impl Backend {
         // First find one series, and then fetch its recent samples.
         let query = sample_query(names);
         let (Answer::Vector(mut samples), _) = run_query(&query)? else { return Ok(None) };
-        // Prefer one of `names` to `up`.
+        // Sort `up` last, because it is only a fallback.
         samples.sort_by_key(|sample| sample.labels.metric() == Some(UP));
         let Some(sample) = samples.first() else { return Ok(None) };
         let Some(matchers) = equality_matchers(sample.labels.iter()) else { return Ok(None) };

@@ -131,8 +131,8 @@ impl ListenerBuilder {
         let attempt = format!("start the listener on {address}");
         let name = format!("the listener on {address}");
 
-        // If the thread stops unexpectedly, this condition logs the problem and shows it in health
-        // reports. The message given here is logged only when the problem ends.
+        // If the thread stops unexpectedly, it raises `failure`, which logs the problem and shows
+        // it in health reports. The "works again" message is logged only when the problem ends.
         let failure =
             Arc::new(engine.handle().condition(Part::Http, format!("{name} works again")));
         let thread_failure = failure.clone();

@@ -245,9 +245,9 @@ impl ListenerBuilder {
     ///
     /// # Performance
     ///
-    /// The initial download is 92 kB. After that, for each viewer and snapshot, a separate thread
-    /// evaluates the visible expressions and sends their values in one event. Viewers of the same
-    /// panels share one evaluation. Up to
+    /// The initial download is 92 kB. After that, each viewer receives one event per snapshot, with
+    /// the values of the visible expressions. These are evaluated off the listener thread, and
+    /// viewers of the same panels share one evaluation. Up to
     /// [`MAX_HTTP_LIVE_STREAMS`](tachometer_support::limits::MAX_HTTP_LIVE_STREAMS) viewers can be
     /// connected at a time; further viewers receive an error. With a [`Responder`] or a router, the
     /// dashboard polls once per second instead of using a stream.

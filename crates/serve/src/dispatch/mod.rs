@@ -26,8 +26,8 @@ use tachometer_support::limits::{
     DEFAULT_QUERY_TIME_LIMIT, HTTP_LIVE_TIME_LIMIT, MAX_HTTP_QUERIES,
 };
 
-/// Cancels a call once the reference can no longer be upgraded, which happens when the client stops
-/// waiting. A query then fails promptly. `None` if the call cannot be cancelled.
+/// A reference that can be upgraded only while the client is waiting for its call. Once the client
+/// stops waiting, a running query fails promptly. `None` if the call cannot be cancelled.
 pub(crate) type CancelToken = Option<Weak<()>>;
 
 /// Handles calls to the query API.

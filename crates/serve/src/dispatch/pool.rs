@@ -134,7 +134,7 @@ impl Job {
         self.call.is_slow = self.call.is_dashboard_update()
             && !dispatcher.has_backend
             && started.elapsed() >= HTTP_LIVE_GAP;
-        // A slow update may have hit the short timeout, so discard its reply and retry it.
+        // A slow update may have hit the short timeout, so discard the reply and retry the update.
         if has_short_timeout && self.call.is_slow { None } else { Some(reply) }
     }
 }
