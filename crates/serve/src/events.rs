@@ -30,7 +30,7 @@ pub(super) trait Subscriber: Send + Sync {
     fn wake(&self);
 }
 
-/// Serializes an event on demand, because the event may never be read.
+/// A closure that serializes an event. The work is deferred because the event may never be read.
 pub(super) type LazyEvent = Box<dyn Fn() -> String + Send>;
 
 /// The event log of one listener.
@@ -177,9 +177,9 @@ pub(super) struct EventStream {
 }
 
 impl EventStream {
-    /// Whether the next event has left the ring because the client was too slow. If the latest
-    /// evaluation overflowed the ring, its own lost events do not count, because no client could
-    /// have read them.
+    /// Whether the next event has left the ring because the client was too slow. Events that the
+    /// latest rule evaluation both added and evicted do not count, because no client could have
+    /// read them.
     pub(super) fn is_lagging(&self) -> bool {
         let inner = self.events.inner.lock();
         self.next_sequence < inner.oldest_sequence() && self.next_sequence < inner.evaluation_start

@@ -69,6 +69,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
         EngineStatus::Stopped => (probe == Probe::Live, engine_status.state(), reason),
     };
 
+    // These problems degrade monitoring, but do not make the probe fail.
     let problems = if probe == Probe::Live { Vec::new() } else { engine.degradations() };
     let status = if !is_healthy {
         "failing"

@@ -54,7 +54,7 @@ tachometer_engine::labels! {
         Idle = "idle",
         /// The response was not sent in time.
         Write = "write",
-        /// Too many scrape responses were being sent, and this connection's was the oldest.
+        /// Too many scrape responses were being sent, and this connection had the oldest response.
         Scrapes = "pages",
         /// The connection had served the maximum number of requests.
         Requests = "requests",

@@ -47,7 +47,8 @@ impl MediaType {
                 None => {}
             }
         }
-        // No format has 100 parameters, so the level always takes precedence.
+        // No format has 100 parameters, so a closer match of the type and subtype always outranks
+        // any number of equal parameters.
         Some(level * 100 + equal_parameters)
     }
 }

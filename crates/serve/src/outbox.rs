@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tachometer_engine::resources::Reservation;
 
-/// Bodies up to this size, in bytes, are copied into the head's buffer.
+/// Bodies up to this size, in bytes, are copied into the head's buffer. The body of a scrape is
+/// always shared instead, whatever its size.
 const MAX_INLINE_BYTES: usize = 16 << 10;
 
 /// Data that has yet to be sent to a client.

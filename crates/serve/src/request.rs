@@ -49,7 +49,8 @@ pub(crate) enum Route {
 }
 
 impl Route {
-    /// Adds the body, if the request is a call with a form. Other bodies are ignored.
+    /// Stores `body` as the form of an API call that expects one. If the body of any API call is
+    /// too large, the route becomes a 413 response. Other routes ignore the body.
     pub(crate) fn set_body(&mut self, body: Vec<u8>) {
         let Route::Call(call) = self else { return };
         if body.len() > MAX_HTTP_FORM_BYTES {

@@ -1,4 +1,5 @@
-//! Scrape responses. A snapshot is encoded once per format and coding, and shared by all scrapers.
+//! Scrape responses. A snapshot is encoded once per format and content coding (such as gzip), and
+//! shared by all scrapers.
 
 use crate::coding::Coding;
 use crate::config::Config;
@@ -183,7 +184,7 @@ impl ScrapeRenderer {
             let encoder = self.encoders.remove(&key.format);
             let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
             let mut bytes = self.take_buffer(key.format);
-            // A scrape includes no removed series, so the `is_final` argument has no effect.
+            // A scrape includes no removed series, so the last argument (`is_final`) has no effect.
             let (prepared, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
             encoder.encode(&prepared, &mut bytes);
             let content_type = encoder.content_type().into();

@@ -35,7 +35,8 @@ pub(super) fn report(service: &Service) -> impl Value {
             "arena_bytes": usage.arena_bytes,
             "reserved_bytes": usage.reserved_bytes,
         },
-        // Updates that went to the threads' shared storage, and updates of an overflow series.
+        // `records` counts the updates that went to the storage that all threads share.
+        // `series_records` counts those that went to a family's `overflow="true"` series.
         "overflow": object! {
             "records": usage.overflow_records,
             "series_records": usage.overflow_series,
@@ -44,6 +45,7 @@ pub(super) fn report(service: &Service) -> impl Value {
             "connections": totals.open.load(Relaxed),
             "requests": totals.requests.load(Relaxed),
             "errors": totals.errors.load(Relaxed),
+            // A page is the response to a scrape.
             "pages": totals.scrapes.load(Relaxed),
             "refused": totals.refused.load(Relaxed),
             "closed_at_a_limit": totals.closed.load(Relaxed),
@@ -114,6 +116,7 @@ fn engine_stats(handle: &EngineHandle) -> impl Value {
         "histograms": histograms,
         "families": families,
         "rejected_registrations": latest.rejected_records().len(),
+        // A cut is the step of a snapshot that collects the updates of all threads.
         "incomplete_cuts": latest.counter("tachometer_incomplete_cuts_total").ok(),
         "dropped_ticks": latest.counter("tachometer_dropped_ticks_total").ok(),
         "clock_jumps": clock_jumps,

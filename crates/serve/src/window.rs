@@ -127,6 +127,7 @@ pub(crate) fn max_spacing(
     let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
     let mut max_spacing = None;
     for (matchers, lookback_ms) in query.selectors() {
+        // Skip a selector that has no range or offset into the past.
         if lookback_ms <= 0 {
             continue;
         }

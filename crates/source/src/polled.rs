@@ -47,8 +47,8 @@ struct State {
     /// The `up` metric. It is kept separately from `series`, so that a failed poll can change `up`
     /// and keep the other series. `None` unless both `up_metric` and `stale_after` are set.
     separate_up: Option<SourceSeries>,
-    /// Logs the source's problems and shows them in health reports as degraded monitoring. `None`
-    /// after the source is removed, or if the application reports the problems itself.
+    /// Reports the source's problems in the log and in health reports. `None` after the source is
+    /// removed, or if the application reports the problems itself.
     condition: Option<Condition>,
     /// `None` if self-monitoring is disabled.
     metrics: Option<SourceMetrics>,
@@ -290,6 +290,7 @@ impl State {
 
     /// Publishes a failed poll. Returns whether that ended the source's series.
     fn publish_failure(&mut self, started_at: Moment, settings: &PollSettings) -> bool {
+        // With `stale_after`, the polled series outlast a failed poll, and only `up` changes.
         let ends_series = settings.stale_after.is_none();
         let series = if ends_series { &mut self.series } else { &mut self.separate_up };
         if let Some(series) = series {

@@ -34,17 +34,17 @@ pub(super) struct LeftOutSeries {
 }
 
 impl LeftOutSeries {
-    /// Counts `series` more series that were left out. `describe_error` is called only for the
-    /// first series with this reason.
+    /// Records that `series_count` more series were left out. `describe_error` is called only for
+    /// the first series with this reason.
     pub(super) fn add(
         &mut self,
         reason: LeftOutReason,
-        series: u64,
+        series_count: u64,
         describe_error: impl FnOnce() -> String,
     ) {
         let (count, first_error) = &mut self.by_reason[reason as usize];
-        *count += series;
-        if series > 0 {
+        *count += series_count;
+        if series_count > 0 {
             first_error.get_or_insert_with(describe_error);
         }
     }
@@ -139,8 +139,9 @@ impl SourceSeries {
                 update.set(flat.key(), flat.kind, flat.value, describe);
             });
         });
-        // Do not count a rejected poll time as a left-out series, because the history then falls
-        // back to snapshot times. Skip only one rejection: a scraped series can have the same name.
+        // If the engine rejected the series that holds the poll time, do not count it as left out,
+        // because the history falls back to snapshot times. Skip only one rejection with that name,
+        // because a scraped series can have the same name.
         let mut is_time_rejected = self.info.publishes_poll_time && !self.table.contains(POLL_TIME);
         let mut left_out = LeftOutSeries::default();
         for Refusal { name, cause, error } in refusals {

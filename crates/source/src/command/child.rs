@@ -1,9 +1,9 @@
 //! Starts a child process with no blocked signals.
 //!
-//! Sources run on threads that block asynchronous signals, and `std::process::Command` passes that
-//! mask on to the child. Resetting the mask in `pre_exec` would make `Command` use `fork`, which
-//! copies the page tables of the whole application for each poll. This module therefore calls
-//! `posix_spawn` directly.
+//! Sources run on threads that block asynchronous signals, and `std::process::Command` passes the
+//! thread's signal mask on to the child. Resetting the mask in `pre_exec` would make `Command` use
+//! `fork`, which copies the page tables of the whole application for each poll. This module
+//! therefore calls `posix_spawn` directly.
 
 use rustix::process::{Pid, WaitOptions, waitpid};
 use std::ffi::{CString, OsStr, OsString};
@@ -90,6 +90,7 @@ impl Child {
         let id = self.id.as_raw_nonzero().get() as libc::id_t;
         let options = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
         let mut info = MaybeUninit::<libc::siginfo_t>::zeroed();
+        // `WNOWAIT` queries the child without reaping it. The call fails if the child is gone.
         // SAFETY: `info` is valid for writes.
         unsafe { libc::waitid(libc::P_PID, id, info.as_mut_ptr(), options) != 0 }
     }

@@ -1,5 +1,5 @@
-//! Builds families line by line: finds the family of each sample, and joins the parts of histograms
-//! and summaries.
+//! Builds metric families from a text response, line by line. Finds the family of each sample, and
+//! joins the parts of histograms and summaries.
 
 use super::line::{Line, parse_number};
 use crate::{

@@ -23,8 +23,8 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
         let malformed_error =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
         let family = parse_family(delimited(&mut input).map_err(malformed_error)?, allowance);
-        // Once the memory allowance is exceeded, every later `charge` fails. If `parse_family`
-        // exceeded it, this call therefore stops the parsing instead of skipping only one family.
+        // An error from `parse_family` normally skips only that family. If the memory allowance was
+        // exceeded, however, this `charge` fails too, which stops the parsing.
         allowance
             .charge(size_of::<SampleFamily>() + size_of::<Sample>())
             .map_err(exceeded_error)?;

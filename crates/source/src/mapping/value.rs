@@ -22,6 +22,7 @@ pub(super) fn read(
             let (count, sum) = (numeric_member(value, "count")?, numeric_member(value, "sum")?);
             let pairs = read_pairs(value, "buckets", "le", "count")?;
             let mut histogram = ClassicHistogram {
+                // NaN marks a missing count, which `complete_histogram` fills in.
                 count: count.unwrap_or(f64::NAN),
                 sum: scaled(sum),
                 buckets: pairs.into_iter().map(|(bound, count)| (bound * scale, count)).collect(),

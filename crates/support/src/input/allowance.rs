@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn borrowed_bytes_are_returned_and_a_refusal_is_final() {
+    fn check_fits_keeps_no_charge_and_a_failure_is_final() {
         let allowance = Allowance::new(10);
         assert_eq!((allowance.check_fits(10), allowance.charge(10)), (Ok(()), Ok(())));
         assert_eq!(allowance.check_fits(1), Err(AllowanceExceeded { limit: 10 }));

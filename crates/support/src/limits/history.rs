@@ -16,8 +16,8 @@ pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
 /// The lowest allowed memory limit of a history.
 pub const MIN_HISTORY_BYTES: usize = 64 << 10;
-/// The number of rows in a history block. A row is a snapshot in the finest tier and a step in the
-/// others. A block is compressed and evicted as a whole.
+/// The number of rows in a history block. The finest tier has one row per snapshot, and the other
+/// tiers have one row per step. A block is compressed and evicted as a whole.
 pub const HISTORY_BLOCK_ROWS: usize = 240;
 /// The default disk space limit of a history.
 pub const DEFAULT_HISTORY_DISK_BYTES: u64 = 1 << 30;

@@ -1,8 +1,8 @@
-//! The released limits of tachometer's optional crates, in one module per crate.
+//! Limits of tachometer's optional crates, in one module per crate.
 //!
-//! These constants were released in `tachometer::limits` without a feature gate, so they must
-//! exist even when the crate that enforces them is not built. Do not add constants here: every
-//! other limit is in the `limits` module of the crate that enforces it.
+//! Earlier releases exported these constants from `tachometer::limits` without a feature gate, so
+//! they must exist even when the crate that enforces them is not built. Do not add constants here:
+//! every other limit is in the `limits` module of the crate that enforces it.
 
 mod config;
 mod health;

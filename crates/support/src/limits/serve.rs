@@ -18,9 +18,9 @@ pub const MAX_HTTP_REFUSALS: usize = 32;
 /// This limits the memory that stalled clients can hold. Scrapes that arrive together share a
 /// response.
 pub const MAX_HTTP_PAGES: usize = 8;
-/// The default maximum number of scrape responses (which differ by format, encoding and filter)
-/// that the listener renders before it polls its connections again. Other scrapes wait for the next
-/// round.
+/// The default maximum number of distinct scrape responses that the listener renders before it
+/// polls its connections again. Other scrapes wait for the next round. Responses are distinct if
+/// they differ in format, encoding or filter.
 pub const MAX_HTTP_RENDERS: usize = 4;
 /// The maximum number of name and label filters in one scrape.
 pub const MAX_HTTP_FILTERS: usize = 64;

@@ -202,8 +202,8 @@ impl Contents {
     /// them, or if they are too large to be read back.
     fn render_within(&mut self, now: Moment, max_bytes: usize) -> Vec<u8> {
         let mut bytes = HEADER.to_vec();
-        // Only the metrics differ between format versions, so they determine the artifact's
-        // version.
+        // The format versions differ only in how metrics are encoded, so the artifact gets the
+        // version that its metrics need.
         let version = self.metrics.as_deref().map_or(1, version_of);
         bytes.extend_from_slice(version.to_string().as_bytes());
 

@@ -39,8 +39,8 @@ pub(super) fn check_replaceable(path: &Path) -> Result<(), Error> {
         Err(error) => return Err(io_error("read", path, &error)),
         Ok(metadata) if !metadata.is_file() => "is not a regular file",
         Ok(_) => {
-            // Read enough for the header even if the file was converted to UTF-16: a two-byte byte
-            // order mark, and two bytes per character. `utf8` converts such text back.
+            // Read enough for the header even if the file was converted to UTF-16: two bytes for
+            // the byte order mark, and two bytes per character. `utf8` converts such text back.
             let length = 2 + 2 * HEADER.len() as u64;
             let mut head = Vec::new();
             let read = File::open(path).and_then(|file| file.take(length).read_to_end(&mut head));
