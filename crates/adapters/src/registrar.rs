@@ -330,8 +330,8 @@ impl Registrar {
         Some(Definition { name, help, kind, unit: Unit::None, precision, buckets })
     }
 
-    /// Unregisters the series of `slot`, if no other handle uses that series. Returns `false`
-    /// without waiting if another handle uses it or the table is locked.
+    /// Tries to unregister the series of `slot` without blocking. Returns `false` if another handle
+    /// uses the series or the table is locked.
     pub(crate) fn try_unregister<'a>(
         &self,
         name: &str,

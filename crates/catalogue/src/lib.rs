@@ -56,8 +56,8 @@ fn quantile_query(quantile: &str, histogram: &str, window: &str) -> String {
 }
 
 /// Returns PromQL for a counter's increase over 5 minutes, counting from zero if the series is
-/// younger than that. A series of rare events starts with its first event, which `increase` alone
-/// would miss.
+/// younger than that. A counter of rare events may not exist until its first event, and `increase`
+/// alone would miss that event.
 fn increase_5m_query(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, Gauge, Histogram, Unit, bundle};
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Packet metrics of a mixnet node.
     pub struct MixnetMetrics("betanet_", "Mixnet") {

@@ -25,6 +25,7 @@ labels! {
     }
 }
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Resource usage of nodes.
     pub struct NodeMetrics("node_", "Nodes") {

@@ -12,6 +12,7 @@
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Gauge, Unit, bundle};
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Size and uptime of the whole system.
     pub struct SystemMetrics("system_", "System") {

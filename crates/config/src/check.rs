@@ -20,7 +20,7 @@ impl Config {
     /// This does not read files or secrets.
     ///
     /// # Errors
-    /// Returns an error that names the key with an invalid value and what was expected.
+    /// Returns an error if a value is invalid. The error names the key and what was expected.
     pub fn check(&self) -> Result<(), ConfigError> {
         self.check_sections(Inputs::Skip).map_err(KeyError::without_position)
     }

@@ -44,6 +44,7 @@ settings! {
         /// The timeout for a backend request.
         pub backend_time_limit: Option<Span>,
     }
+    // Further keys of this section. Their values are stored inside the `TargetUrl` in `backend`.
     struct HistorySchema adds to backend {
         ca_file as "backend_ca_file": Option<PathBuf> => input_file(),
         client_certificate as "backend_client_certificate": Option<PathBuf> => input_file(),

@@ -122,8 +122,8 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// Returns the errors of [`Config::parse_all`], or an error that names the variable if it
-    /// matches no key or has an invalid value.
+    /// Returns the errors of [`Config::parse_all`]. If a variable matches no key or has an invalid
+    /// value, returns an error that names the variable.
     pub fn parse_with<K: Into<OsString>, V: Into<OsString>>(
         text: &str,
         environment: impl IntoIterator<Item = (K, V)>,
@@ -178,7 +178,8 @@ fn parse(
     let mut has_address =
         listener.is_some_and(|section| section.get_ref().get("address").is_some());
 
-    // Build a `toml::Table` only if a key is overridden, because a table cannot hold every `u64`.
+    // Overrides are applied to a `toml::Table`, which cannot hold integers above `i64::MAX`. So
+    // build the table only if there is an override.
     let variables = overriding_variables(environment);
     let mut overrides = Vec::new();
     if !variables.is_empty() {

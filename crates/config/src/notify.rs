@@ -42,6 +42,7 @@ settings! {
         /// Whether a `log` handler also logs pending alerts.
         pub pending: Option<bool> => only_for(&["log"]),
     }
+    // Further keys of this section. Their values are stored inside each `TargetUrl` in `urls`.
     struct NotifySchema adds to urls {
         client_certificate: Option<PathBuf> => input_file(),
         client_key: Option<PathBuf> => input_file(),

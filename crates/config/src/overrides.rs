@@ -91,8 +91,8 @@ pub(super) fn attribute_error(error: KeyError, overrides: &[Override], text: &st
     let inner_key_override =
         overrides.iter().find(|variable| variable.path.starts_with(&error.path));
     let error = error.with_position_in(text);
-    // If the error is about a whole table, a variable that sets a key in that table is blamed only
-    // if the error has no position in `text`. The table was then created by variables alone.
+    // An error about a whole table has no position in `text` if variables alone created the table.
+    // Only in that case, blame a variable that sets a key inside the table.
     let cause =
         if error.place.is_some() { key_override } else { key_override.or(inner_key_override) };
     let Some(variable) = cause else { return error };

@@ -108,8 +108,8 @@ impl Config {
 
     /// Returns a warning line for each rule that needs older data than the history retains.
     pub(super) fn retention_warnings(&self) -> String {
-        // The caller has already rejected a history without tiers and rules that cannot be loaded,
-        // so errors are ignored here.
+        // Errors are ignored here, because the caller has already checked that the history has a
+        // tier and that the rules can be loaded.
         let retention = self.history.tiers.last().map(|tier| tier.span.0).unwrap_or_default();
         let mut files = self.rules.load().unwrap_or_default();
         files.extend(self.threshold_rules().unwrap_or_default());

@@ -25,6 +25,7 @@ settings! {
         /// notifications.
         pub external_url: String,
     }
+    // A further key of this section. Its value is stored in `SharedConfig`.
     struct RulesSchema adds {
         pub external_labels: BTreeMap<String, String>,
     }

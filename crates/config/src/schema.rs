@@ -141,8 +141,9 @@ impl<T: Setting> Setting for BTreeMap<String, T> {
 
 /// Declares a table. A key has the form `pub field as "key": Type = default => rules`.
 ///
-/// Only the field and its type are required. The key defaults to the field's name, and the value to
-/// `Default::default()`. The rules are calls of the methods of [`Key`].
+/// Only the field and its type are required. Without `as`, the key has the field's name. Without
+/// `= default`, the default is `Default::default()`. `rules` is a chain of [`Key`] method calls,
+/// such as `input_file().only_for(TYPES)`.
 ///
 /// A public struct cannot gain fields after its release, because that would break struct literals.
 /// Declare newer keys after the struct, as `struct Schema adds { … }`. This creates a private
@@ -197,9 +198,9 @@ macro_rules! settings {
         }
     };
     // `adds to url` is for newer keys that configure the connection to a URL, such as `proxy`. The
-    // public struct has no fields for them, so the `TargetUrl` in its field `url` carries their
-    // values next to the URL's text, and converting to the public struct loses nothing. Each such
-    // key must be a field of `connection::ConnectionKeys`, which the calling module must import.
+    // public struct has no fields for these keys, so their values are stored inside the `TargetUrl`
+    // in its field `url`. Converting to the public struct therefore loses nothing. Each such key
+    // must be a field of `connection::ConnectionKeys`, which the calling module must import.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
         $($added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+

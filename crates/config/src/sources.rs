@@ -64,6 +64,7 @@ settings! {
         pub metrics: BTreeMap<String, SourceMetric>
             => required_for(&["json"]).only_for(&["json", "command"]),
     }
+    // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
     struct SourceSchema adds to url {
         client_certificate: Option<PathBuf> => input_file(),
         client_key: Option<PathBuf> => input_file(),

@@ -128,6 +128,7 @@ settings! {
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
     }
+    // A further key of this section. Its value is stored inside the `TargetUrl` in `url`.
     struct TargetSchema adds to url {
         proxy: Option<Secret>,
     }

@@ -54,8 +54,8 @@ impl fmt::Display for TargetUrl {
         if after_authority.contains('@') && may_hold_credentials(authority) {
             return write!(f, "{scheme}://********");
         }
-        let redacted_url = authority.rfind('@').map_or(rest, |index| &rest[index + 1..]);
-        write!(f, "{scheme}://{redacted_url}{query}")
+        let host_and_path = authority.rfind('@').map_or(rest, |index| &rest[index + 1..]);
+        write!(f, "{scheme}://{host_and_path}{query}")
     }
 }
 

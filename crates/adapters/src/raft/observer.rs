@@ -32,7 +32,7 @@ const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 #[derive(Default)]
 pub(super) struct RetainedState {
     /// The number of nodes that the probe has followed. A new node may start before its predecessor
-    /// is dropped.
+    /// is dropped, so an observer uses this number to tell whether its node is still the newest.
     nodes_started: u64,
     /// The index of the last entry that was counted as committed.
     last_counted_commit: u64,

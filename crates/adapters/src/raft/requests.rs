@@ -123,9 +123,9 @@ impl Requests {
         if response.request_snapshot != raft::INVALID_INDEX {
             None
         } else if response.reject {
-            // A rejection echoes the index before the append's first entry. Appends are ordered by
-            // their last entry, so the rejected append is among the first whose key is at least
-            // that index.
+            // A rejection echoes the index before the append's first entry, but appends are keyed
+            // by their last entry. Scan the appends that end at or after the echoed index. The
+            // rejected append is near the start of that range.
             let later_appends = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
             let numbers = later_appends.map(|(_, number)| *number);
             let candidates = numbers.take(MAX_REJECTION_CANDIDATES);

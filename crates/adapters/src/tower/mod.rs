@@ -219,9 +219,10 @@ impl HttpLayer {
         /// Uses the path of a gRPC call, `/package.Service/Method`, as its route if it has no
         /// template. Off by default.
         ///
-        /// Calls that end with `UNIMPLEMENTED` keep the route `unmatched`. If calls can fail before
-        /// they are routed, such as in authentication, unknown paths do not get that status. A
-        /// client can then create a series for any path that it sends, up to the family limit.
+        /// A call to an unknown path normally ends with `UNIMPLEMENTED`, and then keeps the route
+        /// `unmatched`. A call that fails before routing, such as in authentication, has another
+        /// status. If your service can fail in this way, a client can create a series for any path
+        /// that it sends, up to the family limit.
         grpc_routes(enabled: bool) => grpc_routes;
         /// Records each request's duration with its trace as an
         /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.

@@ -58,8 +58,8 @@ use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts:
 //
 // - `plots` takes a PromQL query and a legend, which may be empty.
-// - `combined` sets how the remainder of `Worst` combines a gauge, and `ranks` marks the metric by
-//   which `Worst` selects groups.
+// - `combined` sets how `Worst` merges a gauge across the groups in its remainder.
+// - `ranks` marks the metric by which `Worst` selects groups.
 // - An alert's `hold` is how long its condition must be true before the alert fires.
 bundle! {
     /// Metrics of one replica of a Raft group.

@@ -25,6 +25,7 @@ pub(super) const SLOW_COMMITS_DESCRIPTION: &str = concat!(
     r#" The longest stage is {{ . | first | label "stage" }}.{{ end }}{{ end }}"#,
 );
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// The writes of one replica of a Raft group by stage, and the operations that it has not finished.
     pub struct RaftOperationMetrics("raft_", "Raft operations") {

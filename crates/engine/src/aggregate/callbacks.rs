@@ -99,6 +99,7 @@ pub(super) struct Results {
 }
 
 impl Results {
+    /// Adds the result of one call. `None` means that the callback panicked.
     fn push(&mut self, value: Option<f64>) {
         self.panics += u64::from(value.is_none());
         self.values.push(value.unwrap_or(f64::NAN));

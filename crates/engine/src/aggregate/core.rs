@@ -311,7 +311,7 @@ impl Core {
         self.publisher.publish(snapshot.clone());
         state.losses.check(&snapshot, &last, self.interval, panics);
         let panics = panics + self.subscribers.notify(&snapshot);
-        // Drop `last` first, because the counts of a snapshot are released only if it is unshared.
+        // Drop `last` first. Its old bucket counts can be freed only if nothing else holds it.
         drop(last);
         state.builder.release_old_counts();
         state.last_published_cut = cut_number;

@@ -124,8 +124,8 @@ mod tests {
         let heartbeat = Heartbeat::new();
         let interval = Duration::from_secs(60);
         assert_eq!(heartbeat.status(interval), EngineStatus::Running);
-        // The thread is late once it is more than `LATE_INTERVALS` overdue. The first interval is
-        // not overdue, so after five intervals it is four late.
+        // A beat is due after one interval. After five intervals, it is four intervals overdue,
+        // which exceeds `LATE_INTERVALS`.
         let short = Duration::from_millis(1);
         std::thread::sleep(5 * short);
         assert!(matches!(heartbeat.status(short), EngineStatus::Late(delay) if delay >= 4 * short));

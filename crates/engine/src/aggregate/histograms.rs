@@ -112,6 +112,7 @@ pub(super) fn read(
                     changed.push(ChangedRow { index, hdr_slot, first_cell: Some(*slot), family });
                 }
             }
+            // A histogram that records integers in one slot and durations in a second slot.
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != last_version => {
                 columns.set(index, paired::row(cutter, family, *slot, now));
             }
@@ -202,6 +203,8 @@ fn read_changed(
         }
         let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
         let (version, exemplars) = match first_cell {
+            // A float histogram has no version of its own. Use the number of cuts (consistent reads
+            // of all threads) so far.
             Some(_) => (cutter.cuts(), None),
             None => (cutter.version(hdr_slot), cutter.exemplars(hdr_slot, now)),
         };
