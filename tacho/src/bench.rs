@@ -85,9 +85,9 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     Ok(Report { machine: Machine::current(), build: Build::CURRENT, rounds: args.rounds, rows })
 }
 
-/// Compares an in-memory Raft cluster under 256 clients with both baselines of `--compare`: the
-/// same cluster with its probe (its instrumentation) paused, and a cluster with no probe. The
-/// ratios are of throughput, so higher is better.
+/// Runs `--compare` on an in-memory Raft cluster with 256 clients. Returns one row per baseline:
+/// the same cluster with its probe (its instrumentation) paused, and a cluster with no probe. The
+/// ratios compare throughput, so higher is better.
 fn compare_raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
     let command = "tacho --compare --clients 256 --for 1s --log memory --listen off --workers 2";
     let mut args = Cli::try_parse_from(command.split(' '))?.raft;

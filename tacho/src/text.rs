@@ -55,7 +55,7 @@ pub fn rate(count: u64, duration: Duration) -> f64 {
     if duration.is_zero() { 0.0 } else { count as f64 / duration.as_secs_f64() }
 }
 
-/// The longest accepted duration, which can be added to any instant without overflow.
+/// The longest accepted duration: about 100 years, so that adding it to an instant cannot overflow.
 const MAX_DURATION: Duration = Duration::from_secs(100 * 366 * 86_400);
 
 /// Parses a flag's value as a non-zero duration.

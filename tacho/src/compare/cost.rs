@@ -85,8 +85,8 @@ pub struct Cost {
     pub median_extra_ns: f64,
     /// The share of one core used by the engine's threads, if the operating system reports it.
     pub median_engine_share: Option<f64>,
-    /// The cost at the system's `Descriptor::reference_rate`. `None` if the system has busy-polling
-    /// threads, whose CPU time does not scale with the rate.
+    /// The cost under a load of `Descriptor::reference_rate` operations per second. `None` if the
+    /// cluster has busy-polling threads, whose CPU time does not scale with the rate.
     #[serde(rename = "stated")]
     pub at_reference_rate: Option<CoreShare>,
 }

@@ -1,7 +1,8 @@
 //! Estimates the centre of a set of noisy ratios, with a confidence interval.
 //!
-//! The only assumption is that a ratio is as likely to be too high by some factor as too low. That
-//! holds when the numerator and the denominator are measured in the same way and interleaved.
+//! The only assumption is that the noise is symmetric: for example, it is as likely to double a
+//! ratio as to halve it. That holds when the numerator and the denominator are measured in the same
+//! way and interleaved.
 //!
 //! The estimate is the Hodges-Lehmann estimator, and the interval is that of the Wilcoxon
 //! signed-rank test. Both are based on ranks, so an outlier has no extra weight.

@@ -7,9 +7,9 @@
 //!   but it misses the cost of the paused hooks, and the cost of the engine's threads is only
 //!   estimated.
 //!
-//! A comparison consists of rounds, and each round of several timed trials. A round yields one
-//! ratio per baseline, and [`Estimate`](estimate::Estimate) combines the rounds.
-//! The `schedule` module describes the order of the trials.
+//! A comparison consists of rounds. Each round runs several timed trials and yields one ratio per
+//! baseline, and [`Estimate`](estimate::Estimate) combines the rounds. The `schedule` module
+//! describes the order of the trials.
 
 mod build_profile;
 mod cost;

@@ -294,8 +294,8 @@ pub(crate) async fn start_and_warm_up<S: System>(
 
 /// Waits until a burst of responses has begun and ended, or for at most 100 polls.
 ///
-/// A committed block acknowledges many clients at once, so a trial that ended within such a burst
-/// would be skewed.
+/// When a cluster commits a block of operations, it responds to many clients at once. A trial that
+/// ended within such a burst would be skewed.
 async fn wait_for_end_of_burst(load: &Load) {
     let mut previous_count = load.totals().acknowledged;
     let mut has_begun = false;

@@ -39,8 +39,9 @@ impl Trial {
 
     /// Estimates what the trial would have measured without the engine's threads.
     ///
-    /// The CPU time per operation is lower. The throughput is also higher, because the cluster
-    /// would have used the freed CPU time, unless the load `is_paced` (has a fixed rate).
+    /// The engine's CPU time is subtracted from the time per operation. The throughput is raised,
+    /// because the cluster would have used the freed CPU time. If `is_paced` is set, the load has a
+    /// fixed rate, so the throughput stays the same.
     pub fn without_engine(self, is_paced: bool) -> Self {
         let engine_cores = self.engine_share.unwrap_or(0.0);
         let engine_fraction = if is_paced { 0.0 } else { engine_cores / self.cores };

@@ -87,7 +87,7 @@ struct Shared {
 /// The state that only the watcher thread uses.
 struct WatcherContext {
     config_file: Option<PathBuf>,
-    /// The last contents of the configuration file, whether or not they were valid.
+    /// The contents of the configuration file when it was last read, even if they were invalid.
     config_text: Option<Vec<u8>>,
     /// The process-wide sections of the last configuration that could be loaded.
     process_sections: SharedConfig,

@@ -124,7 +124,7 @@ mod tests {
             ("raft_log_append_duration_seconds_bucket", "node", "log_append"),
         ] {
             let mut source = Memory(Vec::new());
-            // All values of a peer are in one bucket, whose bound is four times as high for peer 2.
+            // Each peer has a single bucket of values. Peer 2's bound is four times the others'.
             for (peer, bound) in [("1", "0.25"), ("2", "1"), ("3", "0.25")] {
                 for le in [bound, "+Inf"] {
                     let labels = [("__name__", name), (label, peer), ("le", le)];

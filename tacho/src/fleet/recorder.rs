@@ -59,7 +59,7 @@ impl FleetRecorder {
         })
     }
 
-    /// Returns the control plane's request metrics.
+    /// Returns the metrics that count and time requests to the dashboard endpoints.
     pub fn control_plane(&self) -> ControlPlaneMetrics {
         self.control_plane.clone()
     }

@@ -1,10 +1,10 @@
 //! Checks the metric types that a scrape target reports against the types in the catalogue, which
 //! declares tachometer's ready-made bundles of metrics.
 //!
-//! An engine keeps the first definition of each name. If a target that reports the wrong type for a
-//! catalogue metric were scraped first, the engine would reject that metric from all correct
-//! targets. Series of the wrong type are therefore dropped and counted before they reach the
-//! engine.
+//! An engine keeps the first definition that it sees for each name. If the first target to be
+//! scraped reported the wrong type for a metric, the engine would reject that metric from all
+//! correct targets. Series of the wrong type are therefore dropped and counted before they reach
+//! the engine.
 
 use std::collections::HashMap;
 use std::sync::Arc;

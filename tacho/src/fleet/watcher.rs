@@ -151,9 +151,9 @@ impl Watcher {
         }
     }
 
-    /// Returns whether to take a snapshot now, which evaluates the rules before the next poll. That
-    /// is needed if a target has just gone up or down, or if a target is down and an alert is due
-    /// to fire.
+    /// Returns whether to take an extra snapshot, so that the rules are evaluated now instead of at
+    /// the next scrape. This is needed if a target has just gone up or down, or if a target is down
+    /// and an alert is due to fire.
     fn needs_snapshot(&self) -> bool {
         let is_due = |rules: &Rules| has_due_alert(rules, now_ms());
         self.up_changed_at.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)

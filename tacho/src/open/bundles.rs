@@ -14,6 +14,8 @@ const MAX_HEADLINES: usize = 6;
 
 /// Returns the catalogue bundles that have a series in `metric_names`, which must be sorted. Any
 /// other bundle would show empty panels, and its rules would report missing metrics.
+///
+/// `Bundle::where_present` removes the returned bundles' alerts on absent series.
 pub(super) fn from_catalogue(metric_names: &[String]) -> Vec<Bundle> {
     let is_stored = |series: &Series| {
         metric_names.binary_search_by_key(&series.full_name(), String::as_str).is_ok()

@@ -11,8 +11,8 @@ use tachometer::serve::rate_window;
 use super::{HistoryEnd, format_time, rule_file};
 use crate::time::to_ms;
 
-/// A history ends early if it ends more than this long before the latest history, and the gap is
-/// also longer than two of its own snapshot intervals.
+/// How far the end of a history may trail the latest end of any history. A history has ended early
+/// only if it trails by more than this, and also by more than two of its own snapshot intervals.
 const MAX_END_LAG: Duration = Duration::from_secs(5);
 /// The number of metrics from which a history's snapshot interval is estimated.
 const INTERVAL_ESTIMATE_METRICS: usize = 8;

@@ -94,7 +94,7 @@ struct HistoryServer {
     _listener: Option<Listener>,
 }
 
-/// Where the history in one directory ends.
+/// The time at which the history in one directory ends.
 #[derive(Clone)]
 struct HistoryEnd {
     /// The name of the directory.

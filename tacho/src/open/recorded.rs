@@ -25,11 +25,11 @@ pub(super) const UNKNOWN_RULE_ADVICE: &str =
     "The program's rules were not stored; load them with --rules FILE";
 /// The health component for tachometer itself.
 const METRICS_COMPONENT: &str = "metrics";
-/// The query for each component's health, in which 3 means failing.
+/// The query for each component's health. The value 3 means that the component is failing.
 ///
 /// Earlier releases recorded a deliberate stop as a failure of [`METRICS_COMPONENT`], in the final
 /// snapshot only. This query therefore counts that component as failing only if it was also failing
-/// in the previous snapshot.
+/// in the previous snapshot, which `offset 1ms` selects.
 const HEALTH_QUERY: &str = "tachometer_health_state{component!=\"metrics\"} \
     or tachometer_health_state != 3 or tachometer_health_state offset 1ms";
 /// The query for the number of firing alerts.
@@ -135,7 +135,8 @@ impl RecordedState {
             outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         }
 
-        // The checks run once, because the clock never advances.
+        // The period is arbitrary. The engine has a manual clock, so the checks run only once, in
+        // `Health::run_checks`.
         let period = Duration::from_secs(1);
         for (component, outcome) in outcomes {
             builder = builder.check(component, NAME, period, period, move || outcome.clone());

@@ -1,12 +1,15 @@
 //! Computes the cost of metrics from a profiled run and its control run.
 //!
 //! A hook is code that records metrics. Hooks are marked, so that the profiler can tell when a
-//! thread is inside one. In the instrumented run, a share `m` of the CPU time is in marked hooks or
-//! engine threads. Some of that time is spent even without metrics: setting the marks, and library
-//! calls inside a marked section. The control run has the same marks but records no metrics, and
-//! its marked share is `c`. The unmarked work is the same in both runs, so metrics multiply the CPU
-//! time by `(1 - c) / (1 - m)`. Only shares are compared, so the machine's speed may differ between
-//! runs.
+//! thread is inside one.
+//!
+//! In the instrumented run, a share `m` of the CPU time is in marked hooks or engine threads. Some
+//! of that time is spent even without metrics: setting the marks, and library calls inside a marked
+//! section. The control run has the same marks but records no metrics, and its marked share is `c`.
+//!
+//! The unmarked work is the same in both runs. It takes `1 - m` of the instrumented run's CPU time
+//! and `1 - c` of the control run's, so metrics multiply the CPU time by `(1 - c) / (1 - m)`. Only
+//! shares are compared, so the machine's speed may differ between runs.
 
 use serde::Serialize;
 
@@ -68,11 +71,11 @@ pub struct Cost {
     /// run.
     pub calibration_ns: f64,
     pub engine_ns: f64,
-    /// Hooks and engine, as a share of the baseline.
+    /// The CPU time of the hooks and the engine, as a share of `baseline_ns`.
     pub overhead: f64,
     /// The 95 % confidence interval of `overhead`.
     pub interval: (f64, f64),
-    /// Hooks and engine, as a share of one core.
+    /// The share of one core that the hooks and the engine use.
     pub core_share: f64,
     /// The number of times that the cluster under test reads the clock, per operation.
     pub clock_reads: f64,

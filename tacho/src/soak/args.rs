@@ -98,8 +98,8 @@ pub struct SoakArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultInterval(pub Option<Duration>);
 
-// `--faults` is checked only against the minimum for Raft faults, so that minimum must be at least
-// the minimum for HotStuff faults.
+// `--faults` is checked only against the Raft minimum (`faults::MIN_MEAN_INTERVAL`). Ensure that
+// every accepted value also meets the HotStuff minimum (`fault::MIN_DURATION`).
 const _: () = assert!(faults::MIN_MEAN_INTERVAL.as_secs() >= fault::MIN_DURATION.as_secs());
 
 impl SoakArgs {

@@ -1,5 +1,5 @@
-//! The engine itself as a workload: short-lived threads use every recording path, and snapshots are
-//! verified.
+//! A workload that tests the engine itself. Short-lived threads record to counters, histograms and
+//! labelled families, and the resulting snapshots are verified.
 //!
 //! An operation is a batch of updates. Every second, a check verifies that the count of finished
 //! batches does not exceed the count of started ones, and that no group (updates that must appear
@@ -33,8 +33,8 @@ const BATCH_SIZE: u64 = 64;
 /// it recorded) is reused by a later thread.
 const MEAN_LIFETIME: Duration = Duration::from_millis(1_500);
 
-/// The number of distinct values of the `peer` label. The family has capacity for only half of
-/// them, so that its overflow is exercised.
+/// The number of distinct values of the `peer` label. The `by_peer` family has capacity for only
+/// half of them, so that its overflow handling is exercised.
 const PEERS: u64 = 64;
 
 /// The longest that a thread sleeps before it checks whether the run has ended.

@@ -45,8 +45,8 @@ impl Schedule {
                 Load::Open(Box::new(OpenLoop::new(client_seed, arrivals, payloads)))
             }
             None => {
-                let think_ns = Values::fixed(0);
-                let load = ClosedLoop::new(seed, think_ns, payloads);
+                let pause_ns = Values::fixed(0);
+                let load = ClosedLoop::new(seed, pause_ns, payloads);
                 Load::Closed(Box::new(load.client(client_index)))
             }
         };

@@ -29,8 +29,8 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     /// The system's built-in rules, and the names and metrics that its output shows.
     const DESCRIPTOR: Descriptor;
 
-    /// Starts the cluster, recording into `metrics` if given. Frequent operations are timed once in
-    /// every `sample_every`.
+    /// Starts the cluster, recording into `metrics` if given. For frequent kinds of operation, only
+    /// one operation in every `sample_every` is timed.
     fn start(
         args: &Self::Args,
         metrics: Option<&Registry>,
@@ -70,6 +70,7 @@ pub trait Flags {
 pub struct SampledLatency {
     /// The name of the latency, such as `log append`.
     pub latency: &'static str,
+    /// One operation in this many is timed.
     pub one_in: NonZeroU32,
     /// The name of the latency's row in the summary, if it has a row.
     #[serde(skip)]

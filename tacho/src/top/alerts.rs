@@ -42,8 +42,12 @@ impl RawAlert {
     }
 }
 
-/// Groups alerts by cause. Rows are ordered by state (firing first), then by severity, then by
-/// whether they name a node (those that do first), and then from newest to oldest.
+/// Groups alerts by cause, with one row per cause. The sort keys are, in order:
+///
+/// 1. Firing before pending.
+/// 2. More severe before less severe.
+/// 3. Rows that name a node before those that do not.
+/// 4. Newer before older.
 pub(super) fn group_by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
     let state =
@@ -70,6 +74,7 @@ fn severity_rank(severity: &str) -> usize {
 
 /// Merges the alerts of one cause into a row. The name and summary come from the first alert. The
 /// state and severity come from the most severe firing alert, or from the first if none is firing.
+/// `groups` is the number of affected consensus groups.
 fn merge_alerts(
     members: &[&RawAlert],
     groups: usize,

@@ -412,7 +412,7 @@ fn sparkline(points: &[Option<f64>]) -> String {
     let span = max_value - min_value;
     let bar = |value: f64| {
         let fraction = if span > 0.0 { (value - min_value) / span } else { 0.0 };
-        // The values are finite, and the cast saturates, so the index stays in bounds.
+        // 6 is the last index of `BARS`. The cast saturates, so the index stays in bounds.
         BARS[((fraction * 6.0).round() as usize).min(6)]
     };
     let cell = |point: &Option<f64>| match point {

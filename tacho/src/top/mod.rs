@@ -82,7 +82,7 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     result
 }
 
-/// Polls the process every second, and whenever the selection changes.
+/// Polls the process every one to two seconds, and whenever the selection changes.
 fn poll_loop(poller: &mut Poller, selections: &Receiver<Selection>, views: &Sender<View>) {
     let Ok(mut selection) = selections.recv() else { return };
     loop {

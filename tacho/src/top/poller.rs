@@ -226,8 +226,8 @@ impl Poller {
             if series_count > MAX_LINES {
                 let run_query = |query: &str| self.instant_query(query, grid);
                 expression = worst::restrict(&expression, order, run_query).unwrap_or(expression);
-                // Lines are normally named only by the labels in which they differ. That would hide
-                // a group or node that all of the worst series share.
+                // Lines are normally named only by the labels in which they differ. Add more labels
+                // here, so that a group or node is shown even if all of the worst series share it.
                 name_labels.extend(spec.labels.iter().map(|label| &*label.name));
                 name_labels.extend(["group", "node", "replica"]);
             }
@@ -237,8 +237,8 @@ impl Poller {
                     if series_count > MAX_LINES {
                         total = total.max(series_count);
                     }
-                    // If the panel has other lines, an alert's series are normally hidden anyway,
-                    // so they do not count as omitted.
+                    // In a panel that also has ordinary lines, an alert's series are hidden unless
+                    // they exceed the threshold, so do not count them as omitted.
                     if !is_alert || has_only_alerts {
                         panel.omitted_series += total - lines.len();
                     }
@@ -314,10 +314,10 @@ impl Poller {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        // In a small timeline (a chart of states), keep only what each replica reports about
-        // itself. A large timeline is not filtered, because its worst series are often one
-        // replica's report about another. Empty `labels` indicate a small timeline, because the
-        // caller passes labels only if there are more than `MAX_LINES` series.
+        // A timeline (a chart of states) is small if it has at most `MAX_LINES` series, in which
+        // case the caller passes no `labels`. In a small timeline, keep only what each replica
+        // reports about itself. A large timeline is not filtered, because its worst series are
+        // often one replica's report about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut name_labels = differing_labels(&series);

@@ -11,8 +11,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// If the engine's clock is manual and lags real time by more than this, the data is shown as a
 /// history that has ended (see `tacho open`), rather than as a live process.
 const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
-/// The end of the year 9999, since the Unix epoch. A later reported time is ignored, because it
-/// cannot be formatted and may overflow a `SystemTime`.
+/// The Unix time at which the year 9999 ends. If the process reports a later time, that time is
+/// ignored, because it cannot be formatted and may overflow a `SystemTime`.
 const MAX_REPORTED_TIME: Duration = Duration::from_secs(253_402_300_799);
 
 /// The result of one poll.
