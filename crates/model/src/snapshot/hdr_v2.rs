@@ -309,9 +309,9 @@ impl HistogramSnapshot {
     }
 
     /// Decodes a histogram of `unit` from the compressed V2 format. The sum is estimated from the
-    /// midpoints of the buckets, and the minimum and maximum from their bounds. If the input's lowest
-    /// discernible value is above 1, its buckets can be wider than those of the result. Each count
-    /// is then placed at the midpoint of its input bucket.
+    /// midpoints of the buckets, and the minimum and maximum from their bounds. If the input's
+    /// lowest discernible value is above 1, its buckets can be wider than those of the result. Each
+    /// count is then placed at the midpoint of its input bucket.
     ///
     /// # Errors
     /// Returns an error if the bytes are malformed, the precision is not 1 to 3 significant
