@@ -37,8 +37,8 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
 /// Applies the `--rules` flag. Returns rules that replace the configured rules, or `None` if the
 /// monitor should load its rules from `config`.
 ///
-/// If possible, `paths` replace the rule files and alert thresholds in `config`, because the
-/// monitor then reloads the files when they change.
+/// If possible, this function stores `paths` in `config`, clears the configured alert thresholds
+/// and returns `None`. The monitor then loads the files itself, and reloads them when they change.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],

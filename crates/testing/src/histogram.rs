@@ -176,9 +176,9 @@ impl RecordedHistogram {
 /// Returns the smallest and the largest value of the histogram's bucket that contains `value`.
 pub(super) fn bucket_range_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
-    // Each power-of-two range of values (`octave`) has buckets that are `1 << octave` wide. So
-    // `value >> octave` is the value's position in bucket widths, counted from zero. Subtracting
-    // the position of the range's first bucket gives the bucket's index within the range.
+    // `octave` is the index of the value's power-of-two range, whose buckets are `1 << octave`
+    // wide. So `value >> octave` is the value's distance from zero, in bucket widths. The range
+    // starts `first_position` widths from zero, and the difference is the index within the range.
     let octave = shape.octave(value);
     let first_position = if octave == 0 { 0 } else { 1 << shape.half_bits() };
     shape.bounds(octave as usize, (value >> octave) as usize - first_position)

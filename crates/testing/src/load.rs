@@ -159,7 +159,8 @@ impl Arrivals {
         Ok(Arrivals(Pattern::Poisson { gap_ns: NS_PER_SECOND / checked_rate(per_second)? }))
     }
 
-    /// Creates bursts of `size` operations, with one burst at the end of each interval `every`.
+    /// Creates bursts of `size` operations. `every` is the time before the first burst, and between
+    /// bursts.
     ///
     /// # Errors
     /// Returns an error if `size` or `every` is zero.
@@ -171,8 +172,8 @@ impl Arrivals {
         Ok(Arrivals(Pattern::Bursts { size, interval_ns }))
     }
 
-    /// Creates arrivals whose rate changes linearly from `from` to `to` operations per second
-    /// during `over`, and then stays at `to`.
+    /// Creates arrivals whose rate starts at `from`, changes linearly, and then stays at `to`. Both
+    /// rates are in operations per second, and `over` is the duration of the change.
     ///
     /// # Errors
     /// Returns an error if a nonzero rate is not between [`MIN_LOAD_RATE`] and [`MAX_LOAD_RATE`],

@@ -5,11 +5,13 @@ use std::time::{Duration, Instant};
 
 /// Measures the cost of instrumentation by timing the same work `with` and `without` it.
 ///
-/// The two functions are timed in `pairs` pairs of runs, or in one pair if `pairs` is zero.
+/// A *pair* is one timed run of each function. `pairs` is the number of pairs, and zero counts as
+/// one.
 ///
 /// The function that runs first alternates from one pair to the next, so that a drift in the
-/// machine's speed affects both equally. The median ratio is robust against an outlying pair. Both
-/// functions first run once as an untimed warm-up. Each should take at least a few milliseconds.
+/// machine's speed affects both equally. The result reports the median of the pairs' ratios, which
+/// is robust against outliers. Both functions first run once as an untimed warm-up. Each run should
+/// take at least a few milliseconds.
 ///
 /// Use this in benchmarks. Do not assert on the result in tests that run on a shared machine.
 ///
@@ -46,8 +48,8 @@ pub struct Overhead {
 impl Overhead {
     /// Like [`overhead`], but `time` performs and measures each run, and there is no warm-up.
     ///
-    /// The argument of `time` is `true` for a run with instrumentation. Use this to compare CPU
-    /// time or instruction counts.
+    /// The argument of `time` is `true` for a run with instrumentation. Use this method to compare
+    /// CPU time or instruction counts.
     pub fn measure(pairs: u32, mut time: impl FnMut(bool) -> Duration) -> Overhead {
         let pair = |number: u32| {
             let instrumented_first = number.is_multiple_of(2);

@@ -86,7 +86,7 @@ impl Recorded {
         }
     }
 
-    /// Asserts the value of a gauge, info metric or state.
+    /// Asserts the value of a gauge, an info metric, or one state of a state set.
     ///
     /// # Panics
     /// Panics if the metric has a different value or does not exist.
@@ -189,7 +189,8 @@ impl Recorded {
         whole: (&str, Labels<'_>),
         share: impl RangeBounds<f64> + Debug,
     ) {
-        // No closure here, because a panic in a closure would not report the caller's location.
+        // These two calls are not made through `map`, because a panic in a closure would not report
+        // the caller's location.
         let part_increase = self.increase(part.0, part.1);
         let whole_increase = self.increase(whole.0, whole.1);
         let [part, whole] = [part, whole].map(|(name, labels)| series_text(name, labels));

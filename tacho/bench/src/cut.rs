@@ -1,7 +1,8 @@
 //! Times a snapshot of 64 shards, all of which were updated since the previous snapshot.
 //!
-//! A shard holds one thread's cells, the words in which that thread records values. A snapshot
-//! switches all threads to their other buffer (the cut), merges the cells and publishes the result.
+//! A *shard* holds one thread's *cells*, the words in which that thread records values. Each shard
+//! has two buffers of cells. A snapshot switches all threads to their other buffer (the *cut*),
+//! merges the cells and publishes the result.
 //!
 //! The baseline reads memory once, in 64 pieces, which is the minimum cost of merging the cells of
 //! 64 threads.

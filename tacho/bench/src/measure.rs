@@ -24,8 +24,8 @@ pub struct Row {
     pub ns: f64,
     pub baseline: &'static str,
     pub baseline_ns: f64,
-    /// The path's time divided by the baseline's. The `raft_compare` rows divide throughputs
-    /// instead, so that higher is better.
+    /// The path's time divided by the baseline's. The `raft_compare` rows instead divide a Raft
+    /// cluster's throughput with metrics by its throughput without them, so higher is better.
     pub ratio: f64,
     /// The highest acceptable ratio or, for the `raft_compare` rows, the lowest.
     pub limit: f64,

@@ -270,8 +270,8 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "group_4_counters_1_histogram",
         baseline: "five hand-written updates in a critical section",
-        // The limit is high because a group does more than the baseline. An open group also
-        // includes the thread's other updates, and the histogram allocates buckets on demand.
+        // The limit is high because the engine does more than the baseline. It must include any
+        // other update of the thread in the open group, and it allocates buckets on demand.
         limit: 2.0,
         calls: CALLS / 4,
     };

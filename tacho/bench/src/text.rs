@@ -131,7 +131,7 @@ fn time_scrapes(
 
     let row = if let Some(percent) = changed_percent {
         let stride = 100 / percent;
-        let mut scrapes = 0;
+        let mut scrape_number = 0;
         let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
         let mut allocations = 0;
         // The first round warms up.
@@ -139,8 +139,8 @@ fn time_scrapes(
             let mut elapsed = Duration::ZERO;
             let allocations_before = allocation_count();
             for _ in 0..SCRAPES {
-                scrapes += 1;
-                for update in updates.iter().skip(scrapes % stride).step_by(stride) {
+                scrape_number += 1;
+                for update in updates.iter().skip(scrape_number % stride).step_by(stride) {
                     update();
                 }
                 let start = Instant::now();

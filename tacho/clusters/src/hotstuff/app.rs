@@ -1,5 +1,7 @@
 //! The application, which stores one value per account. Leaders build blocks from pending
 //! transactions, and all replicas execute them.
+//!
+//! Each transaction has a *nonce*, a sequence number per account, by which duplicates are detected.
 
 use std::cell::RefCell;
 use std::iter;
@@ -84,9 +86,9 @@ impl App<Store> for Accounts {
         let mempool = self.ledger.mempool();
         // Wait for a transaction, so that an idle cluster produces few empty blocks.
         //
-        // An earlier block commits only once further blocks are built on it, but this wait does not
-        // delay that commit. The block's transactions stay in the pool until they commit, so the
-        // wait returns at once.
+        // A block commits only once further blocks are built on it, but this wait does not delay
+        // any transaction's commit. Transactions stay in the mempool until they commit, so the wait
+        // returns at once while an earlier block has uncommitted transactions.
         mempool.wait_for_transaction(Instant::now() + IDLE_BLOCK_INTERVAL);
         // Skip the transactions that an ancestor block already contains.
         let is_new_to_chain = |transaction: &Transaction| {

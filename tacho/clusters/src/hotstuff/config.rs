@@ -24,10 +24,10 @@ pub const MAX_FAULTY: usize = 1;
 /// Each replica's voting power, which also determines how often it leads. Of every seven views, the
 /// last replica leads one, and each other replica leads two.
 ///
-/// A block commits when three consecutive views have a certificate, and a certificate needs the
-/// leaders of its own view and of the next. With equal powers and one of four replicas down, there
-/// are never four consecutive live leaders, so nothing commits. With these powers, six consecutive
-/// views have a live leader while [`LIGHTEST_REPLICA`] is down.
+/// A block commits when three consecutive views have a certificate. Each certificate needs the
+/// leaders of its own view and of the next, so a commit needs live leaders in four consecutive
+/// views. With equal powers, that never happens while one of the four replicas is down. With these
+/// powers, six consecutive views have a live leader while [`LIGHTEST_REPLICA`] is down.
 pub const VOTING_POWERS: [u64; REPLICAS as usize] = [2, 2, 2, 1];
 
 /// The replica with the least voting power. The others keep committing while it is down.
@@ -48,7 +48,7 @@ const EPOCH_VIEWS: u32 = 1;
 /// choose a peer to fetch the missing blocks from.
 const ADVERTISE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A replica requests blocks after this time without a new certificate.
+/// If a replica sees no new certificate for this long, it requests blocks from a peer (a *sync*).
 const SYNC_AFTER: Duration = Duration::from_secs(2);
 
 /// The maximum number of blocks in one sync response.

@@ -55,8 +55,7 @@ pub struct Observer {
 struct ViewState {
     view: u64,
     entered_at: Option<SystemTime>,
-    /// The view that the last advance-view message ended, if that message had a timeout
-    /// certificate.
+    /// If the last `AdvanceView` message had a timeout certificate, the view that timed out.
     abandoned_view: Option<u64>,
     /// When the message that ended the view arrived.
     ended_at: Option<SystemTime>,

@@ -15,8 +15,8 @@ pub const MIN_DURATION: Duration = Duration::from_secs(2);
 /// The maximum duration of a fault.
 pub const MAX_DURATION: Duration = MAX_DOWNTIME;
 
-/// The latency of a slow network. Delivering a proposal and then its votes takes longer than the
-/// view timeout.
+/// The latency of a slow network. A view needs two deliveries, first of the proposal and then of
+/// the votes. At this latency, they take longer than the view timeout of one second.
 pub const SLOW_NETWORK_DELAY: Duration = Duration::from_millis(700);
 
 /// A replica that is needed for commits. While it is down, the other replicas move from view to

@@ -1,5 +1,5 @@
-//! One replica's metric handles: the catalogue's HotStuff metrics with a `replica` label, and the
-//! series that the replica records about each member of the cluster.
+//! One replica's metric handles: the ready-made HotStuff metrics of `tachometer::catalogue` with a
+//! `replica` label, and the series that the replica records about each member of the cluster.
 
 use std::array;
 use std::sync::atomic::AtomicBool;

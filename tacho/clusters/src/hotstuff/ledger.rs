@@ -57,7 +57,7 @@ struct BlockCache {
     transaction_count: usize,
 }
 
-/// One replica's mempool and block cache.
+/// One replica's mempool (its pending transactions) and block cache.
 #[derive(Debug)]
 pub struct Ledger {
     replica: ReplicaId,

@@ -140,9 +140,9 @@ impl Switch {
 
     /// Starts or stops dropping the messages from `id` and the votes sent to it.
     ///
-    /// The replica still receives blocks, to avoid a stall in hotstuff_rs 0.4. A leader can be one
-    /// committed block ahead of its peers. If it missed blocks in that state, hotstuff_rs would
-    /// never sync it, and the cluster would not commit again.
+    /// A muted replica still receives blocks, to avoid a stall in hotstuff_rs 0.4. As a leader, the
+    /// replica may have committed one more block than its peers. If it then missed later blocks,
+    /// hotstuff_rs would never fetch them, and the cluster would not commit again.
     pub fn set_muted(&self, id: ReplicaId, is_muted: bool) {
         // Relaxed: see `set_isolated`.
         self.port(id).is_muted.store(is_muted, Ordering::Relaxed);

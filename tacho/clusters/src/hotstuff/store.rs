@@ -79,7 +79,7 @@ impl Entries {
         value
     }
 
-    /// Removes the block at `height`, if it exists. Returns the number of keys removed.
+    /// Removes the committed block at `height`, if it exists. Returns the number of keys removed.
     fn remove_block(&mut self, height: u64) -> u64 {
         // hotstuff_rs stores each field of a block, and each part of its data, under its own key.
         let height_key = keys::concat(&keys::BLOCK_AT_HEIGHT, &height.to_le_bytes());

@@ -43,8 +43,8 @@ pub fn application<T>(inner: T) -> Boundary<T, false> {
     Boundary(inner)
 }
 
-/// An iterator that is passed across a boundary. The callee advances it, but the code that then
-/// runs is the caller's, so the time is attributed to the caller. This matters because the adapter
+/// An iterator that is passed across a boundary. The callee calls `next`, but the caller supplied
+/// the iterator's code, so the time is attributed to the caller. This matters because the adapter
 /// inspects entries inside such an iterator.
 struct CallerIter<I> {
     entries: I,

@@ -1,8 +1,9 @@
 //! A client that finds the leader and writes through it.
 //!
 //! A write that is rejected or times out is retried at the current leader until a deadline. An
-//! attempt that timed out may still have been committed, but commands are idempotent. `Ok` means
-//! that the leader has applied the command, so it cannot be lost.
+//! attempt that timed out may still have been committed. The retry is safe even then, because
+//! commands are idempotent. A write succeeds only once the leader has applied its command, so a
+//! successful write cannot be lost.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -20,7 +21,7 @@ use crate::clock::Stamp;
 use crate::load::TimedOut;
 use crate::profiler::{enter_hook, profile_as_hook};
 
-/// A write fails if it is not acknowledged within this time.
+/// How long a write is retried, counted from the end of its first failed attempt.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The minimum time before an attempt times out. The maximum is twice as long; see
@@ -135,8 +136,8 @@ impl Client {
     /// Sends the write to the current leader, and returns its [`Acknowledgement::revision`].
     /// Returns `None` if there is no leader, or if the write is rejected or times out.
     ///
-    /// All writes share one timer, so that a write needs no timer operation or clock read. An
-    /// attempt times out if it is in flight at two consecutive expirations.
+    /// All writes share one periodic timer, so that a write needs no timer operation or clock read.
+    /// An attempt times out if the timer expires twice while the attempt is in flight.
     async fn attempt(
         &mut self,
         key: u64,

@@ -35,8 +35,8 @@ pub const HEARTBEAT: Duration = Duration::from_millis(50);
 /// A run fails if no leader is elected within this time.
 pub const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-// The entries that remain after a snapshot must not trigger the next one. A command takes less than
-// 64 bytes.
+// The entries that remain in the log after a snapshot must be too small to trigger another
+// snapshot. A command takes less than 64 bytes.
 const _: () = assert!(
     ENTRIES_KEPT_BEHIND_SNAPSHOT * (MAX_COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES
 );

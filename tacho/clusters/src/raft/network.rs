@@ -74,9 +74,9 @@ impl RaftNetwork<Types> for Link {
         if let Some(delay) = self.local.router.append_delay(self.local.node, self.peer) {
             tokio::time::sleep(delay).await;
         }
-        // The profiler counts this whole call as instrumentation, although openraft does part of
-        // the work. `--overhead` measures openraft's part in a run without metrics, and subtracts
-        // it.
+        // `attribute(true, ..)` makes the profiler count this whole call as instrumentation,
+        // although openraft does part of the work. The `--overhead` mode measures openraft's part
+        // in a run without metrics, and subtracts it.
         self.map_remote_error(attribute(true, self.endpoint()?.raft.append_entries(request)).await)
     }
 

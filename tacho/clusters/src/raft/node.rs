@@ -110,8 +110,8 @@ impl Node {
                 openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             } else {
                 // The call looks the same as above, but its arguments lack the adapter's wrappers
-                // and so have other types. This compiles openraft's core a second time, so that the
-                // run without metrics in `--compare` does not pay for the wrappers.
+                // and so have other types. openraft's generic core is thus compiled a second time,
+                // and the run without metrics in `--compare` does not pay for the wrappers.
                 openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             };
             // Let the adapter track openraft's own metrics of this node.

@@ -76,9 +76,9 @@ async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>) {
             tokio::time::sleep(delay).await;
         }
         let batch = pending.iter().map(|proposal| proposal.command).collect();
-        // The profiler counts this whole call as instrumentation, although openraft does part of
-        // the work. `--overhead` measures openraft's part in a run without metrics, and subtracts
-        // it.
+        // `attribute(true, ..)` makes the profiler count this whole call as instrumentation,
+        // although openraft does part of the work. The `--overhead` mode measures openraft's part
+        // in a run without metrics, and subtracts it.
         let response = match attribute(true, raft.client_write(batch)).await {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {

@@ -36,7 +36,7 @@ pub struct Endpoint {
     pub raft: Raft,
     pub proposals: ProposalSender,
     pub probe: NodeProbe,
-    /// Makes the node's next log write or apply slow, to inject a fault.
+    /// Injects a fault, by delaying the node's next write to its log or state machine.
     pub next_stall: NextStall,
 }
 

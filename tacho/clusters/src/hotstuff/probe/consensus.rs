@@ -62,7 +62,7 @@ impl Probe {
         }
     }
 
-    /// This replica saw a certificate with a higher view than any before.
+    /// This replica saw a certificate (a quorum of votes) from a later view than any before.
     pub fn higher_certificate_seen(&self) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {

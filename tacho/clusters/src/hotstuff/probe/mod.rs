@@ -1,9 +1,10 @@
-//! The instrumentation hooks: one method for each event that the `hotstuff2` bundles record.
+//! The instrumentation hooks: one method for each event that the metrics in
+//! `tachometer::catalogue::hotstuff2` record.
 //!
-//! The hooks are the methods of [`Probe`], and only they map events to metrics. A hook of a
-//! disabled probe costs one branch, and any timestamp that it returns is [`Stamp::NONE`], so it
-//! reads no clock. An enabled probe can be paused, so that one cluster can be measured with and
-//! without metrics. A paused hook costs a load and two branches.
+//! The hooks are the methods of [`Probe`], and no other code maps events to metrics. If the probe
+//! is disabled, a hook costs one branch, and returns [`Stamp::NONE`] instead of reading the clock.
+//! An enabled probe can be paused, so that one cluster can be measured with and without metrics. A
+//! paused hook costs a load and two branches.
 //!
 //! Most hooks call `enter_hook`, so that the [profiler](crate::profiler) attributes their time to
 //! instrumentation. For the other hooks, the caller calls `enter_hook` instead, so that the time to

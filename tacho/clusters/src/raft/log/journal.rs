@@ -3,9 +3,10 @@
 //! Records are appended to the last segment. When [`Journal::commit`] returns, all records added so
 //! far are on disk, in order.
 //!
-//! Each segment starts with a record of the vote and the last purged entry, so that this state
-//! outlives older segments. A segment is deleted only when all its entries are purged, and both the
-//! purge record and a later segment's first record have been synced.
+//! An entry is *purged* from the log once a snapshot covers it. Each segment starts with a record
+//! of the vote and the last purged entry, so that this state outlives older segments. A segment is
+//! deleted only when all its entries are purged, and both the purge record and a later segment's
+//! first record have been synced.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};

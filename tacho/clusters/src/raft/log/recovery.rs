@@ -82,6 +82,7 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
                     offset: intact_bytes as usize,
                 });
             }
+            // Remove the partial record: `LogFile::open` truncates the file to `intact_bytes`.
             let file = OpenOptions::new().write(true).open(&path)?;
             LogFile::open(file, intact_bytes)?.sync()?;
         }
