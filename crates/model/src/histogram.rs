@@ -84,6 +84,12 @@ impl HistogramSnapshot {
         }
     }
 
+    /// Returns a copy with all values in its HDR buckets, for formats that have no other buckets.
+    #[cfg(feature = "hdr-v2")]
+    pub(crate) fn with_complete_counts(&self) -> HistogramSnapshot {
+        HistogramSnapshot { counts: self.complete_counts(), explicit: None, ..self.clone() }
+    }
+
     /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
     /// its explicit counts for reuse.
     pub(crate) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {

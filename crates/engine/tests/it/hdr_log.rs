@@ -5,6 +5,7 @@ use hdrhistogram::serialization::interval_log::{IntervalLogWriterBuilder, Tag};
 use hdrhistogram::serialization::{Serializer, V2DeflateSerializer};
 use std::time::{Duration, UNIX_EPOCH};
 use tachometer::{HdrInterval, HistogramSnapshot, Unit};
+use tachometer_engine::columns::HistogramExt;
 
 /// Returns a histogram with the lowest discernible value `lowest` and `figures` significant
 /// figures. It has 1 + 2 + ... + 40 = 820 values.
@@ -118,4 +119,21 @@ fn logs_from_other_tools_and_spreadsheets_are_read() {
         let error = read(log.replace(from, to).as_bytes()).unwrap_err().to_string();
         assert!(error.contains(location), "{error}");
     }
+}
+
+#[test]
+fn values_known_only_by_their_explicit_bucket_are_written_at_its_bound() {
+    let empty = HistogramSnapshot::from_hdr(&Hdr::new(3).unwrap(), Unit::None).unwrap();
+    // Two values up to 10, three more up to 1,000, and one above that.
+    let histogram = empty.with_received_explicit(vec![10.0, 1_000.0], [2, 5].into(), 6, 5_000.0);
+    let expected = [(10, 10, 2), (1_000, 1_000, 3), (1_001, 1_001, 1)];
+
+    let decoded = HistogramSnapshot::from_hdr_v2(&histogram.to_hdr_v2(), Unit::None).unwrap();
+    assert_eq!(decoded.buckets().collect::<Vec<_>>(), expected);
+
+    let interval = HdrInterval::new(Duration::ZERO, Duration::from_secs(1), histogram);
+    let mut log = Vec::new();
+    HdrInterval::write_log(&[interval], &mut log).unwrap();
+    let intervals = HdrInterval::read_log(&log[..], Unit::None).unwrap();
+    assert_eq!(intervals[0].histogram.buckets().collect::<Vec<_>>(), expected);
 }

@@ -107,6 +107,7 @@ impl HdrInterval {
                 Tag::new(tag)
                     .ok_or_else(|| invalid(format!("the tag {tag:?} contains a separator")))
             });
+            let histogram = histogram.with_complete_counts();
             // `to_hdr` is not used, because readers with signed integers refuse its 64-bit range.
             // `hdrhistogram` requires a highest value of at least 2.
             let highest = histogram.max().unwrap_or(0).max(2);

@@ -305,7 +305,7 @@ impl HistogramSnapshot {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn to_hdr_v2(&self) -> Vec<u8> {
-        HdrV2::default().encode(self).to_vec()
+        HdrV2::default().encode(&self.with_complete_counts()).to_vec()
     }
 
     /// Decodes a histogram of `unit` from the compressed V2 format. The sum is estimated from the
