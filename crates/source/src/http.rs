@@ -1,6 +1,7 @@
 //! Fetches a response over HTTP, and maps its status, encoding or failure to the result of a poll.
 
 use super::{PollLimits, SourceError};
+use crate::format::{EXCERPT_CHARS, excerpt};
 use flate2::read::MultiGzDecoder;
 use std::path::Path;
 use tachometer_engine::Error;
@@ -64,7 +65,8 @@ pub(super) fn get(
         "" | "identity" => false,
         "gzip" | "x-gzip" => true,
         other => {
-            let reason = format!("the response is compressed with {other:.40?}, not with gzip");
+            let encoding = excerpt(other, EXCERPT_CHARS);
+            let reason = format!("the response is compressed with {encoding}, not with gzip");
             return Err(SourceError::malformed(reason));
         }
     };

@@ -337,7 +337,8 @@ impl<'a> Parser<'a> {
                 break;
             }
             if !args.is_empty() && before_spaces == self.offset {
-                return self.fail(format!("unexpected {rest:.10?}: a space was expected"));
+                let excerpt: String = rest.chars().take(10).collect();
+                return self.fail(format!("unexpected {excerpt:?}: a space was expected"));
             }
             args.push(self.arg(depth)?);
             end = self.offset;

@@ -1,6 +1,7 @@
 //! Parses responses of the Prometheus API. The responses are untrusted: anything unexpected is an
 //! error, and the memory for parsed values is bounded by an [`Allowance`].
 
+use crate::query_string::excerpt;
 use std::sync::Arc;
 use tachometer_query::current::{inform, warn};
 use tachometer_query::{
@@ -81,7 +82,7 @@ fn parse_success<T>(
 
     match optional_field(root, "data") {
         Some(data) if status == "success" => Ok((read(data, &allowance)?, partial_reason)),
-        _ => Err(format!("the response has status {status:.30?} or no data")),
+        _ => Err(format!("the response has status {} or no data", excerpt(status))),
     }
 }
 
@@ -159,7 +160,7 @@ pub(super) fn query_result(text: &str) -> Result<(Answer, Option<String>), Strin
             }
             "vector" => Answer::Vector(read_all(items, allowance, sample)?),
             "matrix" => Answer::Matrix(read_all(items, allowance, range)?),
-            other => return Err(format!("{other:.30?} is not a result type")),
+            other => return Err(format!("{} is not a result type", excerpt(other))),
         })
     })
 }
@@ -240,7 +241,7 @@ fn sample_range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, 
 /// Parses a sample value, which the API writes as a string.
 fn number(value: Json<'_>) -> Result<f64, String> {
     let text = string(value, "a value")?;
-    text.parse().map_err(|_| format!("{text:.30?} is not a number"))
+    text.parse().map_err(|_| format!("{} is not a number", excerpt(text)))
 }
 
 /// Parses and sorts a list of label names or values.

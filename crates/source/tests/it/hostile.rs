@@ -36,7 +36,10 @@ fn invalid_responses_have_descriptive_errors() {
     let head = |headers: &str| format!("{HEAD}{headers}\r\n").into_bytes();
     let response_with = |headers: &str, body: &[u8]| [&head(headers)[..], body].concat();
     let status = |line: &str| format!("HTTP/1.1 {line}\r\nContent-Length: 0\r\n\r\n").into_bytes();
+    let long_encoding = format!("Content-Encoding: {}\r\n", "x".repeat(1_000));
+    let shortened_encoding = format!("with \"{}\",", "x".repeat(40));
     for (response, reason, expected) in [
+        (response_with(&long_encoding, b"x"), "malformed", shortened_encoding.as_str()),
         (response_with("", b"up{ 1\n"), "malformed", "line 1"),
         (response_with("", b"\xff\xfe"), "malformed", "UTF-8"),
         (response_with("", &[b'#'; 2 << 20]), "too_large", "1048576 bytes"),
