@@ -435,7 +435,10 @@ impl PlainMap {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::median;
+    use crate::measure::{CountingAllocator, median};
+
+    #[global_allocator]
+    static ALLOCATOR: CountingAllocator = CountingAllocator;
 
     #[test]
     fn latencies_lie_around_fifty_microseconds() {
