@@ -89,6 +89,7 @@ impl Probe {
     pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
         let _section = enter_hook();
         if sent_at != Stamp::NONE
+            && taken_at != Stamp::NONE
             && let Some(member) = self.active_handles().and_then(|handles| handles.member(peer))
             && let Some(peer) = &member.peer
         {
