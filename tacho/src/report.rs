@@ -118,7 +118,7 @@ pub fn push_facts(flush: &Flush) -> impl Iterator<Item = Fact> {
 /// Formats the counts of sent, dropped and pending messages.
 fn format_deliveries(sent: u64, dropped: u64, waiting: usize) -> String {
     let mut text = format!("{} sent", format_integer(sent));
-    for (count, outcome) in [(dropped, "given up"), (waiting as u64, "left")] {
+    for (count, outcome) in [(dropped, "dropped"), (waiting as u64, "pending")] {
         if count > 0 {
             text += &format!(", {} {outcome}", format_integer(count));
         }

@@ -67,6 +67,22 @@ pub struct Fact {
     pub value: String,
 }
 
+impl Fact {
+    /// Returns the label for the text summary. Scripts look up `name` in the JSON summary, so the
+    /// name itself must not be reworded.
+    fn label(&self) -> &str {
+        match self.name.as_str() {
+            "cuts" => "snapshots",
+            "incomplete cuts" => "incomplete snapshots",
+            "cut wait, p99" => "wait for writers, p99",
+            "generation, p99" => "snapshot duration, p99",
+            "processor time" => "CPU time",
+            "overflow records" => "updates in shared storage",
+            name => name,
+        }
+    }
+}
+
 /// The configuration of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Setup {
@@ -151,7 +167,7 @@ impl fmt::Display for Summary {
         if !self.engine.is_empty() {
             writeln!(f, "\nthe engine")?;
         }
-        write_facts(f, self.engine.iter().map(|fact| (&fact.name, &fact.value)))?;
+        write_facts(f, self.engine.iter().map(|fact| (fact.label(), &fact.value)))?;
         write_events(f, &self.events, self.dropped_events)
     }
 }

@@ -17,7 +17,7 @@ pub use request::run;
 
 #[derive(Clone, Debug, Args)]
 pub struct QueryArgs {
-    /// The PromQL expression, such as `rate(raft_commits_total[1m])`.
+    /// The PromQL expression, such as `rate(raft_entries_committed_total[1m])`.
     #[arg(value_name = "EXPR")]
     pub expression: String,
 
