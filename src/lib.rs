@@ -39,17 +39,9 @@
 //! bundles.
 //!
 //! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
-//! series takes no lock, does not allocate and makes no system call. These cases take a slow path:
-//!
-//! - The first use of a `static` handle registers it, which locks and allocates. Call its
-//!   `register` method at startup to avoid that.
-//! - [`Family::at`] locks and allocates to create the series for a new set of label values. It
-//!   finds existing series in a lock-free table that all threads share.
-//! - The first update of an unprepared thread acquires a shard, with a few system calls.
-//! - A thread's first update after each snapshot executes a memory fence, and the first write to a
-//!   page of memory causes a page fault.
-//!
-//! `docs/recording.md` in the repository has the complete list.
+//! series takes no lock, does not allocate and makes no system call. Other cases, such as the
+//! first use of a `static` handle or of a set of label values, can lock and allocate.
+//! `docs/recording.md` in the repository lists these slow paths.
 //!
 //! # Consistency
 //!
@@ -67,14 +59,8 @@
 //!
 //! On x86-64, the fast path of `Counter::inc` is a few loads and stores around one add to memory,
 //! with no function call and no `lock` prefix. The time it takes depends mostly on whether that
-//! memory is in the CPU's cache. `docs/performance.md` has the measurements.
-//!
-//! A handle takes 24 bytes, or 40 for a histogram. A shard holds only the changes since the last
-//! snapshot, in two buffers. Each buffer has 8 bytes per counter and a journal of up to 512 KiB for
-//! histogram values. If the journal fills up, the thread counts values in buckets instead, which at
-//! the default precision take 512 bytes for each power-of-two range of each histogram. Only the
-//! pages that a thread has used take memory. Within a few snapshots, the engine releases the memory
-//! of exited threads and the histogram storage of idle threads.
+//! memory is in the CPU's cache. `docs/performance.md` has the measurements, and `docs/memory.md`
+//! describes the memory that handles and shards use.
 //!
 //! # Limits
 //!
