@@ -103,8 +103,8 @@ impl HistoryBuilder {
         #[cfg(feature = "promql")]
         request_scrape_times(engine.registry());
 
-        // The ID of a registry is random. The directory records it, which shows whether the stored
-        // rows come from this same registry.
+        // Each registry has a random ID, which is stored with its rows. Comparing the IDs shows
+        // whether the last rows in the directory came from this registry.
         let handle = engine.handle();
         let registry_id = registry_id(engine.registry());
         // `Directory::open` returns a nested `Result`. The inner error is a temporary failure, such
@@ -135,8 +135,9 @@ impl HistoryBuilder {
             throttle: Throttle::new(Work::History),
         });
 
-        // Each tier stores one snapshot per step, so consecutive rows are less than two steps
-        // apart. Keeping peaks for two of the longest steps thus gets every peak into a row.
+        // A peak (a recent extreme of a gauge or histogram) appears in snapshots only for a limited
+        // time. Each tier stores one snapshot per step, so consecutive rows are less than two steps
+        // apart. A peak that is kept for twice the coarsest step therefore reaches every tier.
         let coarsest_step_ms = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
 
@@ -148,7 +149,8 @@ impl HistoryBuilder {
             let mut store = shared.owner.lock();
             store.attach_to_engine(&start);
             let engine = handle.clone();
-            // Snapshots that arrive while the directory loads are kept for the loaded store.
+            // The directory is loaded into a separate store. The backlog keeps the snapshots that
+            // arrive in the meantime, so that they can be added to that store too.
             store.backlog = open_directory.map(|_| Backlog { engine, start, items: Vec::new() });
         });
 
@@ -156,7 +158,8 @@ impl HistoryBuilder {
             let queue = Arc::new(Queue::new(tiers.len()));
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
-            // The panic hook takes a snapshot. With a manual clock, only the caller may do that.
+            // The panic hook takes a snapshot, but with a manual clock only the application may
+            // take snapshots.
             if !handle.is_manual() {
                 panic_hook::watch(handle, &shared);
             }

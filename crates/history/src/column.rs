@@ -15,10 +15,10 @@ use tachometer_engine::columns::{BucketDelta, HistogramExt as _};
 
 /// The overhead of an allocation, in bytes.
 pub(crate) const ALLOCATION_OVERHEAD: usize = 16;
-/// The overhead of a reference-counted allocation, including its two counts, in bytes.
+/// The overhead of an `Arc`'s allocation, including the strong and weak counts, in bytes.
 pub(crate) const ARC_OVERHEAD: usize = ALLOCATION_OVERHEAD + 16;
 
-/// The memory of an allocation of `bytes` bytes. An empty collection allocates nothing.
+/// Returns `bytes` plus the overhead of allocating them. An empty collection allocates nothing.
 pub(crate) fn allocated(bytes: usize) -> usize {
     if bytes > 0 { bytes + ALLOCATION_OVERHEAD } else { 0 }
 }

@@ -30,7 +30,7 @@ struct LastReport {
     memory: Truncations,
     disk: Truncations,
     /// The number of rows dropped so far because the disk was too slow.
-    unwritten_rows: u64,
+    dropped_rows: u64,
     /// Whether the one-time warning about reaching the default memory limit has been logged.
     has_logged_limit: bool,
 }
@@ -54,8 +54,8 @@ impl Truncations {
     }
 }
 
-/// The state of the store after a snapshot. It is reported once the store is unlocked, because
-/// logging can block.
+/// The state of the store after a snapshot. It is copied out of the store and reported after the
+/// store's lock is released, because logging can block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Status {
     /// The number of series that do not fit in memory.
@@ -156,8 +156,8 @@ impl Conditions {
                 .to_owned()
         });
 
-        let is_behind = log.dropped_queue_full > last.unwritten_rows;
-        last.unwritten_rows = log.dropped_queue_full;
+        let is_behind = log.dropped_queue_full > last.dropped_rows;
+        last.dropped_rows = log.dropped_queue_full;
         set_condition(&self.unwritten, log.failing.is_some() || is_behind, || {
             let reason = log.failing.as_deref().unwrap_or("the disk is too slow");
             format!("{reason}: new rows of the history are only in memory")

@@ -45,7 +45,7 @@ pub(crate) fn encode_sum(sum: f64) -> u128 {
     sum.to_bits().into()
 }
 
-/// Returns the cumulative value of a histogram of either kind as a single delta.
+/// Returns the cumulative value of an HDR or float histogram as a single delta.
 pub(crate) fn cumulative_delta(histogram: &HistogramSnapshot) -> BucketDelta {
     let mut delta = BucketDelta::whole(histogram);
     if let Some(explicit) = histogram.explicit() {
@@ -55,7 +55,7 @@ pub(crate) fn cumulative_delta(histogram: &HistogramSnapshot) -> BucketDelta {
     delta
 }
 
-/// Returns `true` if all counts and the sum of a histogram of either kind are zero.
+/// Returns `true` if all counts and the sum of an HDR or float histogram are zero.
 pub(crate) fn is_zero(histogram: &HistogramSnapshot) -> bool {
     histogram.is_empty() && cumulative_delta(histogram).is_empty()
 }

@@ -37,8 +37,8 @@ pub fn buckets(precision_index: u8) -> u32 {
 /// Encodes a histogram's column. `base` is the cumulative value before the first row, and `rows`
 /// holds the index and the delta of each row.
 ///
-/// `dense` selects the smallest encoding, and the result is `None` if the counts are too large for
-/// that encoding. Otherwise the plain encoding is used, which ignores `base`.
+/// If `dense` is `true`, this uses the smallest encoding, and returns `None` if the counts are too
+/// large for it. If `dense` is `false`, this uses the plain encoding, which ignores `base`.
 pub fn compress_histograms(
     precision_index: u8,
     base: Option<&SparseHistogram>,

@@ -294,8 +294,8 @@ impl History {
         let store = self.store();
         let engine_time = |time| duration_from_millis(store.timeline.to_engine_time(time));
         let (from, to) = store.retained_times()?;
-        // If some series have lost their oldest rows, start at the time from which all are
-        // complete.
+        // If some series have lost their oldest rows, report only the time range in which no series
+        // has lost any.
         Some((engine_time(from.max(store.trimmed_before_ms.unwrap_or(from))), engine_time(to)))
     }
 

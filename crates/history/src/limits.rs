@@ -5,8 +5,8 @@ use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
 /// The number of segments (files of the log) into which the disk space limit is divided.
 pub(crate) const SEGMENTS_PER_LOG: u64 = 32;
-/// The lower and upper bounds on the size at which a segment is closed. A segment may always grow
-/// to four times the size of its first row.
+/// The lower and upper bounds on the size at which a segment is closed. Regardless of these bounds,
+/// a segment may grow to four times the size of its first row.
 pub(crate) const MIN_SEGMENT_BYTES: usize = 16 << 10;
 pub(crate) const MAX_SEGMENT_BYTES: usize = 16 << 20;
 /// The minimum and maximum number of snapshots over which a closed block is compressed. Within
@@ -22,13 +22,14 @@ pub(crate) const MAX_STAGED_ROWS: usize = 32;
 /// the work ends one snapshot before the next row.
 pub(crate) const MIN_DEFERRAL_SNAPSHOTS: usize = 8;
 pub(crate) const MAX_DEFERRAL_SNAPSHOTS: usize = 16;
-/// A block stores the value that each histogram had at its start. Compressing those values is
-/// spread over this many rows of the finest tier. Until a value is compressed, it keeps a whole
+/// The number of rows of the finest tier over which a block's bases are compressed. A base is the
+/// value of a histogram at the start of the block. Until it is compressed, it keeps a whole
 /// `HistogramSnapshot` alive.
 pub(crate) const BASE_COMPRESSION_ROWS: usize = 48;
 /// The number of snapshots over which the columns of an expired block are freed.
 pub(crate) const EXPIRY_SNAPSHOTS: usize = 32;
-/// The minimum number of bytes compressed per snapshot, so that a small history finishes quickly.
+/// The minimum compression work per snapshot, so that a small block is compressed quickly. One unit
+/// is the work of compressing one byte of scalars.
 pub(crate) const MIN_COMPRESSION_WORK: usize = 4 << 10;
 /// The maximum number of label sets that are remembered while a log is loaded, so that series can
 /// share them. The cache is cleared when it reaches this limit.

@@ -292,8 +292,8 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` with the index and the delta of those `rows` in which the histogram increased.
-    /// The deltas of several rows may be merged into one call.
+    /// Calls `each` with the index and the delta of every row in `rows` where the histogram
+    /// increased. The deltas of several rows may be merged into one call.
     ///
     /// A chunk that covers several blocks has no deltas, so the block need not be given.
     pub(crate) fn for_each_delta(

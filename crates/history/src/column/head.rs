@@ -104,7 +104,7 @@ impl Head {
     }
 
     /// Adds a run to a column that has the same value in all of its rows: `scalar`, or an empty
-    /// histogram if that is `None`.
+    /// histogram if `scalar` is `None`.
     pub(crate) fn push_constant(&mut self, block: u32, run: Run, scalar: Option<u64>) {
         self.block = block;
         self.data = match scalar {

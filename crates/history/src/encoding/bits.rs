@@ -112,7 +112,7 @@ impl<'a> BitReader<'a> {
         }
     }
 
-    /// Consumes `bits` buffered bits, which must be fewer than 64.
+    /// Drops the lowest `bits` bits from the buffer. `bits` must be less than 64.
     #[inline]
     fn consume(&mut self, bits: u32) {
         self.word >>= bits;

@@ -50,8 +50,9 @@ impl BucketGroups {
         4 * self.0.capacity()
     }
 
-    /// Codes the range of the groups, and then one flag for each group in it. A flag is predicted
-    /// from the previous flag, and from whether the histogram's base has the group.
+    /// Codes the range from the first to the last non-empty group, and then a flag for whether each
+    /// group in that range is non-empty. A flag is predicted from the previous flag, and from
+    /// whether the histogram's base has the group.
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: &BucketGroups) {
         let limit = max_bucket_count(precision).div_ceil(GROUP_BUCKETS) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
@@ -109,7 +110,7 @@ pub(crate) struct SumModel {
     is_wide: Probability,
     /// For a sum outside the range, the number of leading zeros in its low word is coded in six
     /// bits. Each of those bits has its own probability.
-    lengths: [Probability; 6],
+    leading_zeros_bits: [Probability; 6],
     /// The range is divided into equal slices. This codes the distance of the sum's slice from the
     /// middle slice.
     slices: NumberModel,
@@ -118,17 +119,18 @@ pub(crate) struct SumModel {
 impl SumModel {
     pub(crate) fn new() -> SumModel {
         let is_wide = Probability::EVEN;
-        let lengths = [Probability::EVEN; 6];
+        let leading_zeros_bits = [Probability::EVEN; 6];
         // A sum is initially expected to be in range 255 times out of 256.
         SumModel {
             is_in_range: Probability::new(0xff00, 8),
             is_wide,
-            lengths,
+            leading_zeros_bits,
             slices: NumberModel::NEW,
         }
     }
 
-    /// Codes `delta.sum`. The buckets of `delta` must already be coded, and hold `values` values.
+    /// Codes `delta.sum`. The buckets of `delta` must already be coded, and `values` is the total
+    /// of their counts.
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
@@ -144,7 +146,7 @@ impl SumModel {
             let (low, high) = (delta.sum as u64, (delta.sum >> 64) as u64);
             let zeros = low.leading_zeros().min(63);
             let mut coded_zeros = 0;
-            for (index, probability) in self.lengths.iter_mut().enumerate() {
+            for (index, probability) in self.leading_zeros_bits.iter_mut().enumerate() {
                 coded_zeros |= u32::from(coder.bit(probability, zeros >> index & 1 == 1)) << index;
             }
             let low = coder.bits(64 - coded_zeros, low);
@@ -232,11 +234,12 @@ impl Share {
     }
 }
 
-/// The header that precedes the sub-blocks: the number of values, rounded down to a power of two,
-/// and the non-empty bucket groups.
+/// The header that precedes the sub-blocks.
 #[derive(Debug)]
 struct Header {
+    /// The number of values in the block. Coding rounds it down to a power of two.
     values: u64,
+    /// The bucket groups that have values in the block.
     groups: BucketGroups,
 }
 
@@ -253,9 +256,9 @@ impl Header {
     }
 }
 
-/// The number of rows per sub-block in a block with `values` values. A block with more values gets
-/// more sub-blocks, because its rows take longer to decode and the overhead of a sub-block matters
-/// less.
+/// The number of rows per sub-block, given the number of values in the block. A block with more
+/// values gets more sub-blocks, because its rows take longer to decode and the overhead of a
+/// sub-block matters less.
 fn rows_per_sub_block(values: u64) -> u32 {
     let sub_blocks = match values.max(1).ilog2() {
         0..12 => 1,

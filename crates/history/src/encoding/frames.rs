@@ -14,7 +14,8 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 const HEADER_BYTES: usize = 4;
 
 /// A frame with this many values is not extended any more. Values mostly arrive in batches of up to
-/// [`MAX_STAGED_ROWS`]. The threshold is lower, so that a nearly full batch also fills a frame.
+/// [`MAX_STAGED_ROWS`]. This threshold is below that size, so that a nearly full batch also fills a
+/// frame.
 const FULL_FRAME: usize = MAX_STAGED_ROWS * 3 / 4;
 
 /// A growable list of numbers, stored as independently compressed frames.
@@ -32,8 +33,8 @@ pub(crate) struct FrameList {
     tail: Option<Box<Tail>>,
 }
 
-/// Uncompressed values. [`FrameList`] boxes them, so that the usually absent tail takes only one
-/// word.
+/// Uncompressed values. Most lists have none, so [`FrameList`] boxes them to keep its `tail` field
+/// to one word.
 #[derive(Clone, Debug)]
 struct Tail(Vec<u64>);
 

@@ -1,8 +1,8 @@
 //! Compresses the scalars of one series with delta encoding and bit packing.
 //!
 //! 1. Floats with few decimal digits are scaled to integers. Other floats keep their bits.
-//! 2. The integers are delta-encoded zero, one or two times, whichever takes the fewest bits. That
-//!    number is the order.
+//! 2. The integers are delta-encoded zero, one or two times, whichever takes the fewest bits. The
+//!    number of rounds is called the *order*.
 //! 3. A frame stores a group of numbers as their distances from the group's minimum. The distances
 //!    are divided by their greatest common divisor, and all take as many bits as the largest one.
 //!    Using several short frames instead of one limits the effect of outliers.
@@ -28,7 +28,8 @@ const UNSCALED: u64 = SCALES.len() as u64;
 /// Compresses integers, or the bits of floats, to the smallest available encoding.
 ///
 /// Frames are tried with every order. The size of a Rice code takes several times longer to
-/// compute, so it is tried only with the order that is best for frames, which also suits it best.
+/// compute, so Rice codes are tried only with the order that is best for frames. The same order
+/// suits both encodings.
 pub fn compress(values: &[u64], is_float: bool) -> Vec<u8> {
     let mut numbers = vec![0; values.len()];
     let scale_code = to_integers(values, is_float, &mut numbers);
@@ -148,13 +149,13 @@ pub(crate) fn value_in_frame(bytes: &[u8], index: usize) -> u64 {
         sum_of_sums = sum_of_sums.wrapping_add(sum);
     }
 
-    let (min_count, distances) = match order {
+    let (min_multiplier, distances) = match order {
         0 => (1, distance),
         1 => (count, sum),
         _ => (count * (count + 1) / 2, sum_of_sums),
     };
     let start = initial_values[0].wrapping_add(initial_values[1].wrapping_mul(index as i64));
-    let number = start.wrapping_add(min.wrapping_mul(min_count as i64));
+    let number = start.wrapping_add(min.wrapping_mul(min_multiplier as i64));
     from_integer(scale_code, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
@@ -206,7 +207,8 @@ struct Header {
     scale_code: u64,
     order: usize,
     encoding: u64,
-    /// Only the first `order` values are read. The third is needed only for damaged input.
+    /// Only the first `order` values are read. A valid order is at most 2, but damaged input can
+    /// have an order of 3.
     initial_values: [i64; 3],
 }
 

@@ -1,7 +1,7 @@
 //! A byte-aligned encoding of histogram deltas: the populated buckets and the exact sum of each
 //! row.
 //!
-//! Rows without an increase are omitted. Each other row starts with its distance from the previous
+//! Rows without an increase are omitted. A stored row starts with its distance from the previous
 //! stored row and its length in bytes, so that a reader can skip the rows that it does not need.
 //!
 //! Most buckets take one byte. The upper bits hold the gap (the number of empty buckets) since the
@@ -18,8 +18,8 @@ const CUMULATIVE_COUNT_BITS: u32 = 11;
 /// The size of the stack buffer in which [`put`] collects buckets before it appends them.
 const BUFFER_BYTES: usize = 64;
 
-/// An increase whose buckets after the first are close together and have small counts, as in nearly
-/// all rows. It borrows its bytes from a record of the on-disk log.
+/// A delta in which every bucket except the first has a small gap and a small count. Nearly all
+/// rows have this form. It borrows its bytes from a record of the on-disk log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SmallDelta<'a> {
     /// The index of the first bucket.
@@ -62,7 +62,7 @@ pub(crate) fn push_small(out: &mut Vec<u8>, distance: u32, delta: &SmallDelta<'_
     });
 }
 
-/// Appends a row whose sum and buckets `write` encodes.
+/// Appends a row, calling `write` to encode its sum and buckets.
 #[inline]
 fn push_with(out: &mut Vec<u8>, distance: u32, write: impl FnOnce(&mut Vec<u8>)) {
     varint(out, distance.into());
@@ -89,11 +89,11 @@ fn push_with(out: &mut Vec<u8>, distance: u32, write: impl FnOnce(&mut Vec<u8>))
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Cursor {
     pub(crate) offset: usize,
-    /// The number of the last non-empty row before this position.
+    /// The index of the last non-empty row before this position.
     row: u32,
 }
 
-/// Calls `each` with the number and the increase of every non-empty row in `rows`.
+/// Calls `each` with the index and the delta of every non-empty row in `rows`.
 pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &BucketDelta)) {
     rows_from(bytes, &mut Cursor::default(), rows, each);
 }

@@ -161,7 +161,7 @@ impl<'a> Input<'a> {
     }
 
     /// Reads what [`put_delta`] wrote, if it is a [`SmallDelta`]. Otherwise returns `None` and
-    /// reads nothing. The caller must validate the bucket indices, and the counts after the first.
+    /// reads nothing. The caller must validate all bucket indices, and every count but the first.
     #[inline(always)]
     pub(super) fn small_delta(&mut self) -> Option<SmallDelta<'a>> {
         let mut input = Input(self.0);

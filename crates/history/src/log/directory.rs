@@ -75,7 +75,7 @@ impl Directory {
         let names = std::fs::read_dir(path).and_then(|all| all.map(name).collect());
         let names: Vec<String> =
             names.map_err(|error| io_error(path, "list the directory", &error))?;
-        // A segment also identifies a history, because a copied directory may lack the lock file.
+        // A copied directory may lack the lock file, so a segment also counts as a history's file.
         let is_history_file =
             |name: &String| name == LOCK_FILE_NAME || format::number_of(name).is_some();
         if !names.is_empty() && !names.iter().any(is_history_file) {
@@ -140,7 +140,7 @@ impl Directory {
     }
 
     /// Loads the segments into the empty `store`, and attaches a log that appends to the directory.
-    /// Returns `None` if `is_cancelled` cancels the loading.
+    /// Stops and returns `None` as soon as `is_cancelled` returns `true`.
     pub(super) fn load(
         self,
         store: &mut Store,

@@ -21,7 +21,7 @@ use std::fmt;
 /// decoder reads all versions.
 const VERSION: u32 = 3;
 const MAGIC: [u8; 8] = *b"tachhist";
-/// The size in bytes of the fields that all versions share.
+/// The size in bytes of the prelude: the leading fields, which all versions share.
 const PRELUDE_BYTES: usize = 16;
 /// The size of a header in bytes: the prelude, 33 bytes of fields, and their checksum.
 pub(super) const HEADER_BYTES: usize = PRELUDE_BYTES + 33 + 4;

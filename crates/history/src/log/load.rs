@@ -128,7 +128,7 @@ pub(super) fn replay<'a>(
         let bytes_after_segment = bytes_read + segment.length;
         let mut decoder = Decoder::default();
         let mut row = Row::default();
-        let mut ids = Vec::new();
+        let mut series_ids = Vec::new();
         let mut last_time = None;
         let mut is_cancelled = false;
         segment.scan(|payload| {
@@ -139,8 +139,9 @@ pub(super) fn replay<'a>(
             }
             decoder.read(payload, &mut replay.resolver.names, &mut row)?;
             if let Some(tier) = tier {
-                replay.add_row(tier, &mut ids, payload, &mut row)?;
+                replay.add_row(tier, &mut series_ids, payload, &mut row)?;
             } else {
+                // Decode the labels only to validate them.
                 for named in &row.named {
                     replay.resolver.names.shared_labels(&payload[named.labels.clone()])?;
                 }

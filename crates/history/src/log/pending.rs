@@ -31,7 +31,7 @@ fn prefetch_spare<T>(list: &mut Vec<T>) {
 /// The change of a series in one row of the block that is being filled.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Change {
-    /// Stored as bytes to avoid alignment padding, which makes the struct a quarter smaller.
+    /// Stored as bytes, because the alignment of a `u64` would pad the struct from 12 to 16 bytes.
     value: [u8; 8],
     /// The index of the row in its block.
     pub(super) row: u16,

@@ -1,4 +1,5 @@
-//! The bounded queue between the aggregator's thread and the writer, and the writer's status.
+//! The bounded queue that carries rows from the thread that takes snapshots to the thread that
+//! writes them to disk. The queue also holds the writer's status.
 //!
 //! A row holds only the changes since the previous row, so after a lost row its tier must start a
 //! new segment file.
@@ -160,8 +161,8 @@ impl Queue {
         self.work.notify_one();
     }
 
-    /// Records a failed write. The tier's next row starts a segment, after a backoff if `backoff`
-    /// is set.
+    /// Records a failed write, after which the tier must start a new segment. If `backoff` is set,
+    /// the tier's rows are rejected until `HISTORY_LOG_RETRY` has elapsed.
     pub(super) fn record_write_failure(&self, tier: usize, reason: String, backoff: bool) {
         let mut state = self.lock();
         state.stats.dropped_failed += 1;

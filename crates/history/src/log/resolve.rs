@@ -1,5 +1,5 @@
 //! Maps the series names in a segment file to the IDs of stored series, and adds new series to the
-//! store.
+//! store. Here, the *name* of a series is its metric's definition together with its labels.
 //!
 //! Each segment names all series again, in mostly the same order as the previous segment. The
 //! resolver therefore predicts which series comes next, and compares the encoded names. If they
@@ -60,8 +60,8 @@ impl Resolver {
         };
         let Some(series) = store.get_mut(id) else { return Ok(id) };
 
-        // Only ever set `is_summary_sum`. Segments of format version 1 lack the flag, so a missing
-        // flag must not clear it.
+        // Never clear `is_summary_sum`, because segments of format version 1 omit the flag even for
+        // the sum of a summary.
         if named.is_summary_sum {
             series.key.is_summary_sum = true;
         }

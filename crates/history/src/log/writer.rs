@@ -97,7 +97,8 @@ impl Writer {
                 state = queue.lock();
                 state.stats.errors += u64::from(result.is_err());
                 state.last_error = result.err().map(|error| format!("cannot sync: {error}"));
-                // A requested sync must cover all queued rows, so it counts only if none were left.
+                // A requested sync must cover all queued rows, so this sync completes the request
+                // only if the queue was empty.
                 if is_idle {
                     state.syncs_completed = syncs_requested;
                 }
@@ -139,8 +140,8 @@ impl Writer {
         if row.starts_segment {
             self.close(row.tier);
         } else if self.tiers[row.tier].open.is_none() {
-            // An earlier write failed. This row holds changes relative to the lost row, so count it
-            // as one more failed row instead of writing it.
+            // An earlier write failed. This row holds changes relative to the lost row and cannot
+            // be decoded without it, so drop this row too.
             self.settings.queue.lock().stats.dropped_failed += 1;
             return;
         }
@@ -233,8 +234,8 @@ impl Writer {
         }
     }
 
-    /// Deletes the oldest segments of the coarsest tier, then of finer ones, until `bytes` more fit
-    /// within the limit.
+    /// Deletes closed segments until there is space for `bytes` within the disk limit. Segments of
+    /// coarser tiers are deleted first, and within a tier the oldest are deleted first.
     fn free_space(&mut self, bytes: u64) -> Result<(), String> {
         let limit = self.settings.disk_bytes;
         while self.bytes() + bytes > limit {

@@ -11,7 +11,7 @@ use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// The fixed work of compressing a row, as an equivalent number of bytes.
+/// The fixed cost of compressing a row. One unit of work is the cost of compressing one byte.
 pub(crate) const ROW_WORK: usize = 100;
 
 /// Incrementally compresses the [`plain`]-encoded rows of a block, together with the histogram's
@@ -31,7 +31,7 @@ pub(crate) struct Compressor {
     consumed_bytes: usize,
     /// The index of the last row that has been consumed.
     last_row: u32,
-    /// The exclusive end row and the encoded rows of each sub-block.
+    /// For each non-empty sub-block, the index of the row after it, and its encoded rows.
     streams: Vec<(u32, Vec<u8>)>,
 }
 

@@ -1,4 +1,4 @@
-//! Codes the count of a bucket, given its expected count.
+//! Codes (encodes or decodes) the count of a histogram bucket, given its expected count.
 //!
 //! If the expectation is small, the count is coded in unary, as a series of decisions: "is it above
 //! 0?", "is it above 1?", and so on. Their probabilities start from a Poisson or binomial
@@ -80,7 +80,7 @@ pub(crate) fn phase(taken: u64, rest: u64) -> usize {
     }
 }
 
-/// For each phase, class and `n`, the probability that a count of at least `n` exceeds `n`.
+/// For each phase, class and `n`, the probability that `count > n`, given that `count >= n`.
 const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1] = {
     let mut table = [[[Probability::EVEN; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1];
     let mut index = 0;
@@ -124,7 +124,7 @@ const fn probabilities_of(class: usize, phase: usize) -> [Probability; UNARY_COU
 /// A bucket group with a low expected count starts with a flag for whether it has any values. If
 /// the expected count is at least this, in units of 2⁻¹⁶, the flag is omitted.
 pub(crate) const MIN_UNFLAGGED_COUNT: u64 = 2 << 16;
-/// The number of inner indices of [`FIRST_NON_EMPTY`].
+/// The number of ratios of expected counts that [`FIRST_NON_EMPTY`] distinguishes.
 pub(crate) const RATIOS: usize = 40;
 
 /// For each phase and class, the probability that a bucket group is not empty.

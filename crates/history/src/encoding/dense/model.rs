@@ -18,7 +18,7 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The weight of one observed value.
 const VALUE_WEIGHT: u64 = 16;
-/// The weight of a bucket's neighbours in its prediction, as a number of values.
+/// When a bucket's weight is predicted, its neighbours count as this many observed values.
 const NEIGHBOUR_WEIGHT: u64 = 12;
 /// The number of neighbours on each side.
 const NEIGHBOUR_RADIUS: usize = 8;
@@ -42,7 +42,7 @@ pub(super) struct TotalsModel {
     /// Codes the number of values in a sub-block.
     totals: CountModel,
     /// The expected number of values in the next sub-block, in units of 2⁻¹⁶. It starts as an
-    /// estimate of the block's average, and later is the previous sub-block's number of values.
+    /// estimate of the average per sub-block, and is then set to each coded sub-block's total.
     expected_total: u64,
     /// Codes the count of a bucket.
     counts: CountModel,

@@ -27,15 +27,16 @@ const ADAPTATION_RATES: [u32; MAX_OBSERVATIONS as usize + 1] = {
     }
     all
 };
-/// The minimum probability of either outcome, in units of 2⁻¹⁶. A decision therefore costs between
-/// 0.0007 and 11 bits.
+/// The minimum probability of either outcome, in units of 2⁻¹⁶. Coding one bit therefore adds
+/// between 0.0007 and 11 bits to the output.
 const MIN_PROBABILITY: u32 = 32;
 
 impl Probability {
     /// A probability of one half, with no observations.
     pub(crate) const EVEN: Probability = Probability(1 << 31);
 
-    /// A probability in units of 2⁻¹⁶, with the confidence of `observations` observations.
+    /// Creates an estimate from a `probability` in units of 2⁻¹⁶. The higher `observations` is, the
+    /// more slowly the estimate adapts.
     pub(crate) const fn new(probability: u32, observations: u32) -> Probability {
         let probability = if probability > 0xffff { 0xffff } else { probability };
         Probability(probability << 16 | observations)
@@ -121,15 +122,15 @@ impl RangeWriter {
     /// Widens the range if it has fallen below [`MIN_RANGE`].
     fn normalize(&mut self) {
         if self.range < MIN_RANGE {
-            // One decision leaves at least 9 bits of the range, so at most 2 bytes are shifted out.
+            // A symbol leaves at least 9 bits of the range, so at most 2 bytes are shifted out.
             let bytes = self.range.leading_zeros() / 8;
             self.shift(bytes);
             self.range <<= 8 * bytes;
         }
     }
 
-    /// Makes the top `bytes` bytes (at most 2) of the range's lower end pending. Only a carry can
-    /// still change them.
+    /// Shifts the top `bytes` bytes (at most 2) out of the range's lower end. They become pending,
+    /// and only a carry can still change them.
     fn shift(&mut self, bytes: u32) {
         if self.pending + bytes > MAX_PENDING {
             self.write_pending();
@@ -257,12 +258,12 @@ impl Coder for RangeReader<'_> {
 }
 
 /// An adaptive code for mostly small numbers. It models their bit length and the two bits after the
-/// leading one.
+/// leading 1 bit.
 #[derive(Clone, Debug)]
 pub(crate) struct NumberModel {
     /// The probabilities of the unary code of the bit length, which is 0 to 64.
     lengths: [Probability; 65],
-    /// For each bit length, the probabilities of the two bits after the leading one.
+    /// For each bit length, the probabilities of the two bits after the leading 1 bit.
     top_bits: [[Probability; 3]; 65],
 }
 
@@ -293,8 +294,8 @@ pub(crate) fn code_length(
 }
 
 /// Codes a number that is known to have `length` bits. `top_bits` holds the probabilities of the
-/// two bits after the leading one: one for the first bit, and one for the second bit after each
-/// value of the first.
+/// two bits after the leading 1 bit. Entry 0 is for the first of those bits. The second bit uses
+/// entry 1 if the first is clear, and entry 2 if it is set.
 pub(crate) fn code_mantissa(
     coder: &mut impl Coder,
     top_bits: &mut [Probability; 3],

@@ -20,8 +20,9 @@ use tachometer_engine::columns::BucketDelta;
 pub(crate) struct SubBlock<'a> {
     precision: Precision,
     groups: &'a BucketGroups,
-    /// The number of rows that remain, and their sum.
+    /// The number of non-empty rows that remain.
     rows_left: u64,
+    /// The sum of the values in those rows.
     sum_left: u128,
     /// The remaining counts per bucket, per group and in total.
     bucket_remainders: Vec<u64>,
