@@ -139,8 +139,8 @@ impl StoreOwner {
 
     /// Appends the backlog to the store `loaded`, and makes `loaded` the current store.
     ///
-    /// There is no backlog if the directory could not be opened at startup. The current store then
-    /// stays current, and only takes over the log of `loaded`.
+    /// There is no backlog if the history's directory could not be opened at startup. The current
+    /// store is then kept, and only takes over the log of `loaded`.
     pub(crate) fn adopt(&self, mut loaded: Store, load_report: LoadReport) {
         let _ = self.load_report.set(load_report);
         let start = self.lock().backlog.as_ref().map(|backlog| backlog.start.clone());
@@ -210,11 +210,13 @@ impl Store {
         }
 
         let follows_other_process = self.last_replayed_ms.is_some() && !is_same_registry;
-        // The series of an earlier process end before those of this process start.
+        // If another process wrote the loaded rows, its series have ended, so a loaded series that
+        // reappears starts from zero.
         self.resumed_origin = if *is_same_registry { Origin::Unknown } else { Origin::New };
 
-        // Unless this is the registry's very first snapshot, it includes updates that were made at
-        // unknown times. They count as new only if they must be later than all loaded rows.
+        // The first snapshot that is appended includes updates made at unknown times, unless it is
+        // the registry's very first snapshot. Such updates count as an increase from zero only if
+        // they are known to be later than all loaded rows, because another process wrote the rows.
         let is_first_snapshot = *is_first_engine && latest.is_none();
         self.new_series_origin =
             if is_first_snapshot || follows_other_process { Origin::New } else { Origin::Unknown };

@@ -29,7 +29,7 @@ pub fn retention_ms(history: &History) -> i64 {
 }
 
 /// Gives priority to the series that `selectors` match: if memory is short, the history admits them
-/// first and retains them longest. This applies from the next snapshot until the result is dropped.
+/// first and retains them longest. This applies from the next snapshot until the guard is dropped.
 pub fn prioritize(history: &History, selectors: RuleSelectors) -> PriorityGuard {
     history.shared.owner.lock().admission.rule_inputs.add(selectors)
 }

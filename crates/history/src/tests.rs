@@ -159,7 +159,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
         let open = store.tiers[0].open_block();
         let mut heads = all_columns().map(|columns| &columns.head);
         unclosed_snapshots += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
-        // Reading is slow, so check only some steps, including all those near the end of a block of
+        // Reading is slow, so check only every 23rd step, and the last two rows of each block of
         // 240 rows.
         if step % 23 != 0 && !(238..252).contains(&(step % 240)) {
             continue;
@@ -380,9 +380,9 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
     assert_eq!(run(1_200), [0, 2]);
 }
 
-/// The memory limit drops blocks individually only if they are closed. If loading left a large
-/// block of a coarser tier open, that block would displace the rows of the finest tier, which load
-/// later.
+/// At its memory limit, the store can drop a single block only if that block is closed. If loading
+/// left a large block of a coarser tier open, that block would displace the rows of the finest
+/// tier, which are loaded later.
 #[test]
 fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let path = std::env::temp_dir().join(format!("tachometer-history-full-{}", std::process::id()));

@@ -118,8 +118,8 @@ impl HistogramTotal {
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
         let Some(explicit_len) = float_histogram::explicit_bucket_count(to) else {
-            // `to` is an integer histogram. Convert the whole exported units of the sum separately
-            // from the rest, so that multiplying by `to_divisor` does not overflow needlessly.
+            // `to` is an integer histogram. Scale the sum by `to_divisor / from_divisor`. The
+            // quotient and the remainder are scaled separately to avoid needless overflow.
             let whole = self.sum / u128::from(from_divisor);
             let rest = self.sum % u128::from(from_divisor);
             let rest = rest * u128::from(to_divisor) / u128::from(from_divisor);

@@ -175,9 +175,9 @@ impl Window {
     /// Returns the counter's increase over the window, summed across all series. A series that was
     /// reset counts from zero.
     ///
-    /// A series that is counted elsewhere, such as in a scraped process, can increase while its
-    /// source cannot be read. That increase is included if the window starts before the
-    /// interruption and this process has not restarted since.
+    /// An external counter, such as one in a scraped process, can increase while its source is
+    /// unreachable. That increase is included if the window starts before the interruption and
+    /// this process has not restarted since.
     ///
     /// For a float counter this is the whole part of [`Window::float_increase`].
     ///
@@ -260,7 +260,7 @@ impl Window {
             // Find the last whole value. It is usually in the previous row, but a coarser tier can
             // have both series in one row.
             let before = whole_values[row].or(whole_values[row.saturating_sub(1)]);
-            // The unit changed in this row if the finer series starts here without earlier values.
+            // The unit changed in this row if the finer series starts here with an unknown origin.
             let has_unknown_origin = |range: &ContinuousRange<'_>| range.origin == Origin::Unknown;
             if let Some((before, value)) = before.zip(value)
                 && time > after

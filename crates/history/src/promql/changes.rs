@@ -15,7 +15,7 @@ pub(super) struct Version {
 }
 
 /// The series that were added, removed, started or ended since a [`Version`]. An ID can be reused,
-/// so it may now belong to another series than it did at that version.
+/// so it may now belong to a different series.
 pub(super) struct Changes<'a> {
     store: &'a Store,
     ids: IndexSet,

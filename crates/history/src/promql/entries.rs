@@ -1,4 +1,4 @@
-//! The selected series, in a form that is cheap to scan.
+//! The series that a query selects, in a form that is cheap to scan.
 //!
 //! Most of the time for reading thousands of series is spent on cache misses. A [`SelectedEntry`]
 //! holds enough information to read the current value of a series from [`Store::values`], without
@@ -66,7 +66,8 @@ impl Store {
     /// Each item of `series` is an ID and two byte offsets: where reading starts in the series'
     /// column of the window's first block, and in its column of the last block.
     ///
-    /// Each pass follows one more pointer, so that the cache misses of all series overlap.
+    /// The data is several pointers away from the store. Each pass over `series` follows one more
+    /// pointer, so that the cache misses of all series overlap.
     pub(super) fn prefetch_columns(
         &self,
         first_block: u32,

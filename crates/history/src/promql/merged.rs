@@ -1,5 +1,5 @@
-//! Merges stored series that have the same labels because an upgrade changed their type, unit or
-//! precision.
+//! Merges stored series that have the same labels. Such series arise when an upgrade of the
+//! application changes a metric's type, unit or precision.
 //!
 //! Prometheus identifies a series by its labels alone, so readers see the samples of each stored
 //! series in sequence. A counter or histogram that continues at a lower value appears to have been

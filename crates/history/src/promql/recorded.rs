@@ -4,8 +4,8 @@
 //! Rules are evaluated after a snapshot has been appended, so their results are stored in the next
 //! row. Queries for the current value see them immediately. A series keeps its last recorded value
 //! until it ends, or until it has not been recorded for the query lookback period. Recorded series
-//! are not part of the engine's layout, so an alert that starts or ends does not make the store
-//! look up the other series again.
+//! are not part of the engine's list of series (its layout), so an alert that starts or ends does
+//! not make the store look up the engine's series again.
 
 use crate::column::Origin;
 use crate::store::series::Key;
@@ -45,7 +45,7 @@ struct Entry {
 }
 
 impl RecordedSeries {
-    /// Marks a series as refused if the store has evicted it, according to `is_removed`.
+    /// Marks the evicted series as refused. `is_removed` tells whether an ID was evicted.
     pub(crate) fn refuse(&mut self, is_removed: impl Fn(u32) -> bool) {
         let entries = self.entries.iter_mut().map(|(_, entry)| entry);
         for entry in entries.filter(|entry| entry.id != REFUSED && is_removed(entry.id)) {

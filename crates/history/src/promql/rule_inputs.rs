@@ -101,8 +101,8 @@ impl RuleInputs {
     /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
     pub(crate) fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
         if definition.name == SCRAPE_TIME {
-            // Any series that a rule reads may take its timestamps from the scrape times, so those
-            // get the longest lookback of all.
+            // This series holds scrape times. Any series that a rule reads may take its timestamps
+            // from those times, so this series gets the longest lookback of all.
             return self.longest_lookback_ms(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
         }
         let lookbacks =

@@ -59,9 +59,9 @@ impl Store {
         match series.clock {
             _ if !self.has_scrapes => false,
             ClockId::NONE => false,
-            // A series that was loaded from disk may have been scraped. The output of rules (`a:b`
-            // or `ALERTS`) is excluded by name, because it carries the labels of scraped series and
-            // could be mistaken for them.
+            // A series that was loaded from disk may have been scraped. The output of rules carries
+            // the labels of scraped series and could be mistaken for them, so the names that rules
+            // use (those with a colon, and `ALERTS*`) are excluded.
             ClockId::UNKNOWN => {
                 !series.is_live && !name.contains(':') && !name.starts_with("ALERTS")
             }
@@ -148,8 +148,8 @@ impl Scrapes {
         scrapes
     }
 
-    /// Returns the timestamp for a row's sample: `new_scrape`, or the row's time if the row has no
-    /// new scrape or a change of the system time has put the scrape out of order.
+    /// Returns the timestamp for a row's sample, which is normally `new_scrape`. It is `row_ms` if
+    /// there is no new scrape, or if a change of the system time has put the scrape out of order.
     fn assign_time(&mut self, new_scrape: Option<i64>, row_ms: i64) -> i64 {
         let Some(time) = new_scrape.filter(|time| *time <= row_ms) else { return row_ms };
         let earlier = self.samples.partition_point(|sample| sample.time < time);

@@ -1,7 +1,7 @@
 //! Caches the series and their labels by metric name.
 //!
-//! Rules and dashboards select the same names with each snapshot, and searching all series takes
-//! longer than reading the matches. When series are added or removed, the cache is updated instead
+//! Rules and dashboards select the same names after each snapshot, and finding the matching series
+//! takes longer than reading them. When series are added or removed, the cache is updated instead
 //! of rebuilt.
 
 use super::changes::{Changes, Version};
@@ -267,7 +267,7 @@ impl SeriesCache {
                 self.metrics.retain(|_, cached| cached.section != section);
             }
         }
-        if self.interner.bytes > 2 * self.interner.pruned_bytes {
+        if self.interner.bytes > 2 * self.interner.bytes_after_pruning {
             self.interner.prune();
         }
     }
@@ -304,7 +304,7 @@ struct LabelInterner {
     by_name: StringMap<(Arc<str>, StringMap<SharedLabel>)>,
     bytes: usize,
     /// The size after the last pruning.
-    pruned_bytes: usize,
+    bytes_after_pruning: usize,
 }
 
 type StringMap<T> = HashMap<Arc<str>, T, foldhash::fast::RandomState>;
@@ -339,7 +339,7 @@ impl LabelInterner {
         });
         self.bytes =
             self.by_name.values().flat_map(|(_, labels)| labels.values()).map(label_bytes).sum();
-        self.pruned_bytes = self.bytes;
+        self.bytes_after_pruning = self.bytes;
     }
 }
 

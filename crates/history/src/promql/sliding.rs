@@ -16,8 +16,8 @@ use tachometer_engine::Kind;
 use tachometer_engine::columns::{BucketDelta, prefetch};
 use tachometer_query::bound::BucketIncreases;
 
-/// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³²
-/// at the default precision.
+/// The maximum distance from the lowest to the highest populated bucket. At the default precision,
+/// this is enough for observations that differ by a factor of 2³².
 const MAX_BUCKETS: usize = 4096;
 /// The range of buckets grows and shrinks by multiples of this many buckets.
 const RESIZE_STEP: usize = 16;
@@ -33,8 +33,8 @@ pub(super) struct SlidingWindow {
     last_row_ms: i64,
     /// The time of the synthetic zero sample at the start of the series, if it is in the window.
     zero_ms: Option<i64>,
-    /// Whether `zero_ms` is the first sample. This is the case if the first row already has
-    /// observations.
+    /// Whether the synthetic zero is the window's first sample. This is the case if `zero_ms` is
+    /// set and the first row already has observations.
     starts_at_zero: bool,
     /// The histogram's cumulative count at the first sample.
     initial: u64,
@@ -280,8 +280,8 @@ impl Buckets {
         Some(())
     }
 
-    /// Drops the empty buckets at both ends once they are more than half of the range. That happens
-    /// when an outlier leaves the window.
+    /// Drops the empty buckets at both ends once they make up more than half of the range. That
+    /// happens when an outlier leaves the window.
     fn shrink(&mut self) {
         let is_empty = |counts: &&[u32]| counts.iter().all(|count| *count == 0);
         let start = RESIZE_STEP * self.counts.chunks(RESIZE_STEP).take_while(is_empty).count();

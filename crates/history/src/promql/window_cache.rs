@@ -31,8 +31,8 @@ struct Cache {
     /// Keyed by the series' serial number and the window's length in milliseconds.
     windows: HashMap<(u64, i64), CachedWindow, foldhash::fast::RandomState>,
     bytes: usize,
-    /// The end time of the window that was being inserted when the cache was last found full. Idle
-    /// windows were evicted then, so evicting again for the same end time would free nothing.
+    /// The end time of the last window whose insertion found the cache full. That insertion evicted
+    /// the idle windows, so evicting again for the same end time would free nothing.
     full_at_ms: Option<i64>,
     /// The number of windows that remained after the last eviction.
     len_after_eviction: usize,
@@ -86,7 +86,7 @@ impl WindowCache {
             None => data.histogram_increase(after, to).to_delta(),
         };
 
-        // Leaves out the empty buckets without a branch, which would often be mispredicted.
+        // Filter out the empty buckets. The loop avoids an `if`, which would often be mispredicted.
         let (mut populated, mut len) = (vec![(0, 0); increase.buckets.len()], 0);
         for &(bucket_index, count) in &increase.buckets {
             populated[len] = (bucket_index as usize, count);

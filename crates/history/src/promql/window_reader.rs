@@ -65,7 +65,8 @@ impl Store {
         Some(has_data)
     }
 
-    /// Like [`Store::for_each_latest`], for the ends of each series that has samples in the window.
+    /// Like [`Store::for_each_latest`], but calls `each` with the first and last samples of each
+    /// series that has samples in the window.
     pub(super) fn for_each_ends(
         &self,
         entries: &[SelectedEntry],
@@ -86,7 +87,8 @@ impl Store {
         !is_histogram(entry.kind)
     }
 
-    /// Returns the entry's series if it may come from a scrape, whose time differs from the row's.
+    /// Returns the entry's series if it may have been scraped. The samples of a scraped series have
+    /// the times of their scrapes, not those of their rows.
     #[inline]
     fn scraped_series(&self, entry: &SelectedEntry) -> Option<&Series> {
         if !self.has_scrapes {

@@ -3,7 +3,7 @@
 //! The first row of a series already contains its first increments, so `increase` would not see
 //! them. For `rate`, `increase` and `irate`, the history therefore adds a sample of zero just after
 //! the last row that did not have the series. This corresponds to a Prometheus server that ingests
-//! created timestamps. No zero is stored, and other functions do not see it.
+//! "created timestamps". The zero is not stored, and other functions do not see it.
 
 use crate::column::Origin;
 use crate::reading::{ContinuousRange, Rows, SeriesData};

@@ -1,7 +1,8 @@
 //! Reads the increases and cumulative values of histograms.
 //!
 //! A histogram's [`Chunk`] holds its cumulative value before the block (the base), and a delta for
-//! each row.
+//! each row. A slice is the part of one block that a reader has selected, and a run is a range of
+//! consecutive rows that contain the series.
 
 use super::{SampleRef, SeriesData};
 use crate::column::chunk::Chunk;
@@ -32,12 +33,12 @@ impl SeriesData {
         };
 
         let mut increases = Vec::new();
-        for (last, first) in self.interruptions(after) {
-            if let (Some(last), Some(first)) = (cumulative_at(last), cumulative_at(first))
-                && let Ok(increase) = first.since(&last)
-                // After a reset, `since` returns all of `first`, so the counts do not add up. Such
-                // an interruption is skipped.
-                && increase.count().saturating_add(last.count()) == first.count()
+        for (before, resumed) in self.interruptions(after) {
+            if let (Some(before), Some(resumed)) = (cumulative_at(before), cumulative_at(resumed))
+                && let Ok(increase) = resumed.since(&before)
+                // After a reset, `since` returns all of `resumed`, so the counts do not add up.
+                // Such an interruption is skipped.
+                && increase.count().saturating_add(before.count()) == resumed.count()
             {
                 increases.push(increase);
             }
@@ -160,8 +161,8 @@ impl SeriesData {
         total
     }
 
-    /// Returns the first row of slice `index` whose increase belongs to a window that starts after
-    /// `after`.
+    /// Returns the first row of slice `index` whose increase counts toward a window. `after` is the
+    /// window's exclusive start time.
     pub(crate) fn first_counted_row(&self, index: usize, after: i64) -> usize {
         let (slice, chunk) = (&self.rows.slices[index], &self.columns[index]);
         let start = slice.start.max(slice.times.partition_point(|&time| time <= after));

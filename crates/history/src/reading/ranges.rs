@@ -11,7 +11,7 @@ use std::ops::Range;
 pub(crate) struct ContinuousRange<'a> {
     /// How the first row relates to the series' earlier values.
     pub(crate) origin: Origin,
-    /// The last earlier row in which the series is present.
+    /// The last row before `first` in which the series is present.
     pub(crate) before: Option<SampleRef<'a>>,
     pub(crate) first: SampleRef<'a>,
     pub(crate) last: SampleRef<'a>,
@@ -30,7 +30,7 @@ impl<'a> ContinuousRange<'a> {
     }
 }
 
-/// A series in one row. Its value is decoded on demand.
+/// The sample of a series in one row. Its value is decoded on demand.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SampleRef<'a> {
     pub(crate) time: i64,

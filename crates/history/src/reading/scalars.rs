@@ -47,7 +47,7 @@ impl SeriesData {
     }
 
     /// Returns the increase of a float counter over the rows later than `after`. A value below the
-    /// previous one counts from zero.
+    /// previous one is a reset, and counts as an increase from zero.
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
         let mut increase =

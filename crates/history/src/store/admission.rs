@@ -25,9 +25,10 @@ use tachometer_engine::naming::Labels;
 const RETRY_SNAPSHOTS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
-/// The reserve for alerts is the memory limit divided by this number. Two thirds plus this reserve
-/// must stay below three quarters, the share of the limit at which series are evicted to leave
-/// space for rows.
+/// The reserve for alerts is the memory limit divided by this number.
+///
+/// Series may use two thirds of the limit, plus this reserve. That sum must stay below three
+/// quarters of the limit, because beyond that point series are evicted to leave space for rows.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 /// The tables that are indexed by ID grow by their length divided by this number.
 const GROWTH_DIVISOR: usize = 32;
@@ -152,8 +153,9 @@ impl Store {
     }
 
     /// If the series leave less than a quarter of the usable memory for rows, returns the
-    /// [`Store::fixed_bytes`] to which they must be reduced. This can happen because a series grows
-    /// when it first changes, and because the limit can shrink with the memory budget.
+    /// [`Store::fixed_bytes`] to which they must be reduced. Admitted series can come to use this
+    /// much because a series grows when its value first changes, and because the limit can shrink
+    /// with the process's memory budget.
     pub(crate) fn eviction_target(&self) -> Option<usize> {
         let usable = self.usable_bytes();
         (self.fixed_bytes() > usable / 4 * 3).then_some(usable / 3 * 2)
@@ -458,7 +460,7 @@ impl Store {
 
         let live_series_bytes = |series: &Series| {
             let columns = self.tiers.iter().filter_map(|tier| tier.storage.columns(series.id));
-            // The labels of a live series count only if a recording rule produces the series. Such
+            // A live series owns its labels only if it is the output of a recording rule. Such
             // labels are not shared.
             let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
             self.constant_series_bytes() + columns.count() * Columns::BYTES + labels

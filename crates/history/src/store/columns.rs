@@ -205,16 +205,17 @@ impl Columns {
         let base = || Base::of(if continues { before } else { self.last_histogram.clone() });
         self.head.push_histogram(row, id, delta, origin, base);
 
-        // In the finest tier, all histograms start a column at the same snapshot. To spread the
-        // work, the row at which a base is compressed depends on the histogram's ID.
+        // A column's base is the histogram's cumulative value before the block. In the finest tier,
+        // all histograms start a column at the same snapshot. To spread the work of compressing
+        // their bases, each histogram waits for a row that depends on its ID.
         if tier.storage.is_coarse || usize::from(row.index) > id as usize % BASE_COMPRESSION_ROWS {
             self.head.compress_base();
         }
     }
 
-    /// Sets `delta` to a histogram's increase in a row with this origin. Returns the row's actual
-    /// origin. That is [`Origin::New`] if the histogram was reset, and [`Origin::Unknown`] if only
-    /// the HDR buckets of a float histogram decreased.
+    /// Sets `delta` to a histogram's increase in a row whose cumulative value is `now`, and returns
+    /// the row's origin. The result is normally `origin`, but is [`Origin::New`] if the histogram
+    /// was reset, and [`Origin::Unknown`] if only the HDR buckets of a float histogram decreased.
     ///
     /// `precomputed` has the deltas that the engine computed, and the histogram's index in them.
     pub(super) fn compute_delta(

@@ -1,8 +1,8 @@
 //! The rows of a series whose value has not changed: a scalar, or an empty histogram.
 //!
 //! Most series of a large application never change. Such a series has a single value, and a
-//! [`RowSet`] with the ranges of rows that contain the series. It thus takes no more memory as time
-//! passes. Series that appear and end together share one row set.
+//! [`RowSet`] with the ranges of rows that contain the series. Its memory use thus does not grow
+//! over time. Series that appear and end together share one row set.
 
 use crate::column::{ALLOCATION_OVERHEAD, Origin, Run};
 use crate::store::tier::{BlockRows, Tier};
@@ -37,7 +37,7 @@ impl TierRun {
 pub(crate) struct RowSet {
     /// The runs in ascending order. They may include rows that the tier has already dropped.
     runs: Vec<TierRun>,
-    /// The number of series that have this row set.
+    /// The number of series that share this row set.
     ref_count: u32,
 }
 

@@ -35,7 +35,7 @@ fn shallow_bytes(labels: &Labels) -> usize {
     labels.shallow_bytes(ALLOCATION_OVERHEAD) + ENTRY_BYTES
 }
 
-/// Returns the memory of `labels` in bytes, if no other series shares any part of them.
+/// Returns the memory of `labels` in bytes, assuming that no other series shares any part of them.
 pub(super) fn unshared_bytes(labels: &Labels) -> usize {
     shallow_bytes(labels) + labels.parts().into_iter().flatten().map(unshared_bytes).sum::<usize>()
 }

@@ -29,8 +29,8 @@ fn key((definition, series): LayoutEntry<'_>) -> Key {
     Key { definition: definition.clone(), labels: series.labels.clone(), is_summary_sum }
 }
 
-/// The ID of each series of a layout, by its index in a snapshot. Unused indices have [`REFUSED`],
-/// and so do refused series, which did not fit within the memory limit.
+/// The store's ID for each series of a layout, by the series' index in a snapshot. The ID is
+/// [`REFUSED`] if the index is unused, or if the series did not fit within the memory limit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LayoutIds {
     pub(super) scalars: Vec<u32>,
@@ -135,8 +135,8 @@ impl Store {
                 previous.next();
                 if order.is_eq() {
                     let id = self.ids.get((old_definition, old));
-                    // The name and labels are equal. Reuse the old result only if a refused series
-                    // is still the same series, or a stored series still has the same definition.
+                    // The name and labels are equal. To reuse `id`, a refused series must also have
+                    // the same identity, and a stored series must have the same definition.
                     let is_same = match id {
                         REFUSED => old.identity() == series.identity(),
                         _ => is_shared,
@@ -230,8 +230,8 @@ impl Store {
 
         let previous_time = self.last_unix;
         let had_refused = self.admission.refused > 0;
-        // The first value of an admitted series is not an increase from zero if the series moved
-        // here with earlier values, existed while it was refused, or does not start at zero.
+        // The first value of an admitted series is not an increase from zero if the series had
+        // values under another key, existed while it was refused, or does not start at zero.
         let origin_of = |layout_series: &SeriesLayout, stored_id: Option<u32>| {
             let had_values = had_values.get(&layout_series.identity()).copied();
             let was_refused =
@@ -257,7 +257,7 @@ impl Store {
         }
     }
 
-    /// Returns `true` if `id` referred to this same series in the last snapshot.
+    /// Returns `true` if `id` referred to `layout_series` in the previous snapshot.
     fn continues(&self, id: u32, layout_series: &SeriesLayout) -> bool {
         self.get(id).is_some_and(|series| {
             series.identity == layout_series.identity()

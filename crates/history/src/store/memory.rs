@@ -93,8 +93,8 @@ impl Store {
         }
     }
 
-    /// If the store exceeds its memory limit, evicts the series that leave too little space for
-    /// rows, and then drops rows. Returns `false` if the store fits without losing any data.
+    /// If the store exceeds its memory limit, evicts series until they leave enough space for rows,
+    /// and then drops rows. Returns `false` if the store fits without losing any data.
     ///
     /// While a store is being loaded, this is used instead of [`Store::enforce_memory_limit`].
     pub(crate) fn make_space(&mut self, now: i64) -> bool {
@@ -296,6 +296,7 @@ impl Store {
                 else {
                     return;
                 };
+                // A dense tier uses the smallest encoding. Passing a precision selects it.
                 let series = if tier.is_dense { self.series[next_id].as_ref() } else { None };
                 let dense = series.map(|series| series.key.definition.precision);
                 let compress =
@@ -384,8 +385,9 @@ impl CompressionJob {
     /// The work of visiting a series that has nothing to compress.
     pub(crate) const VISIT: usize = 64;
 
-    /// Schedules `work` for a block that took this many `snapshots` to fill. The work is spread
-    /// over about five sixths of that number, so that it is done before the next block closes.
+    /// Schedules `work` for a block. `snapshots` is the number of snapshots that it took to fill
+    /// the block. The work is spread over about five sixths as many snapshots, so that it is done
+    /// before the next block closes.
     pub(crate) fn new(tier: usize, block: u32, work: usize, snapshots: u64) -> Self {
         let spread_over =
             (snapshots * 5 / 6).clamp(MIN_COMPRESSION_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS);
@@ -398,8 +400,8 @@ impl CompressionJob {
         self.dense.as_ref().map_or(0, DenseCompression::heap_bytes)
     }
 
-    /// Raises the quota. Called if the next block has already closed, because snapshots have become
-    /// less frequent.
+    /// Raises the quota. Called if the next block closes before this job is done, which happens
+    /// when snapshots become less frequent.
     pub(crate) fn raise_quota(&mut self) {
         let factor = MAX_COMPRESSION_SNAPSHOTS.div_ceil(MIN_COMPRESSION_SNAPSHOTS);
         self.quota = self.quota.saturating_mul(factor as usize);

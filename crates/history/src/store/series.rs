@@ -120,7 +120,7 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    /// Whether the series has ended, and is in no snapshot after `snapshot`.
+    /// Whether the series has ended, and was last seen in snapshot number `snapshot` or earlier.
     pub(super) fn has_ended_by(&self, snapshot: u64) -> bool {
         !self.is_live && self.last_seen <= snapshot
     }

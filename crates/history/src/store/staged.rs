@@ -1,9 +1,10 @@
 //! A tier's write buffer, which stages the newest rows before they are flushed to the compressed
 //! columns of each series.
 //!
-//! Visiting a series costs three cache misses, whether it receives one value or 32, and most series
-//! do not change from one row to the next. An active series is therefore implicitly in every new
-//! row, and its column is brought up to date later.
+//! Writing to a series' column costs three cache misses, whether it receives one value or 32, and
+//! most series do not change from one row to the next. Series are therefore not written row by row.
+//! A series that is marked as active is implicitly in every new row, and its column is brought up
+//! to date later.
 //!
 //! - A series that does not change is idle. Nothing is stored for it, because its missing rows
 //!   repeat its last value.
@@ -93,8 +94,8 @@ impl Staged {
         IDLE | (self.end as u32 & IDLE_ROW)
     }
 
-    /// Returns `true` if the series is known to have been idle since before the row with this
-    /// number, so that this row and all later ones repeat its value.
+    /// Returns `true` if the series is known to have been idle since before row number `row`. That
+    /// row and all later ones then repeat the series' value.
     #[inline]
     pub(crate) fn is_idle_before(&self, id: u32, row: u64) -> bool {
         // The row number is stored in 30 bits, so `idle_rows` can wrap. That only makes the series

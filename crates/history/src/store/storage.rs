@@ -95,8 +95,8 @@ impl SeriesStorage {
         next
     }
 
-    /// The number of [`Chunk`]s. A column that is still growing counts as one chunk, and so do all
-    /// rows of a constant together.
+    /// The number of [`Chunk`]s. A column that is still growing counts as one chunk. So does a
+    /// constant series that has any rows.
     fn chunks(&self) -> u64 {
         match self {
             SeriesStorage::Constant { row_set, .. } => u64::from(*row_set != ABSENT),

@@ -34,7 +34,7 @@ pub(crate) enum View<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StagedRows<'a> {
     values: Values<'a>,
-    /// The index of the first row in the block.
+    /// The index within the block of the first staged row.
     start: u16,
     /// The number of rows.
     rows: u16,
