@@ -89,8 +89,8 @@
 //!
 //! # Reading the source
 //!
-//! This crate contains only documentation and re-exports. The hot path, from [`Counter::inc`] to
-//! the addition in memory, is in three files of the repository:
+//! Apart from `Monitor`, this crate contains only documentation and re-exports. The hot path, from
+//! [`Counter::inc`] to the addition in memory, is in three files of the repository:
 //!
 //! 1. `crates/engine/src/record/counter.rs` has the handle, which passes the counter's position in
 //!    the shards to the `kernel` crate.
@@ -111,6 +111,8 @@ pub mod health;
 #[cfg(feature = "history")]
 pub mod history;
 pub mod limits;
+#[cfg(feature = "start")]
+mod monitor;
 #[cfg(feature = "notify")]
 pub mod notify;
 #[cfg(feature = "push")]
@@ -140,6 +142,8 @@ pub use tachometer_serve::backend;
 #[doc(inline)]
 pub use tachometer_testing as testing;
 
+#[cfg(feature = "start")]
+pub use monitor::{Monitor, MonitorBuilder, StartError, start, start_from_file};
 #[cfg(feature = "json")]
 #[doc(inline)]
 pub use tachometer_engine::HdrInterval;
@@ -184,9 +188,6 @@ pub use tachometer_health::Health;
 #[cfg(feature = "history")]
 #[doc(inline)]
 pub use tachometer_history::History;
-#[cfg(feature = "start")]
-#[doc(inline)]
-pub use tachometer_monitor::{Monitor, MonitorBuilder, StartError, start, start_from_file};
 #[cfg(feature = "push")]
 #[doc(inline)]
 pub use tachometer_push::{Pusher, Target};

@@ -16,7 +16,7 @@ fn ignored_snippets_are_copied_from_examples() {
         ["ways_in.rs", "openraft/main.rs", "other_libraries.rs", "raft/cluster.rs", "ways_out.rs"]
             .map(|name| read(root.join("examples").join(name)))
             .into();
-    examples.push(read(root.join("crates/monitor/src/lib.rs")).replace("///", ""));
+    examples.push(read(root.join("src/monitor/start.rs")).replace("///", ""));
     let example_lines: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();
     let (mut snippet_lines, mut is_in_ignored_block) = (0, false);

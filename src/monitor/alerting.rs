@@ -1,8 +1,8 @@
 //! The history, the rules that read it, and the notifications that they send.
 
-use crate::bundles::{BundleRules, BundleWatcher};
-use crate::error::{StartError, in_section};
-use crate::rule_files::{FileWatcher, Fingerprint};
+use super::bundles::{BundleRules, BundleWatcher};
+use super::error::{StartError, in_section};
+use super::rule_files::{FileWatcher, Fingerprint};
 use std::sync::Arc;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::{Engine, Error};
@@ -13,31 +13,31 @@ use tachometer_rules::{RuleFile, RuleManager, RuleObserver};
 
 /// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]
-pub(crate) struct AlertingOptions {
+pub(super) struct AlertingOptions {
     /// Rules that are evaluated in addition to the configured or default ones.
-    pub(crate) app_files: Vec<RuleFile>,
+    pub(super) app_files: Vec<RuleFile>,
     /// The rules to use if none are configured. `None` selects the rules of the registry's bundles.
-    pub(crate) default_files: Option<Vec<RuleFile>>,
+    pub(super) default_files: Option<Vec<RuleFile>>,
     /// Notification handlers, each with its name.
-    pub(crate) handlers: Vec<(String, Handler)>,
-    pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
+    pub(super) handlers: Vec<(String, Handler)>,
+    pub(super) observers: Vec<Arc<dyn RuleObserver>>,
 }
 
 /// The running history, rule manager and notifier, and the watchers that reload the rules.
 #[derive(Debug)]
-pub(crate) struct Alerting {
-    pub(crate) rules: Arc<RuleManager>,
-    pub(crate) notifier: Option<Arc<Notifier>>,
-    pub(crate) history: History,
+pub(super) struct Alerting {
+    pub(super) rules: Arc<RuleManager>,
+    pub(super) notifier: Option<Arc<Notifier>>,
+    pub(super) history: History,
     /// Watches for newly registered bundles. `None` if the application has set default rules.
-    pub(crate) bundle_watcher: Option<Arc<BundleWatcher>>,
+    pub(super) bundle_watcher: Option<Arc<BundleWatcher>>,
     /// `None` if no rule files are configured.
     _file_watcher: Option<FileWatcher>,
 }
 
 impl Alerting {
     /// Starts the history, the notifier and the rules. Returns `None` if the history is disabled.
-    pub(crate) fn start(
+    pub(super) fn start(
         config: &Config,
         shared: &SharedConfig,
         options: AlertingOptions,

@@ -1,8 +1,18 @@
 //! The running components, and the order in which they stop.
 
-use crate::MonitorBuilder;
-use crate::alerting::Alerting;
-use crate::error::{StartError, in_section, invalid_setting};
+mod alerting;
+mod builder;
+mod bundles;
+mod error;
+mod rule_files;
+mod start;
+
+pub use builder::MonitorBuilder;
+pub use error::StartError;
+pub use start::{start, start_from_file};
+
+use alerting::Alerting;
+use error::{in_section, invalid_setting};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_config::Config;
@@ -26,27 +36,26 @@ const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
 /// Requires the `start` feature.
 ///
-/// [`start`](crate::start), [`start_from_file`](crate::start_from_file) and [`Monitor::builder`]
-/// create one. Dropping it calls [`Monitor::stop`], so keep it in a variable in `main`, or call
-/// [`Monitor::keep_running`].
+/// [`start()`], [`start_from_file`] and [`Monitor::builder`] create one. Dropping it calls
+/// [`Monitor::stop`], so keep it in a variable in `main`, or call [`Monitor::keep_running`].
 #[derive(Debug)]
 #[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
 pub struct Monitor {
-    pub(crate) listener: Option<Listener>,
+    listener: Option<Listener>,
     #[cfg(feature = "source")]
-    pub(crate) sources: Option<tachometer_source::Sources>,
-    pub(crate) alerting: Option<Alerting>,
+    sources: Option<tachometer_source::Sources>,
+    alerting: Option<Alerting>,
     #[cfg(feature = "push")]
-    pub(crate) pusher: Option<tachometer_push::Pusher>,
-    pub(crate) health: Health,
-    pub(crate) engine: Engine,
-    pub(crate) config: Config,
-    pub(crate) clock: Option<ManualClock>,
+    pusher: Option<tachometer_push::Pusher>,
+    health: Health,
+    engine: Engine,
+    config: Config,
+    clock: Option<ManualClock>,
     /// When [`MonitorBuilder::start`] succeeded. `None` with a manual clock, and after
     /// [`MonitorBuilder::start_without_listener`]. In those cases, an early drop logs no warning.
-    pub(crate) started_at: Option<Instant>,
+    started_at: Option<Instant>,
     /// The result of the first call of [`Monitor::stop`].
-    pub(crate) stop_result: OnceLock<bool>,
+    stop_result: OnceLock<bool>,
 }
 
 impl Monitor {
@@ -95,7 +104,7 @@ impl Monitor {
     }
 
     /// Logs the location of the dashboard if it is served, and otherwise of the metrics.
-    pub(crate) fn log_location(&self) {
+    fn log_location(&self) {
         let Some(listener) = &self.listener else { return };
         let Config { listener: settings, history, .. } = &self.config;
         let has_dashboard = settings.page && (history.enabled || history.backend.is_some());

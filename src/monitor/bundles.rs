@@ -19,7 +19,7 @@ const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 
 /// Converts bundles to rule files, and reports those whose rules are invalid.
 #[derive(Debug)]
-pub(crate) struct BundleRules {
+pub(super) struct BundleRules {
     engine: EngineHandle,
     registry: Registry,
     /// The application's own rules, which are evaluated with those of the bundles.
@@ -32,7 +32,7 @@ pub(crate) struct BundleRules {
 }
 
 impl BundleRules {
-    pub(crate) fn new(engine: &Engine, app_files: Vec<RuleFile>) -> BundleRules {
+    pub(super) fn new(engine: &Engine, app_files: Vec<RuleFile>) -> BundleRules {
         BundleRules {
             engine: engine.handle(),
             registry: engine.registry().clone(),
@@ -43,7 +43,7 @@ impl BundleRules {
     }
 
     /// Returns the application's rules, followed by those of the registry's bundles.
-    pub(crate) fn files(&mut self) -> Vec<RuleFile> {
+    pub(super) fn files(&mut self) -> Vec<RuleFile> {
         let mut files = self.app_files.clone();
         for bundle in self.registry.bundles().iter() {
             let mut bundle = Bundle::clone(bundle);
@@ -80,7 +80,7 @@ impl BundleRules {
 /// Reloads the rules when a bundle is registered, or when the last metrics of a bundle are
 /// unregistered.
 #[derive(Debug)]
-pub(crate) struct BundleWatcher {
+pub(super) struct BundleWatcher {
     registry: Registry,
     /// The [`registered_flags`] at the last snapshot.
     flags: Mutex<Vec<bool>>,
@@ -102,7 +102,7 @@ struct Reloader {
 }
 
 impl BundleWatcher {
-    pub(crate) fn start(
+    pub(super) fn start(
         engine: &Engine,
         rules: &Arc<RuleManager>,
         bundle_rules: Option<BundleRules>,
@@ -127,7 +127,7 @@ impl BundleWatcher {
 
     /// Loads the rules of bundles that were registered since the last snapshot, waiting at most
     /// `timeout`.
-    pub(crate) fn load_new_bundles(&self, timeout: Duration) {
+    pub(super) fn load_new_bundles(&self, timeout: Duration) {
         let in_background = true;
         self.reload_if_changed(in_background);
         let reload_finished = self.reload_finished.lock().take();

@@ -1,8 +1,8 @@
 //! The monitor's builder, which starts the components in dependency order.
 
-use crate::alerting::{Alerting, AlertingOptions};
-use crate::error::{StartError, in_section, invalid_setting};
-use crate::monitor::Monitor;
+use super::Monitor;
+use super::alerting::{Alerting, AlertingOptions};
+use super::error::{StartError, in_section, invalid_setting};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub struct MonitorBuilder {
 tachometer_engine::debug! { MonitorBuilder {} }
 
 impl MonitorBuilder {
-    pub(crate) fn new() -> Self {
+    pub(super) fn new() -> Self {
         MonitorBuilder {
             config_source: ConfigSource::Environment(None),
             address: None,

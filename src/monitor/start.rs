@@ -1,20 +1,6 @@
-//! Starts all of tachometer with one call. Applications use the re-exports in the `tachometer`
-//! crate.
+//! Starts all of tachometer with one call.
 
-#![forbid(unsafe_code)]
-#![warn(missing_docs)]
-
-mod alerting;
-mod builder;
-mod bundles;
-mod error;
-mod monitor;
-mod rule_files;
-
-pub use builder::MonitorBuilder;
-pub use error::StartError;
-pub use monitor::Monitor;
-
+use super::{Monitor, StartError};
 use std::path::PathBuf;
 
 /// Starts monitoring this process, and serves the results at `address`. Requires the `start`
@@ -44,7 +30,7 @@ use std::path::PathBuf;
 /// can reach.
 ///
 /// # Errors
-/// See [`MonitorBuilder::start`].
+/// See [`MonitorBuilder::start`](super::MonitorBuilder::start).
 pub fn start(address: impl ToString) -> Result<Monitor, StartError> {
     Monitor::builder().listen(address).start()
 }
@@ -58,7 +44,7 @@ pub fn start(address: impl ToString) -> Result<Monitor, StartError> {
 /// ```
 ///
 /// # Errors
-/// See [`MonitorBuilder::start`].
+/// See [`MonitorBuilder::start`](super::MonitorBuilder::start).
 pub fn start_from_file(path: impl Into<PathBuf>) -> Result<Monitor, StartError> {
     Monitor::builder().config_file(path).start()
 }

@@ -22,11 +22,11 @@ pub enum StartError {
 }
 
 /// Returns a function that attributes an error to a configuration section.
-pub(crate) fn in_section(section: &'static str) -> impl Fn(Error) -> StartError {
+pub(super) fn in_section(section: &'static str) -> impl Fn(Error) -> StartError {
     move |error| StartError::Component { section, error }
 }
 
-pub(crate) fn invalid_setting(
+pub(super) fn invalid_setting(
     section: &'static str,
     setting: &'static str,
     reason: &str,

@@ -1,4 +1,7 @@
 //! `tachometer::start` and its builder, used as an application would.
+//!
+//! These tests need TLS, which as a development dependency of the top-level crate would be built
+//! for every example. They have their own binary because a monitor applies process-wide settings.
 
 mod alerts;
 mod lifetime;

@@ -19,10 +19,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A hash of the names and contents of the rule files. Modification times are too coarse to show
 /// every change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Fingerprint(u64);
+pub(super) struct Fingerprint(u64);
 
 impl Fingerprint {
-    pub(crate) fn read(config: &RulesConfig) -> Fingerprint {
+    pub(super) fn read(config: &RulesConfig) -> Fingerprint {
         let mut hasher = DefaultHasher::new();
         for path in config.paths() {
             // Read only regular files, because opening a pipe would block.
@@ -38,7 +38,7 @@ impl Fingerprint {
 
 /// Watches the rule files until it is dropped.
 #[derive(Debug)]
-pub(crate) struct FileWatcher {
+pub(super) struct FileWatcher {
     /// The thread that polls the files. `None` if the engine has a manual clock.
     _thread: Option<Caller>,
     _reloader: Arc<Reloader>,
@@ -67,7 +67,7 @@ impl FileWatcher {
     /// Starts watching, unless there are no files. `last_loaded` is the fingerprint of the files
     /// that `rules` holds. It must have been computed before those files were loaded, so that no
     /// change is missed. `app_files` are the application's rules.
-    pub(crate) fn start(
+    pub(super) fn start(
         config: &Config,
         last_loaded: Fingerprint,
         app_files: Vec<RuleFile>,
