@@ -18,4 +18,4 @@
 //! [`catalogue`](crate::catalogue).
 
 #[doc(inline)]
-pub use tachometer_generate::{Dashboard, Scrape, ScrapeError, grafana, rules};
+pub use tachometer_alerting::generate::{Dashboard, Scrape, ScrapeError, grafana, rules};

@@ -134,7 +134,7 @@
 //! failing, as for a stopped engine, and `metrics` is its only component.
 
 #[doc(inline)]
-pub use tachometer_health::{
+pub use tachometer_alerting::health::{
     CheckOutcome, CheckReport, ComponentReport, DegradationReport, Health, HealthBuilder,
     HealthReport, HealthState, Issue, IssueRule, RulesReport, Threshold,
 };

@@ -144,6 +144,9 @@ pub use tachometer_testing as testing;
 
 #[cfg(feature = "start")]
 pub use monitor::{Monitor, MonitorBuilder, StartError, start, start_from_file};
+#[cfg(feature = "health")]
+#[doc(inline)]
+pub use tachometer_alerting::health::Health;
 #[cfg(feature = "json")]
 #[doc(inline)]
 pub use tachometer_engine::HdrInterval;
@@ -182,9 +185,6 @@ pub use tachometer_export::{JsonEncoder, JsonFamily, JsonSeries, JsonSnapshot, J
 pub use tachometer_export::{
     RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteRequests, RemoteWriteVersion,
 };
-#[cfg(feature = "health")]
-#[doc(inline)]
-pub use tachometer_health::Health;
 #[cfg(feature = "history")]
 #[doc(inline)]
 pub use tachometer_history::History;

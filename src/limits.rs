@@ -225,6 +225,8 @@
 //! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. They are lost only if the process receives a `SIGKILL` first. | – |
 
 pub use tachometer_adapters::limits::*;
+#[cfg(feature = "rules")]
+pub use tachometer_alerting::rules::limits::*;
 pub use tachometer_engine::limits::*;
 pub use tachometer_export::limits::*;
 #[cfg(any(
@@ -237,8 +239,6 @@ pub use tachometer_export::limits::*;
 pub use tachometer_net::limits::*;
 #[cfg(feature = "push")]
 pub use tachometer_push::limits::*;
-#[cfg(feature = "rules")]
-pub use tachometer_rules::limits::*;
 #[cfg(feature = "source")]
 pub use tachometer_source::limits::*;
 pub use tachometer_support::input::limits::*;

@@ -70,7 +70,7 @@
 //! durations.
 
 #[doc(inline)]
-pub use tachometer_notify::{
+pub use tachometer_alerting::notify::{
     Alertmanager, Callback, Flush, Handler, HandlerStatus, Log, Notice, Notifier, NotifierBuilder,
     Webhook,
 };

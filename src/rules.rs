@@ -78,11 +78,11 @@
 //! [`Source`]: crate::query::Source
 
 #[doc(inline)]
-pub use tachometer_rules::{
+pub use tachometer_alerting::rules::{
     Alert, AlertState, Cause, Evaluation, Group, Overlay, RAFT_RULES, Restored, Rule, RuleError,
     RuleErrors, RuleFile, RuleObserver, RuleSettings, RuleStatus, Rules, RulesState, Silence,
     Transition, causes, causes_by_state, recipes,
 };
 #[cfg(feature = "history")]
 #[doc(inline)]
-pub use tachometer_rules::{RuleManager, RuleManagerBuilder, SavedState};
+pub use tachometer_alerting::rules::{RuleManager, RuleManagerBuilder, SavedState};

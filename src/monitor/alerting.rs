@@ -4,12 +4,12 @@ use super::bundles::{BundleRules, BundleWatcher};
 use super::error::{StartError, in_section};
 use super::rule_files::{FileWatcher, Fingerprint};
 use std::sync::Arc;
+use tachometer_alerting::health::Health;
+use tachometer_alerting::notify::{Handler, Log, Notifier};
+use tachometer_alerting::rules::{RuleFile, RuleManager, RuleObserver};
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::{Engine, Error};
-use tachometer_health::Health;
 use tachometer_history::History;
-use tachometer_notify::{Handler, Log, Notifier};
-use tachometer_rules::{RuleFile, RuleManager, RuleObserver};
 
 /// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]

@@ -8,12 +8,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 use tachometer_adapters::process;
+use tachometer_alerting::health::HealthBuilder;
+use tachometer_alerting::notify::Handler;
+use tachometer_alerting::rules::{RuleFile, RuleObserver};
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{ManualClock, Peaks, Registry, Worst};
-use tachometer_health::HealthBuilder;
-use tachometer_notify::Handler;
-use tachometer_rules::{RuleFile, RuleObserver};
 
 /// The source of the settings.
 enum ConfigSource {

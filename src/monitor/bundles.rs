@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use tachometer_alerting::rules::{RuleFile, RuleManager, Rules};
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, is_registered, spawn_thread,
 };
 use tachometer_engine::{Engine, Registry, Snapshot};
-use tachometer_rules::{RuleFile, RuleManager, Rules};
 use tachometer_support::sync::Mutex;
 
 /// The prefixes of the bundles that a monitor registers itself. The application did not register

@@ -3,12 +3,12 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_config::{Config, RulesConfig};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{EngineExt as _, EngineStatus, Subscriber};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::caller::Caller;
-use tachometer_rules::{RuleFile, RuleManager};
 use tachometer_support::input::read_file;
 use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 use tachometer_support::sync::Mutex;

@@ -3,7 +3,7 @@
 use super::schema::settings;
 use serde::{Deserialize, Serialize};
 #[cfg(feature = "health")]
-use tachometer_health::{Health, HealthBuilder, HealthState};
+use tachometer_alerting::health::{Health, HealthBuilder, HealthState};
 
 settings! {
     /// The `[health]` section, which configures the health endpoints. See `Health` (feature

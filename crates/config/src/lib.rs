@@ -112,7 +112,7 @@ pub use shared::{
 };
 pub use size::parse_size;
 pub use sources::{SourceConfig, SourceMetric, SourceMetricType, SourceType};
-pub use tachometer_rules::{AlertConfig, ConsensusKind, Span};
+pub use tachometer_alerting::{AlertConfig, ConsensusKind, Span};
 pub use target::{
     PushConfig, TargetConfig, TargetFormat, TargetTemporality, TargetType, TargetVersion,
 };

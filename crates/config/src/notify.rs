@@ -7,9 +7,9 @@ use super::schema::{check_type, set_if_some, settings, types};
 use super::{Config, Secret, Span, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use tachometer_engine::{Engine, Error};
 #[cfg(feature = "notify")]
-use tachometer_notify::{Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook};
+use tachometer_alerting::notify::{Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook};
+use tachometer_engine::{Engine, Error};
 
 /// The handler types that send HTTP requests.
 const OVER_HTTP: &[&str] = &["alertmanager", "webhook"];
@@ -87,9 +87,9 @@ impl NotifyConfig {
             let key_aliases = [("url", "urls"), ("header", "headers")];
             let invalid = |error| KeyError::for_setting(&path, error, &key_aliases);
             let handler = self.instantiate(name, inputs)?;
-            tachometer_notify::check_settings(&handler).map_err(invalid)?;
+            tachometer_alerting::notify::check_settings(&handler).map_err(invalid)?;
             if inputs == Inputs::Read {
-                tachometer_notify::check_files(&handler).map_err(invalid)?;
+                tachometer_alerting::notify::check_files(&handler).map_err(invalid)?;
             }
         }
         Ok(())

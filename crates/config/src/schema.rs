@@ -122,7 +122,7 @@ impl Setting for ListenerTls {
     const SHAPE: Shape = Shape::Map(&Shape::InputFile);
 }
 
-/// The `rules` crate declares the keys of `[alerts]`, and rejects any others.
+/// The `alerting` crate declares the keys of `[alerts]`, and rejects any others.
 impl Setting for AlertConfig {
     const SHAPE: Shape = Shape::Map(&Shape::Value);
 }

@@ -1,7 +1,7 @@
 //! Stores the series of each snapshot in memory and on disk.
 //!
 //! Applications use this crate through `tachometer::history`, whose documentation gives an
-//! overview. Four public items are not re-exported there. `rules` is for `tachometer-rules`,
+//! overview. Four public items are not re-exported there. `rules` is for `tachometer-alerting`,
 //! [`check`] is for `tachometer-config`, [`self_monitoring_declarations`] is for generating the
 //! documentation of the built-in metrics, and [`formats`] is for tests and fuzz targets.
 //!

@@ -12,7 +12,7 @@ use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 use tachometer_engine::{Engine, Snapshot};
 
 /// The health of the application's components. With the `health` feature, this trait is implemented
-/// for `tachometer_health::Health`.
+/// for `tachometer_alerting::health::Health`.
 pub(crate) trait HealthProvider: fmt::Debug + Send + Sync {
     /// Whether this health monitor was started for `engine`.
     fn belongs_to(&self, engine: &Engine) -> bool;
@@ -22,14 +22,14 @@ pub(crate) trait HealthProvider: fmt::Debug + Send + Sync {
 }
 
 #[cfg(feature = "health")]
-impl HealthProvider for tachometer_health::Health {
+impl HealthProvider for tachometer_alerting::health::Health {
     fn belongs_to(&self, engine: &Engine) -> bool {
-        tachometer_health::probe::belongs_to(self, engine)
+        tachometer_alerting::health::probe::belongs_to(self, engine)
     }
 
     fn probe(&self, probe: Probe) -> (bool, String) {
         let (report, json) =
-            tachometer_health::probe::report_with_json(self, probe == Probe::Report);
+            tachometer_alerting::health::probe::report_with_json(self, probe == Probe::Report);
         (if probe == Probe::Ready { report.ready } else { report.ok }, json)
     }
 }

@@ -217,7 +217,7 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
 #[test]
 #[cfg(all(feature = "history", feature = "rules"))]
 fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
-    use tachometer_rules::RuleManager;
+    use tachometer_alerting::rules::RuleManager;
     use tachometer_support::limits::HTTP_EVENT_HEARTBEAT;
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(SECOND));
@@ -273,7 +273,8 @@ fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
     let engine = Engine::builder().registry(&Registry::new()).manual(&ManualClock::at(SECOND));
     let engine = engine.start().unwrap();
     let history = tachometer_history::History::builder().start(&engine).unwrap();
-    let manager = tachometer_rules::RuleManager::builder().start(&engine, &history).unwrap();
+    let manager =
+        tachometer_alerting::rules::RuleManager::builder().start(&engine, &history).unwrap();
     let service = Service::new(&engine, ListenerBuilder::default().rules(&manager)).unwrap();
     let wakes = Arc::new(WakeCount::default());
     service.config.events.as_ref().unwrap().subscribe(&wakes);

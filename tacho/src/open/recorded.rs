@@ -11,8 +11,8 @@ use tachometer::health::{CheckOutcome, HealthBuilder, HealthState};
 use tachometer::limits::MAX_HEALTH_COMPONENTS;
 use tachometer::query::{Answer, InstantSample, Labels, MatchOp, Matcher, Query, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile};
-use tachometer_health::probe::state_of_severity;
-use tachometer_rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
+use tachometer_alerting::health::probe::state_of_severity;
+use tachometer_alerting::rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
 
 use super::{HistoryEnd, rule_file};
 use crate::time::to_ms;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tachometer::query::{InstantSample, METRIC_NAME};
-use tachometer_generate::add_matchers;
+use tachometer_alerting::generate::add_matchers;
 
 use super::bundles::PanelSpec;
 use super::view::Line;

@@ -35,7 +35,10 @@ fn the_raft_rule_file_matches_the_bundle() {
     let is_added = |rule: &&String| added_alerts.iter().any(|alert| rule.starts_with(alert));
     assert_eq!(rules.iter().filter(is_added).count(), added_alerts.len());
     let rules: Vec<String> = rules.iter().filter(|rule| !is_added(rule)).cloned().collect();
-    assert_current("crates/rules/src/raft.yml", &format!("{header}{}", rules.join("\n  - ")));
+    assert_current(
+        "crates/alerting/src/rules/raft.yml",
+        &format!("{header}{}", rules.join("\n  - ")),
+    );
 }
 
 /// Every expression in the built-in bundles parses, and all alert and series names are unique.
@@ -104,9 +107,9 @@ fn self_monitoring_documentation_is_current() {
         tachometer_serve::self_monitoring_declarations(),
         tachometer_push::self_monitoring_declarations(),
         tachometer_source::self_monitoring_declarations(),
-        tachometer_rules::status::self_monitoring_declarations(),
-        tachometer_notify::self_monitoring_declarations(),
-        tachometer_health::self_monitoring_declarations(),
+        tachometer_alerting::rules::status::self_monitoring_declarations(),
+        tachometer_alerting::notify::self_monitoring_declarations(),
+        tachometer_alerting::health::self_monitoring_declarations(),
     ];
     for bundle in all.iter().flatten() {
         let markdown = bundle.to_markdown();

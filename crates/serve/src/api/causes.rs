@@ -13,9 +13,9 @@ use super::serialize::to_json;
 use super::{ActiveAlerts, AlertFilter, ApiError};
 use crate::json::{Value, list, object};
 use serde_json::Value as JsonTree;
+use tachometer_alerting::rules::{AlertState, Cause, causes_by_state};
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
-use tachometer_rules::{AlertState, Cause, causes_by_state};
 
 /// A pending or firing alert.
 pub(super) struct AlertEntry<'a> {

@@ -8,14 +8,14 @@ use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
+use tachometer_alerting::rules::status::{
+    EvaluationEvent, EvaluationSubscriber, Evaluator, GroupState, RuleState, formatted,
+};
+use tachometer_alerting::rules::{Alert, AlertState, Rule, Transition};
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::number::write_scientific;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher};
-use tachometer_rules::status::{
-    EvaluationEvent, EvaluationSubscriber, Evaluator, GroupState, RuleState, formatted,
-};
-use tachometer_rules::{Alert, AlertState, Rule, Transition};
 
 impl RulesProvider for Evaluator {
     fn set_url(&self, url: &str) {

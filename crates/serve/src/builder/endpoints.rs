@@ -7,11 +7,11 @@ use crate::Responder;
 use crate::dispatch::{EndpointAnswer, EndpointError, EndpointRequest};
 use std::sync::Arc;
 #[cfg(feature = "health")]
-use tachometer_health::Health;
+use tachometer_alerting::health::Health;
 #[cfg(feature = "promql")]
 use tachometer_query::{Settings, Source};
 #[cfg(all(feature = "history", feature = "rules"))]
-use {crate::events::EventLog, tachometer_rules::RuleManager};
+use {crate::events::EventLog, tachometer_alerting::rules::RuleManager};
 
 impl ListenerBuilder {
     /// Serves PromQL queries against `source`. Requires the `promql` feature.
@@ -122,7 +122,7 @@ impl ListenerBuilder {
     ///
     /// Responses reflect the most recent evaluation and never wait for one in progress. To make the
     /// results of recording rules available to queries, also pass
-    /// [`RuleManager::source`](tachometer_rules::RuleManager::source) to
+    /// [`RuleManager::source`](tachometer_alerting::rules::RuleManager::source) to
     /// [`ListenerBuilder::query`].
     ///
     /// # Events
@@ -169,7 +169,7 @@ impl ListenerBuilder {
     /// ```
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn rules(mut self, manager: &RuleManager) -> Self {
-        let evaluator = tachometer_rules::status::evaluator(manager);
+        let evaluator = tachometer_alerting::rules::status::evaluator(manager);
         let events = Arc::new(EventLog::new());
         evaluator.subscribe(Arc::<EventLog>::downgrade(&events));
 
@@ -183,9 +183,9 @@ impl ListenerBuilder {
     /// the `health` feature.
     ///
     /// - `/health` returns the full report. The status is 200, or 503 if health is at
-    ///   [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from) or worse.
+    ///   [`unhealthy_from`](tachometer_alerting::health::HealthBuilder::unhealthy_from) or worse.
     /// - `/health/ready` returns a summary. The status is 503 unless the node is
-    ///   [ready](tachometer_health::HealthReport::ready).
+    ///   [ready](tachometer_alerting::health::HealthReport::ready).
     /// - `/health/live` is unaffected, and reports only whether the engine is working.
     ///
     /// If the listener requires credentials and [health is not

@@ -28,7 +28,7 @@ groups:
 
 /// The path of the built-in Raft rules.
 pub const BUILT_IN_RULES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/rules/src/raft.yml");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/alerting/src/rules/raft.yml");
 
 /// Writes [`election_rule`] to `folder`, and returns the flags that load it and the built-in rules.
 pub fn rules(folder: &Path, window: &str) -> Vec<String> {

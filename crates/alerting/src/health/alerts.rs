@@ -1,0 +1,245 @@
+//! Derives component reports from the rules' alerts. This runs on the thread that evaluates rules,
+//! so it reads each alert once and builds only the issues that fit in a report.
+
+use super::report::{ComponentReport, HealthState, Issue, IssueRule, Threshold, truncate_text};
+use super::rollup::RuleSummary;
+use super::{METRICS, OTHER};
+use crate::rules::{Alert, AlertState, Group, Rule, Rules};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+use tachometer_engine::limits::MAX_LABELS;
+use tachometer_query::syntax::Inspect;
+use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
+
+/// The time at which each failing rule began to fail, in Unix milliseconds. The key is the rule's
+/// file name, its group name, and its index in the group.
+pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
+
+/// An alert or a failing rule, which becomes an [`Issue`] if it fits in the report.
+struct Candidate<'a> {
+    state: HealthState,
+    since_ms: i64,
+    /// The candidate's index in its list before sorting. It keeps ties in rule order.
+    position: usize,
+    group: &'a Group,
+    rule: &'a Rule,
+    kind: Kind<'a>,
+}
+
+#[derive(Clone, Copy)]
+enum Kind<'a> {
+    Alert(&'a Alert),
+    /// The rule's evaluation failed with this error.
+    Failure(&'a str),
+}
+
+/// The candidates of one component.
+#[derive(Default)]
+struct Candidates<'a> {
+    /// The candidates that affect the component's state: firing alerts that are neither silenced
+    /// nor informational, and failing rules.
+    issues: Vec<Candidate<'a>>,
+    pending: Vec<Candidate<'a>>,
+    silenced: Vec<Candidate<'a>>,
+    informational: Vec<Candidate<'a>>,
+    /// Whether every alerting rule of the component either fails or lacks data. `None` if the
+    /// component has no alerting rules.
+    has_no_data: Option<bool>,
+}
+
+/// The components found so far, up to `MAX_HEALTH_COMPONENTS`.
+struct Components<'a, 'b> {
+    /// The components that appear in every report.
+    declared_components: &'a BTreeSet<String>,
+    by_name: BTreeMap<&'b str, Candidates<'b>>,
+    /// The number of components in `by_name` that are neither declared nor `other`.
+    undeclared_count: usize,
+}
+
+impl<'b> Components<'_, 'b> {
+    /// Returns the candidates of the component `name`, and whether that component fits within the
+    /// limits on the number of components and the length of a name. If it does not fit, or if
+    /// `name` is `None`, this returns the candidates of the component named `other`.
+    fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
+        let name = name.unwrap_or(OTHER);
+        let exists = self.by_name.contains_key(name) || self.declared_components.contains(name);
+        if !exists && name != OTHER {
+            // One place within the limit is reserved for `other`.
+            let count = self.declared_components.len() + self.undeclared_count + 1;
+            if count >= MAX_HEALTH_COMPONENTS || name.len() > MAX_HEALTH_NAME_BYTES {
+                return (self.by_name.entry(OTHER).or_default(), false);
+            }
+            self.undeclared_count += 1;
+        }
+        (self.by_name.entry(name).or_default(), true)
+    }
+}
+
+/// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
+/// `declared_components` has the components that appear in every report. `failing_since` is carried
+/// over from the previous evaluation, and is updated.
+pub(super) fn summarize(
+    rules: &Rules,
+    now_ms: i64,
+    elapsed: Duration,
+    declared_components: &BTreeSet<String>,
+    failing_since: &mut FailingSince,
+) -> RuleSummary {
+    let mut summary = RuleSummary { elapsed, ..RuleSummary::default() };
+    let counts = &mut summary.counts;
+    counts.evaluated_at_ms = now_ms;
+    let mut components =
+        Components { declared_components, by_name: BTreeMap::new(), undeclared_count: 0 };
+    let mut still_failing = FailingSince::new();
+    let has_silences = rules.silences().next().is_some();
+
+    for group_state in &rules.groups {
+        let group = &*group_state.group;
+        for (index, (rule, rule_state)) in group.rules().iter().zip(&group_state.rules).enumerate()
+        {
+            let status = &rule_state.status;
+            // List the rule's component even if it has no alerts. If the label is a template, the
+            // component's name is not known here, so it is listed only through its alerts.
+            let component_label = rule.labels().find(|(name, _)| *name == "component");
+            if let Some((_, name)) = component_label.filter(|(_, name)| !name.contains("{{")) {
+                let (component, _) =
+                    components.get_or_insert(Some(name).filter(|name| !name.is_empty()));
+                if rule.is_alert() {
+                    let lacks_data = rule_state.has_no_data
+                        || rule_state.beyond_retention.is_some()
+                        || status.last_error.is_some();
+                    *component.has_no_data.get_or_insert(true) &= lacks_data;
+                }
+            }
+
+            if let Some(error) = &status.last_error {
+                counts.failing_rules += 1;
+                let key = (group_state.file.clone(), group.name().to_owned(), index);
+                let since_ms =
+                    failing_since.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
+                still_failing.insert(key, since_ms);
+                let kind = Kind::Failure(error);
+                let state = HealthState::Warning;
+                let (component, _) = components.get_or_insert(Some(METRICS));
+                let position = component.issues.len();
+                component.issues.push(Candidate { state, since_ms, position, group, rule, kind });
+            }
+
+            for alert in rule_state.alerts.values() {
+                let (component, fits) = components.get_or_insert(alert.labels.get("component"));
+                counts.components_left_out += usize::from(!fits);
+                let severity_state = state_for_severity(alert.labels.get("severity"));
+                let state = severity_state.unwrap_or(HealthState::Warning);
+                let is_silenced = || has_silences && rules.is_silenced(alert, now_ms);
+                let (list, count) = match alert.state {
+                    // A resolved alert is not an issue. Its component was inserted above, and so
+                    // stays listed for as long as the rules keep the alert.
+                    AlertState::Inactive | AlertState::Resolved => continue,
+                    AlertState::Pending => (&mut component.pending, &mut counts.pending),
+                    AlertState::Firing if is_silenced() => {
+                        (&mut component.silenced, &mut counts.silenced)
+                    }
+                    AlertState::Firing if severity_state == Some(HealthState::Healthy) => {
+                        (&mut component.informational, &mut counts.informational)
+                    }
+                    AlertState::Firing => {
+                        summary.worst_alert = summary.worst_alert.max(state);
+                        (&mut component.issues, &mut counts.firing)
+                    }
+                };
+
+                *count += 1;
+                counts.unknown_severities += usize::from(severity_state.is_none());
+                let since_ms = alert.active_at_ms;
+                let kind = Kind::Alert(alert);
+                list.push(Candidate { state, since_ms, position: list.len(), group, rule, kind });
+            }
+        }
+    }
+
+    *failing_since = still_failing;
+    for (name, candidates) in components.by_name {
+        summary.components.push(candidates.into_report(name));
+    }
+    summary
+}
+
+impl Candidates<'_> {
+    fn into_report(self, name: &str) -> ComponentReport {
+        let state = self.issues.iter().map(|candidate| candidate.state).max().unwrap_or_default();
+        let mut report =
+            ComponentReport { name: name.to_owned(), state, ..ComponentReport::default() };
+        let alerts = [&self.issues, &self.pending, &self.silenced, &self.informational];
+        report.no_data =
+            self.has_no_data == Some(true) && alerts.iter().all(|list| list.is_empty());
+        (report.issues, report.issues_left_out) = worst_issues(self.issues);
+        (report.pending, report.pending_left_out) = worst_issues(self.pending);
+        (report.silenced, report.silenced_left_out) = worst_issues(self.silenced);
+        (report.informational, report.informational_left_out) = worst_issues(self.informational);
+        report
+    }
+}
+
+/// Returns the issues that fit in a report, worst first and then oldest first, and the number
+/// omitted.
+fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
+    let order = |candidate: &Candidate<'_>| {
+        (Reverse(candidate.state), candidate.since_ms, candidate.position)
+    };
+    let omitted = candidates.len().saturating_sub(MAX_HEALTH_ISSUES);
+    if omitted > 0 {
+        candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, order);
+        candidates.truncate(MAX_HEALTH_ISSUES);
+    }
+    candidates.sort_unstable_by_key(order);
+    (candidates.iter().map(build_issue).collect(), omitted)
+}
+
+fn build_issue(candidate: &Candidate<'_>) -> Issue {
+    let Candidate { group, rule, .. } = candidate;
+    let mut issue_rule = IssueRule {
+        group: truncate_text(group.name()),
+        name: truncate_text(rule.name()),
+        expression: truncate_text(rule.query().text()),
+        severity: None,
+    };
+    let alert = match candidate.kind {
+        Kind::Alert(alert) => alert,
+        Kind::Failure(error) => {
+            let (rule, group) = (rule.name(), group.name());
+            let description =
+                format!("rule {rule:?} of group {group:?} cannot be evaluated: {error}");
+            let issue = Issue::new(&description, candidate.state, candidate.since_ms);
+            return Issue { rule: Some(issue_rule), ..issue };
+        }
+    };
+
+    issue_rule.severity = alert.labels.get("severity").map(truncate_text);
+    let annotation = |name: &str| alert.annotations.get(name);
+    let description =
+        annotation("summary").or_else(|| annotation("description")).unwrap_or(rule.name());
+    let is_user_label = |name: &str| !["alertname", "component", "severity"].contains(&name);
+    let labels = alert.labels.iter().filter(|(name, _)| is_user_label(name)).take(MAX_LABELS);
+    let threshold = rule.query().threshold();
+    Issue {
+        value: Some(alert.value),
+        threshold: threshold.map(|(operator, value)| Threshold { operator, value }),
+        labels: labels.map(|(name, value)| (truncate_text(name), truncate_text(value))).collect(),
+        rule: Some(issue_rule),
+        ..Issue::new(description, candidate.state, candidate.since_ms)
+    }
+}
+
+/// Returns the state that an alert of this severity gives its component, or `None` for an unknown
+/// severity, which callers treat as a warning. Informational alerts, such as a dead man's switch
+/// that always fires, leave the component healthy.
+pub(super) fn state_for_severity(severity: Option<&str>) -> Option<HealthState> {
+    Some(match severity.map(str::to_ascii_lowercase).as_deref() {
+        None | Some("warning" | "warn") => HealthState::Warning,
+        Some("critical" | "error") => HealthState::Critical,
+        Some("page" | "failing") => HealthState::Failing,
+        Some("info" | "none") => HealthState::Healthy,
+        Some(_) => return None,
+    })
+}

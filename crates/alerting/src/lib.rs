@@ -1,0 +1,27 @@
+//! Recording and alerting rules, and what is derived from them: notifications, health, and files
+//! for Prometheus and Grafana.
+//!
+//! Applications use each module through the module of the same name in `tachometer`, and find the
+//! alert thresholds in `tachometer::config`.
+
+#![forbid(unsafe_code)]
+#![warn(missing_docs)]
+
+#[cfg(feature = "generate")]
+pub mod generate;
+#[cfg(feature = "health")]
+pub mod health;
+#[cfg(feature = "notify")]
+pub mod notify;
+#[cfg(feature = "rules")]
+pub mod rules;
+#[cfg(feature = "thresholds")]
+mod span;
+#[cfg(feature = "thresholds")]
+mod thresholds;
+
+#[cfg(feature = "thresholds")]
+pub use {
+    span::Span,
+    thresholds::{AlertConfig, ConsensusKind},
+};

@@ -1,0 +1,100 @@
+//! An endpoint is one destination of a handler, such as one URL. It has a queue, and a thread that
+//! delivers the queued notifications.
+
+use super::notification::Notification;
+use super::queue::Queue;
+use super::settings::DeliverySettings;
+use super::tracker::DueNotifications;
+use super::webhook;
+use crate::rules::AlertState;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_engine::Error;
+use tachometer_engine::runtime::spawn_error;
+use tachometer_net::delivery::{self, Backoff, Delivery, Outcome, Reason};
+use tachometer_support::limits::MAX_NOTIFY_RETRY_AFTER;
+use tachometer_support::worker::{Mailbox, Worker};
+
+/// Makes one attempt to deliver notifications. The attempt should end within the given timeout.
+pub(super) type Deliver = Box<dyn FnMut(&[Notification], Duration) -> Outcome + Send>;
+
+/// The kind of notification that an endpoint receives.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum NotificationKind {
+    /// Individual alerts for an Alertmanager handler. `handler_index` is an index into
+    /// [`DueNotifications::postable_alerts`].
+    Alerts { handler_index: usize },
+    /// Webhook messages about each rule group that changed, with at most `max_alerts` alerts each.
+    Groups { max_alerts: usize },
+    /// State changes of single alerts. Alerts that have not fired are included only if
+    /// `includes_pending` is set.
+    Notices { includes_pending: bool },
+}
+
+#[derive(Debug)]
+pub(super) struct Endpoint {
+    kind: NotificationKind,
+    pub(super) worker: Worker<Delivery<Queue>>,
+}
+
+impl Endpoint {
+    /// Starts the thread that passes the entries of `queue` to `deliver`.
+    pub(super) fn start(
+        kind: NotificationKind,
+        queue: Queue,
+        settings: &DeliverySettings,
+        mut deliver: Deliver,
+    ) -> Result<Endpoint, Error> {
+        let DeliverySettings { timeout, min_backoff, max_backoff, .. } = *settings;
+        let run = move |mailbox: &Mailbox<Delivery<Queue>>| {
+            delivery::run(mailbox, |batch, flush_remaining| {
+                let attempt = AssertUnwindSafe(|| deliver(&batch, timeout.min(flush_remaining)));
+                // The panic hook has already printed the details.
+                let outcome = catch_unwind(attempt).unwrap_or_else(|_| Outcome::Dropped {
+                    reason: Reason::Panic,
+                    message: "it panicked".to_owned(),
+                });
+                let mut delivery = mailbox.lock();
+                delivery.queue.finish_attempt(&outcome);
+                delivery.finish_attempt(&outcome);
+            });
+            mailbox.lock().queue.close();
+        };
+
+        let backoff = Backoff::new(min_backoff, max_backoff, MAX_NOTIFY_RETRY_AFTER);
+        let mailbox = Mailbox::new(Delivery::new(queue, backoff));
+        let operation = "start a thread for notifications";
+        let worker = Worker::spawn("tachometer-notify", operation, mailbox, run);
+        Ok(Endpoint { kind, worker: worker.map_err(spawn_error)? })
+    }
+
+    /// Queues the notifications in `due` that are of this endpoint's kind.
+    pub(super) fn enqueue(&self, due: &DueNotifications) {
+        let mut entries = Vec::new();
+        match self.kind {
+            NotificationKind::Alerts { handler_index } => {
+                let alerts = &due.postable_alerts[handler_index];
+                entries.extend(alerts.iter().cloned().map(Notification::Alert));
+            }
+            NotificationKind::Groups { max_alerts } => {
+                for change in &due.group_changes {
+                    let messages = webhook::messages(change, max_alerts);
+                    entries.extend(messages.map(Arc::new).map(Notification::Group));
+                }
+            }
+            NotificationKind::Notices { includes_pending } => {
+                for notice in &due.notices {
+                    let has_fired = notice.from == AlertState::Firing
+                        || matches!(notice.to, AlertState::Firing | AlertState::Resolved);
+                    if has_fired || includes_pending {
+                        entries.push(Notification::Notice(notice.clone()));
+                    }
+                }
+            }
+        }
+        if !entries.is_empty() {
+            self.worker.mailbox().update(|delivery| delivery.queue.push_all(entries));
+        }
+    }
+}

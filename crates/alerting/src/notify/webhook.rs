@@ -1,0 +1,214 @@
+//! The handler that posts messages in version 4 of Alertmanager's webhook format.
+
+use super::alertmanager::serialize_labels;
+use super::client::post;
+use super::endpoint::Deliver;
+use super::notification::{
+    GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
+};
+use super::settings::DeliverySettings;
+use crate::rules::AlertState;
+use serde::Serialize;
+use std::sync::Arc;
+use tachometer_net::client::Client;
+use tachometer_net::delivery::Outcome;
+use tachometer_net::settings::Settings;
+use tachometer_query::Labels;
+use tachometer_query::calendar::rfc3339_millis;
+use tachometer_support::input::text::{fingerprint, truncate};
+use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
+
+/// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers
+/// work unchanged.
+///
+/// After each evaluation, one message is sent for every rule group in which an alert changed. It
+/// contains the changed alerts and the group's other firing alerts, with these fields:
+///
+/// - `status` is `firing` as long as any alert in the group is firing.
+/// - `groupLabels` identifies the rule file and the group, as `rule_file` and `rule_group`.
+/// - `groupKey` is the same in every message for a group.
+/// - `receiver` is the handler's name.
+/// - `externalURL` comes from [`RuleSettings`](crate::rules::RuleSettings), as do the external
+///   labels that are added to each alert.
+/// - `truncatedAlerts` is the number of unchanged firing alerts that did not fit in the message.
+/// - `text` is a human-readable summary. It is not part of Alertmanager's format. Slack and
+///   Mattermost display this field, so you can use their incoming webhooks directly.
+///
+/// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
+///
+/// Delivery is at least once: a message is sent again if its response is lost.
+///
+/// ```
+/// use tachometer::notify::Webhook;
+/// let handler = Webhook::new("https://pager.example.com/hook?key=hunter2").bearer_token("hunter2");
+/// assert!(!format!("{handler:?}").contains("hunter2"));
+/// ```
+#[derive(Clone)]
+pub struct Webhook {
+    pub(super) url: String,
+    pub(super) http: Settings,
+    pub(super) delivery: DeliverySettings,
+}
+
+tachometer_net::http_settings!(Webhook);
+
+// Omits the URL, because any part of it may be secret.
+tachometer_engine::debug! { Webhook { http, delivery } }
+
+impl Webhook {
+    /// Creates a handler that posts to `url`, which has the form
+    /// `http[s]://host[:port][/path][?query]`.
+    pub fn new(url: impl Into<String>) -> Webhook {
+        Webhook {
+            url: url.into(),
+            http: Settings::default(),
+            delivery: DeliverySettings::default(),
+        }
+    }
+}
+
+/// Splits a group's change into messages of at most `capacity` alerts. Unchanged firing alerts fill
+/// any space that the changed alerts leave.
+pub(super) fn messages(
+    change: &Arc<GroupChange>,
+    capacity: usize,
+) -> impl Iterator<Item = GroupMessage> {
+    let max_len = capacity.clamp(1, MAX_WEBHOOK_ALERTS);
+    (0..change.changed.len()).step_by(max_len).map(move |start| {
+        let changed_range = start..change.changed.len().min(start + max_len);
+        let still_firing_count = change.still_firing.len().min(max_len - changed_range.len());
+        GroupMessage { change: change.clone(), changed_range, still_firing_count }
+    })
+}
+
+/// Returns the function that posts messages. `receiver` is the name of the handler.
+pub(super) fn deliver_with(client: Client, receiver: String) -> Deliver {
+    Box::new(move |entries, timeout| {
+        let [Notification::Group(message)] = entries else { return Outcome::Delivered };
+        let is_batch = false;
+        post(&client, &Body::new(message, &receiver), is_batch, timeout)
+    })
+}
+
+/// A request body, with Alertmanager's field names.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Body<'a> {
+    receiver: &'a str,
+    status: &'static str,
+    alerts: Vec<WebhookAlert<'a>>,
+    #[serde(serialize_with = "serialize_labels")]
+    group_labels: Labels,
+    #[serde(serialize_with = "serialize_labels")]
+    common_labels: Labels,
+    #[serde(serialize_with = "serialize_labels")]
+    common_annotations: Labels,
+    #[serde(rename = "externalURL")]
+    external_url: &'a str,
+    version: &'static str,
+    group_key: String,
+    truncated_alerts: usize,
+    text: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct WebhookAlert<'a> {
+    status: &'static str,
+    #[serde(serialize_with = "serialize_labels")]
+    labels: Labels,
+    #[serde(serialize_with = "serialize_labels")]
+    annotations: &'a Labels,
+    starts_at: String,
+    ends_at: String,
+    #[serde(rename = "generatorURL")]
+    generator_url: &'a str,
+    fingerprint: String,
+}
+
+fn status(is_firing: bool) -> &'static str {
+    if is_firing { "firing" } else { "resolved" }
+}
+
+impl<'a> Body<'a> {
+    fn new(message: &'a GroupMessage, receiver: &'a str) -> Body<'a> {
+        let change = &message.change;
+        let changed = &change.changed[message.changed_range.clone()];
+        let unchanged = &change.still_firing[..message.still_firing_count];
+        let convert = |reported| WebhookAlert::new(reported, &change.external_labels);
+        let alerts: Vec<_> = changed.iter().chain(unchanged).map(convert).collect();
+        let group_labels =
+            Labels::new([("rule_file", &*change.file), ("rule_group", &*change.group)]);
+        Body {
+            receiver,
+            status: status(message.is_group_firing()),
+            common_labels: common_labels_of(alerts.iter().map(|alert| &alert.labels)),
+            common_annotations: common_labels_of(alerts.iter().map(|alert| alert.annotations)),
+            external_url: &change.external_url,
+            version: "4",
+            // Alertmanager's format is `ROUTE:LABELS`, in which the root route is `{}`.
+            group_key: format!("{{}}:{group_labels}"),
+            group_labels,
+            truncated_alerts: change.still_firing.len() - unchanged.len(),
+            text: summary(&alerts),
+            alerts,
+        }
+    }
+}
+
+impl<'a> WebhookAlert<'a> {
+    fn new(reported: &'a ReportedAlert, external_labels: &Labels) -> WebhookAlert<'a> {
+        let alert = &reported.alert;
+        let labels = with_external_labels(&alert.labels, external_labels);
+        WebhookAlert {
+            status: status(alert.state == AlertState::Firing),
+            fingerprint: fingerprint(labels.iter().flat_map(|(name, value)| [name, value])),
+            labels,
+            annotations: &alert.annotations,
+            starts_at: rfc3339_millis(starts_ms(alert)),
+            // Alertmanager writes an unknown time as Go's zero time.
+            ends_at: alert.resolved_at_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339_millis),
+            generator_url: &reported.generator_url,
+        }
+    }
+}
+
+/// Returns a summary in Slack's message format, with one line per alert, up to a fixed limit.
+fn summary(alerts: &[WebhookAlert<'_>]) -> String {
+    // Slack truncates messages at 40,000 characters. These limits keep the summary shorter, even if
+    // escaping makes each line five times as long (`&` becomes `&amp;`).
+    const MAX_LINES: usize = 20;
+    const MAX_LINE_BYTES: usize = 380;
+    let format_line = |alert: &WebhookAlert<'_>| {
+        let name = alert.labels.get("alertname").unwrap_or_default();
+        let description =
+            ["summary", "description"].into_iter().find_map(|key| alert.annotations.get(key));
+        let labels = alert.labels.iter().filter(|(label, _)| *label != "alertname");
+        let labels: Vec<_> = labels.map(|(label, value)| format!("{label}={value}")).collect();
+        let description =
+            description.map_or(String::new(), |description| format!(": {description}"));
+        let line = format!(
+            "[{}] {name}{description} ({})",
+            alert.status.to_uppercase(),
+            labels.join(", ")
+        );
+        // Escape Slack's markup, so that a label cannot notify a whole channel or forge a link.
+        let line = truncate(&line, MAX_LINE_BYTES).replace(char::is_control, " ");
+        line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    };
+    let mut lines: Vec<_> = alerts.iter().take(MAX_LINES).map(format_line).collect();
+    if alerts.len() > MAX_LINES {
+        lines.push(format!("and {} more", alerts.len() - MAX_LINES));
+    }
+    lines.join("\n")
+}
+
+/// Returns the labels that all the sets have in common.
+fn common_labels_of<'a>(mut label_sets: impl Iterator<Item = &'a Labels>) -> Labels {
+    let Some(first) = label_sets.next() else { return Labels::empty() };
+    let mut common: Vec<(&str, &str)> = first.iter().collect();
+    for labels in label_sets {
+        common.retain(|(name, value)| labels.get(name) == Some(value));
+    }
+    Labels::new(common)
+}

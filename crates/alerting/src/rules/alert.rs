@@ -1,0 +1,198 @@
+//! The state machine of an alert, as in Prometheus. There is one alert for each label set that an
+//! alerting rule's expression returns:
+//!
+//! - inactive → pending: the expression returns the label set;
+//! - pending → firing: the expression has returned the label set for the `for` duration;
+//! - pending → inactive: the expression no longer returns the label set;
+//! - firing → resolved: the label set has been absent for `keep_firing_for`.
+//!
+//! A resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
+//!
+//! There are two differences from Prometheus. First, an alert does not end merely because its input
+//! data is missing; see `resolution.rs`. Second, a rule that has reached its maximum number of
+//! alerts keeps its existing alerts and omits new ones.
+
+use super::evaluate::duration_to_ms;
+use super::file::Rule;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use tachometer_query::Labels;
+use tachometer_support::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
+
+/// The state of an alert.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AlertState {
+    /// The alert's condition does not hold.
+    Inactive,
+    /// The condition holds, but the `for` duration has not yet elapsed.
+    Pending,
+    /// The condition has held for at least the `for` duration.
+    Firing,
+    /// The alert was firing and has stopped. Prometheus has no separate state for such an alert: it
+    /// calls the alert inactive, and reports it to Alertmanager as resolved.
+    Resolved,
+}
+
+impl AlertState {
+    /// Returns the lowercase name of the state, as used in the Prometheus `alertstate` label.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            AlertState::Inactive => "inactive",
+            AlertState::Pending => "pending",
+            AlertState::Firing => "firing",
+            AlertState::Resolved => "resolved",
+        }
+    }
+}
+
+/// An alert for one label set.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Alert {
+    /// The labels of the expression's result and of the rule, plus `alertname`.
+    pub labels: Labels,
+    /// The rule's annotations, with their templates expanded.
+    pub annotations: Labels,
+    /// The current state: pending, firing or resolved.
+    pub state: AlertState,
+    /// The expression's value when the condition last held. As in Prometheus, this is 0 for a
+    /// histogram.
+    pub value: f64,
+    /// The time the condition began to hold, in milliseconds since the Unix epoch.
+    pub active_at_ms: i64,
+    /// The time the alert began firing.
+    pub fired_at_ms: Option<i64>,
+    /// The time the alert resolved.
+    pub resolved_at_ms: Option<i64>,
+    /// The time since which the alert has been firing only because of `keep_firing_for`.
+    pub keep_firing_since_ms: Option<i64>,
+}
+
+/// A change of an alert's state.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Transition {
+    /// The time of the change, in milliseconds since the Unix epoch.
+    pub time_ms: i64,
+    /// The name of the rule's group.
+    pub group: String,
+    /// The name of the rule.
+    pub rule: String,
+    /// The previous state.
+    pub from: AlertState,
+    /// The new state.
+    pub to: AlertState,
+    /// The alert after the change.
+    pub alert: Alert,
+    /// Whether a silence covered the alert at the time of the change.
+    pub is_silenced: bool,
+}
+
+impl Alert {
+    /// Creates an alert without annotations and with a value of 0.
+    pub(crate) fn new(labels: Labels, state: AlertState, active_at_ms: i64) -> Alert {
+        Alert {
+            labels,
+            annotations: Labels::empty(),
+            state,
+            value: 0.0,
+            active_at_ms,
+            fired_at_ms: None,
+            resolved_at_ms: None,
+            keep_firing_since_ms: None,
+        }
+    }
+
+    /// Whether the alert is pending or firing.
+    pub(crate) fn is_active(&self) -> bool {
+        matches!(self.state, AlertState::Pending | AlertState::Firing)
+    }
+}
+
+/// State changes, each with the previous state and the updated alert.
+pub(crate) type StateChanges = Vec<(AlertState, Alert)>;
+
+/// Updates a rule's alerts from the current result of its expression.
+///
+/// `results` maps the labels of each alert to its annotations and value. An active alert that is
+/// missing from `results` ends only if `has_cleared` returns `true` for it.
+///
+/// Returns the state changes, and the number of new alerts that were omitted because `max_alerts`
+/// alerts were already active.
+pub(crate) fn advance(
+    alerts: &mut BTreeMap<Labels, Alert>,
+    results: BTreeMap<Labels, (Labels, f64)>,
+    now_ms: i64,
+    rule: &Rule,
+    max_alerts: usize,
+    has_cleared: impl Fn(&Alert) -> bool,
+) -> (StateChanges, usize) {
+    let mut changes = Vec::new();
+    let (hold_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
+    alerts.retain(|labels, alert| {
+        if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
+            return true;
+        }
+        match alert.state {
+            AlertState::Firing => {
+                let since_ms = *alert.keep_firing_since_ms.get_or_insert(now_ms);
+                if keep_firing_ms > 0 && now_ms.saturating_sub(since_ms) < keep_firing_ms {
+                    return true;
+                }
+                alert.state = AlertState::Resolved;
+                alert.resolved_at_ms = Some(now_ms);
+                changes.push((AlertState::Firing, alert.clone()));
+                true
+            }
+            AlertState::Resolved => {
+                let resolved_at_ms = alert.resolved_at_ms.unwrap_or(now_ms);
+                now_ms.saturating_sub(resolved_at_ms) <= duration_to_ms(RESOLVED_RETENTION)
+            }
+            AlertState::Pending | AlertState::Inactive => {
+                alert.state = AlertState::Inactive;
+                changes.push((AlertState::Pending, alert.clone()));
+                false
+            }
+        }
+    });
+
+    let mut active_count = alerts.values().filter(|alert| alert.is_active()).count();
+    let mut omitted = 0;
+    for (labels, (annotations, value)) in results {
+        if !alerts.get(&labels).is_some_and(Alert::is_active) {
+            // A resolved alert starts again as a new one.
+            alerts.remove(&labels);
+            if active_count >= max_alerts {
+                omitted += 1;
+                continue;
+            }
+            active_count += 1;
+        }
+        let new_alert = |labels: &Labels| Alert::new(labels.clone(), AlertState::Inactive, now_ms);
+        let alert = alerts.entry(labels).or_insert_with_key(new_alert);
+        alert.annotations = annotations;
+        alert.value = value;
+        alert.keep_firing_since_ms = None;
+        if alert.state == AlertState::Inactive {
+            alert.state = AlertState::Pending;
+            changes.push((AlertState::Inactive, alert.clone()));
+        }
+        let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
+        if alert.state == AlertState::Pending && elapsed_ms >= hold_ms {
+            alert.state = AlertState::Firing;
+            alert.fired_at_ms = Some(now_ms);
+            changes.push((AlertState::Pending, alert.clone()));
+        }
+    }
+    prune_resolved(alerts);
+    (changes, omitted)
+}
+
+/// Drops the oldest resolved alerts if there are more than [`MAX_RULE_ALERTS`].
+fn prune_resolved(alerts: &mut BTreeMap<Labels, Alert>) {
+    let mut resolved_times: Vec<_> =
+        alerts.values().filter_map(|alert| alert.resolved_at_ms).collect();
+    if let Some(cutoff_index) = resolved_times.len().checked_sub(MAX_RULE_ALERTS + 1) {
+        let (_, cutoff_ms, _) = resolved_times.select_nth_unstable(cutoff_index);
+        alerts.retain(|_, alert| alert.resolved_at_ms.is_none_or(|time_ms| time_ms > *cutoff_ms));
+    }
+}

@@ -1,0 +1,444 @@
+//! [`Rules`]: groups of rules with their alerts and recorded series, evaluated on demand.
+
+use super::alert::{Alert, AlertState, Transition};
+use super::binding::{BindingBudget, BindingSlot};
+use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
+use super::file::{Group, Rule, RuleFile};
+use super::missing_metrics::MetricCheck;
+use super::output::{OutputLabels, replace_series};
+use super::recorded::{Layers, Overlay, Recorded};
+use super::replace::RemovedRules;
+use super::resolution::reads_any;
+use super::silence::{Silence, Silences};
+use super::tracked_source::TrackedSource;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_engine::WeakRegistry;
+use tachometer_query::bound::{Bind, Inputs};
+use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
+use tachometer_support::limits::DEFAULT_RECORDED_RETENTION;
+
+/// Settings for rule evaluation.
+#[derive(Clone, Debug)]
+pub struct RuleSettings {
+    /// The evaluation interval for groups that do not set their own. Defaults to one second.
+    pub interval: Duration,
+    /// The settings and limits for evaluating each expression.
+    pub query: Settings,
+    /// How long recorded samples remain available to other rules. Defaults to
+    /// [`DEFAULT_RECORDED_RETENTION`]. For a rule to look further back, the application must store
+    /// the samples in [`Evaluation::recorded`](super::Evaluation::recorded).
+    ///
+    /// The retention is shortened if the samples exceed
+    /// [`MAX_RECORDED_BYTES`](crate::rules::limits::MAX_RECORDED_BYTES) or the memory budget.
+    pub recorded_retention: Duration,
+    /// The value of `$externalLabels` in templates.
+    pub external_labels: Labels,
+    /// The value of `$externalURL` in templates, and the base URL for links in notifications. If it
+    /// is empty, an HTTP listener that serves the rules fills in its own address.
+    pub external_url: String,
+}
+
+impl Default for RuleSettings {
+    fn default() -> Self {
+        RuleSettings {
+            interval: Duration::from_secs(1),
+            query: Settings::default(),
+            recorded_retention: DEFAULT_RECORDED_RETENTION,
+            external_labels: Labels::empty(),
+            external_url: String::new(),
+        }
+    }
+}
+
+/// Evaluation statistics for one rule.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RuleStatus {
+    /// The number of evaluations.
+    pub evaluations: u64,
+    /// The number of failed evaluations.
+    pub failures: u64,
+    /// The error from the last evaluation, if it failed.
+    pub last_error: Option<String>,
+    /// The time of the last evaluation, in milliseconds since the Unix epoch.
+    pub last_ms: Option<i64>,
+    /// The number of series produced by the last successful evaluation.
+    pub series: usize,
+    /// The duration of the last evaluation, measured with the clock in [`RuleSettings::query`].
+    pub duration: Duration,
+}
+
+impl RuleStatus {
+    /// Records an evaluation, which failed if there is an `error`.
+    fn record(&mut self, now_ms: i64, duration: Duration, error: Option<String>) {
+        self.evaluations += 1;
+        self.failures += u64::from(error.is_some());
+        self.last_error = error;
+        self.last_ms = Some(now_ms);
+        self.duration = duration;
+    }
+}
+
+/// The result of one evaluation of all groups that were due.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Evaluation {
+    /// The alert state changes, in order.
+    pub transitions: Vec<Transition>,
+    /// The recorded samples, for applications that store them: labels, time in milliseconds since
+    /// the Unix epoch, and value. A staleness marker ([`STALE`]) ends a series.
+    pub recorded: Vec<(Labels, i64, Sample)>,
+    /// The number of groups that were due.
+    pub groups: usize,
+    /// The number of rules that failed. [`Rules::status`] has the errors.
+    pub failures: u64,
+}
+
+impl Evaluation {
+    /// Appends the transition of `alert` from the state `from` to its current state.
+    pub(crate) fn push_transition(
+        &mut self,
+        time_ms: i64,
+        group: String,
+        rule: String,
+        from: AlertState,
+        alert: Alert,
+        silences: &Silences,
+    ) {
+        let to = alert.state;
+        let is_silenced = silences.any_covers(&alert, time_ms);
+        self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
+    }
+
+    /// Records `samples`, and a staleness marker for each `stale` series, so that later
+    /// rules and the application can read them.
+    fn record(&mut self, recorded: &Recorded, time_ms: i64, samples: Samples, stale: Vec<Labels>) {
+        let mut table = recorded.write();
+        let stale = stale.into_iter().map(|labels| (labels, Sample::Float(STALE)));
+        self.recorded.extend(samples.into_iter().chain(stale).map(|(labels, sample)| {
+            table.append(&labels, time_ms, sample.clone());
+            (labels, time_ms, sample)
+        }));
+    }
+}
+
+/// Receives the result of each rule evaluation, for example to send notifications or to update
+/// health.
+///
+/// Observers are called on the evaluating thread while the rules are locked. Copy what you need and
+/// do any slow work elsewhere.
+pub trait RuleObserver: Send + Sync {
+    /// Called after every evaluation of `rules`, even if nothing changed. `evaluation` is the
+    /// result, and `now_ms` is its time in milliseconds since the Unix epoch.
+    fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules);
+
+    /// Called after the last evaluation when the process is shutting down. Implementations should
+    /// deliver any pending notifications within about `timeout`.
+    fn finish(&self, timeout: Duration) {
+        let _ = timeout;
+    }
+}
+
+/// The alerts and the status of a rule.
+#[derive(Clone, Debug, Default)]
+pub struct RuleState {
+    /// The rule's alerts, by their labels.
+    pub alerts: BTreeMap<Labels, Alert>,
+    /// The number of alerts that the last evaluation omitted because of a limit.
+    pub(crate) omitted_alerts: usize,
+    /// Whether the last evaluation of an alerting rule found none of the series that it selects.
+    pub has_no_data: bool,
+    /// The time at which alerts were restored from an earlier process.
+    pub(crate) restored_ms: Option<i64>,
+    /// The series that the last evaluation recorded. A series is marked stale if the next
+    /// evaluation does not record it again.
+    pub(crate) last_series: Arc<[Labels]>,
+    /// The cached output series of a recording rule.
+    pub(crate) output_labels: OutputLabels,
+    /// Caches which series the rule's expression selects, and how they are grouped.
+    pub(crate) bindings: BindingSlot,
+    /// The evaluation statistics, including the error of the last evaluation.
+    pub status: RuleStatus,
+    /// The result of checking whether the rule's input metrics exist.
+    pub(crate) metrics: MetricCheck,
+    /// A warning, if the rule reads further back than the history's retention.
+    pub(crate) beyond_retention: Option<Arc<str>>,
+}
+
+impl RuleState {
+    /// Returns a warning if the rule reads a metric that does not exist, or reads further back than
+    /// the history's retention. Neither problem is an error, but either may leave the result empty.
+    pub fn note(&self) -> Option<&str> {
+        self.metrics.note.as_deref().or(self.beyond_retention.as_deref())
+    }
+}
+
+/// A group and the state of its rules. Cloning is cheap, so readers that must not block use a clone
+/// that was made after the previous evaluation.
+#[derive(Clone, Debug)]
+pub struct GroupState {
+    /// The name of the group's file.
+    pub file: String,
+    /// The group as it was written.
+    pub group: Arc<Group>,
+    /// The group's evaluation interval, or the default from the settings.
+    pub interval: Duration,
+    /// The state of each rule in the group.
+    pub rules: Vec<RuleState>,
+    /// The number of whole intervals between the Unix epoch and the last evaluation. The group is
+    /// due again when this number changes.
+    pub(crate) interval_number: Option<i64>,
+    /// The time of the last evaluation, in milliseconds since the Unix epoch, and its duration.
+    pub last_evaluation: Option<(i64, Duration)>,
+}
+
+impl GroupState {
+    /// Creates the initial state for the groups of `files`.
+    pub(crate) fn from_files(
+        files: impl IntoIterator<Item = RuleFile>,
+        settings: &RuleSettings,
+    ) -> Vec<GroupState> {
+        let groups_in = |RuleFile { name, groups, .. }: RuleFile| {
+            groups.into_iter().map(move |group| GroupState {
+                file: name.clone(),
+                interval: group.interval.unwrap_or(settings.interval),
+                rules: vec![RuleState::default(); group.rules.len()],
+                group: Arc::new(group),
+                interval_number: None,
+                last_evaluation: None,
+            })
+        };
+        files.into_iter().flat_map(groups_in).collect()
+    }
+}
+
+/// The rules of any number of files, evaluated on demand. See the [module documentation](super).
+#[derive(Debug)]
+pub struct Rules {
+    pub(crate) groups: Vec<GroupState>,
+    pub(crate) silences: Silences,
+    /// The series that rules have recorded. Clones share the data, so they see later evaluations.
+    pub(crate) recorded: Recorded,
+    pub(crate) settings: RuleSettings,
+    /// The alerts and series of removed rules, which the next evaluation ends.
+    pub(crate) removed: RemovedRules,
+    /// Limits the total memory of the rules' bindings.
+    binding_budget: BindingBudget,
+    /// The total number of rule evaluations, including those of removed rules.
+    pub(crate) evaluations: u64,
+    /// The time of the last evaluation, as passed to [`Rules::advance_to`].
+    #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
+    pub(crate) last_time_ms: Option<i64>,
+    /// The application's registry, if a `RuleManager` has provided it. It is used to check
+    /// whether the rules' input metrics exist.
+    pub(crate) registry: Option<WeakRegistry>,
+}
+
+impl Rules {
+    /// Creates a rule set from `files`, without evaluating it. To reload files later, use
+    /// [`Rules::replace`].
+    pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
+        Rules {
+            groups: GroupState::from_files(files, &settings),
+            silences: Silences::default(),
+            recorded: Recorded::default(),
+            settings,
+            removed: RemovedRules::default(),
+            binding_budget: BindingBudget::default(),
+            evaluations: 0,
+            last_time_ms: None,
+            registry: None,
+        }
+    }
+
+    /// Returns each rule with its group and its state, in evaluation order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Group, &Rule, &RuleState)> {
+        self.groups.iter().flat_map(|GroupState { group, rules, .. }| {
+            group.rules.iter().zip(rules).map(|(rule, state)| (&**group, rule, state))
+        })
+    }
+
+    /// Returns the settings that the rules are evaluated with.
+    pub fn settings(&self) -> &RuleSettings {
+        &self.settings
+    }
+
+    /// Evaluates the groups that are due at `now_ms` (milliseconds since the Unix epoch) against
+    /// `source` and previously recorded series.
+    ///
+    /// A group is due once per interval, with intervals aligned to the Unix epoch. Intervals in
+    /// which this method was not called are skipped. A rule that fails is counted and keeps its
+    /// alerts unchanged, and the other rules are still evaluated.
+    ///
+    /// A firing alert resolves only when its expression is observed to be false or its rule is
+    /// removed. It does not resolve while a recording rule that it depends on is failing. After a
+    /// restart, it does not resolve merely because the range that it reads still lacks samples.
+    ///
+    /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
+    /// as failed.
+    pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
+        self.evaluate_due(Duration::ZERO, now_ms, source, None, /* is_fresh */ true)
+    }
+
+    /// Like [`Rules::evaluate`], for a caller that evaluates about once per `call_interval`. Groups
+    /// whose interval is at most `call_interval` are always due. No alert resolves unless the
+    /// source has new data (`is_fresh`).
+    ///
+    /// `bind`, if set, lets each rule cache which series of `source` it selects. These caches (the
+    /// bindings) are kept between calls, so `bind` must be the same in every call.
+    pub(crate) fn evaluate_due(
+        &mut self,
+        call_interval: Duration,
+        now_ms: i64,
+        source: &dyn Source,
+        bind: Option<&dyn Bind>,
+        is_fresh: bool,
+    ) -> Evaluation {
+        // Track the output series of rules that are failing, or that depend on a failing rule. A
+        // rule that reads one of these series lacks input, so its alerts must not resolve.
+        let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
+        let mut failing_outputs: HashSet<Labels> =
+            failing.map(|(_, rule, _)| rule.common_labels()).collect();
+
+        let Rules { groups, silences, recorded, settings, removed, binding_budget, .. } = self;
+        let states = groups.iter().flat_map(|group| &group.rules);
+        binding_budget.recount(states.map(|state| &state.bindings));
+        let overlay = Overlay { recorded, base: source };
+        let bind = bind.map(|base| Layers { recorded: &*recorded, base });
+        let mut evaluation = Evaluation::default();
+        removed.end_alerts(now_ms, silences, &mut evaluation);
+
+        let elapsed = || settings.query.clock.elapsed();
+        for group_state in &mut *groups {
+            let interval = group_state.interval;
+            let interval_number = Some(now_ms.div_euclid(duration_to_ms(interval).max(1)));
+            // The group is not due, but failures still propagate through its rules.
+            if group_state.interval_number == interval_number && interval > call_interval {
+                for rule in &group_state.group.rules {
+                    if reads_any(&rule.query, &failing_outputs) {
+                        failing_outputs.insert(rule.common_labels());
+                    }
+                }
+                continue;
+            }
+
+            group_state.interval_number = interval_number;
+            evaluation.groups += 1;
+            let group_started = elapsed();
+            let group = &*group_state.group;
+            let query_time_ms = now_ms.saturating_sub(duration_to_ms(group.query_offset()));
+            let limit = group.limit;
+            for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
+                // Forget the rule's previous failure. It is added again below if it recurs.
+                if !failing_outputs.is_empty() {
+                    failing_outputs.remove(&rule.common_labels());
+                }
+                let reads_failing = reads_any(&rule.query, &failing_outputs);
+                let lacks_input = !is_fresh || reads_failing;
+
+                let tracked = TrackedSource::new(&overlay);
+                let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };
+                let on_read = |has_data| tracked.record_read(|| has_data);
+                let bound = bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
+                let context =
+                    RuleContext { source, settings, now_ms, query_time_ms, limit, lacks_input };
+                let started = elapsed();
+                let result = context.evaluate(rule, state, bound, binding_budget);
+                state.has_no_data = rule.is_alert && tracked.found_no_data();
+                if reads_failing || result.is_err() {
+                    failing_outputs.insert(rule.common_labels());
+                }
+
+                let error = match &result {
+                    Ok(output) if output.omitted == 0 => None,
+                    Ok(output) => Some(context.limit_error(state, output.omitted)),
+                    Err(error) => Some(error.clone()),
+                };
+                self.evaluations += 1;
+                evaluation.failures += u64::from(error.is_some());
+                state.status.record(now_ms, elapsed().saturating_sub(started), error);
+
+                let Ok(RuleOutput { samples, changes, omitted }) = result else { continue };
+                state.omitted_alerts = omitted;
+                state.status.series = samples.len();
+                for (from, alert) in changes {
+                    let (group, rule) = (group.name.clone(), rule.name.clone());
+                    evaluation.push_transition(now_ms, group, rule, from, alert, silences);
+                }
+                let stale = replace_series(&mut state.last_series, &samples);
+                evaluation.record(recorded, query_time_ms, samples, stale);
+            }
+            group_state.last_evaluation = Some((now_ms, elapsed().saturating_sub(group_started)));
+        }
+
+        evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
+        recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
+        self.check_metrics(now_ms, source);
+        evaluation
+    }
+
+    /// Returns a source that combines `source` with the recorded series, including `ALERTS` and
+    /// `ALERTS_FOR_STATE`, for use in the application's own queries.
+    pub fn source<'a>(&'a self, source: &'a dyn Source) -> Overlay<'a> {
+        Overlay { recorded: &self.recorded, base: source }
+    }
+
+    /// Returns all pending, firing and recently resolved alerts, each with its group name and rule
+    /// name.
+    pub fn alerts(&self) -> impl Iterator<Item = (&str, &str, &Alert)> {
+        self.iter().flat_map(|(group, rule, state)| {
+            state.alerts.values().map(|alert| (group.name(), rule.name(), alert))
+        })
+    }
+
+    /// Returns each group with its file name and the status of its rules, in evaluation order.
+    pub fn status(&self) -> impl Iterator<Item = (&str, &Group, Vec<&RuleStatus>)> {
+        self.groups.iter().map(|group_state| {
+            let rules = group_state.rules.iter().map(|state| &state.status).collect();
+            (group_state.file.as_str(), &*group_state.group, rules)
+        })
+    }
+
+    /// Returns the number of recorded samples that were dropped instead of being kept for other
+    /// rules.
+    ///
+    /// A sample is dropped if its series would exceed
+    /// [`MAX_RECORDED_SERIES`](tachometer_support::limits::MAX_RECORDED_SERIES) or the memory
+    /// limit, or if it is not newer than the last sample of its series. The latter happens when the
+    /// clock goes backwards or two rules record the same series.
+    pub fn dropped(&self) -> u64 {
+        self.recorded.read().dropped
+    }
+
+    /// Adds a silence and returns its ID. Also removes expired silences.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the silence does not end after it starts, if it would match every alert,
+    /// or if there are already [`MAX_SILENCES`](tachometer_support::limits::MAX_SILENCES) silences.
+    pub fn silence(&mut self, silence: Silence, now_ms: i64) -> Result<u64, QueryError> {
+        self.silences.add(silence, now_ms)
+    }
+
+    /// Removes the silence with the given ID. Returns `true` if it existed.
+    pub fn unsilence(&mut self, id: u64) -> bool {
+        let count_before = self.silences.entries.len();
+        self.silences.entries.retain(|(silence_id, _)| *silence_id != id);
+        self.silences.entries.len() < count_before
+    }
+
+    /// Returns the silences with their IDs, including recently expired ones.
+    pub fn silences(&self) -> impl Iterator<Item = (u64, &Silence)> {
+        self.silences.entries.iter().map(|(id, silence)| (*id, silence))
+    }
+
+    /// Returns `true` if a silence covers `alert` at `now_ms`.
+    pub fn is_silenced(&self, alert: &Alert, now_ms: i64) -> bool {
+        self.silences.any_covers(alert, now_ms)
+    }
+
+    /// Returns the number of alerts in `state`.
+    pub fn count(&self, state: AlertState) -> usize {
+        self.alerts().filter(|(_, _, alert)| alert.state == state).count()
+    }
+}

@@ -1,0 +1,217 @@
+//! Evaluates one rule: its query, the series it records, its alerts.
+
+use super::alert::{self, Alert, StateChanges};
+use super::binding::BindingBudget;
+use super::engine::{RuleSettings, RuleState};
+use super::file::Rule;
+use super::template::{Template, TemplateInputs};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tachometer_query::bound::Inputs;
+use tachometer_query::{
+    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source, clone_labels,
+};
+use tachometer_support::limits::MAX_RULE_ALERTS;
+
+/// The name of the series for pending and firing alerts.
+pub(crate) const ALERTS: &str = "ALERTS";
+/// The name of the series that holds the time at which each alert became active.
+pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+
+/// The start of the error message. Callers append "rule labels" or "alert labels".
+const DUPLICATE_LABELS_ERROR: &str =
+    "vector contains metrics with the same labelset after applying ";
+
+/// The inputs and settings for evaluating one rule.
+pub(crate) struct RuleContext<'a> {
+    pub(crate) source: &'a dyn Source,
+    pub(crate) settings: &'a RuleSettings,
+    pub(crate) now_ms: i64,
+    /// The time at which the expression is evaluated and its results are recorded: `now_ms` minus
+    /// the group's `query_offset`.
+    pub(crate) query_time_ms: i64,
+    /// The group's limit on series or alerts per rule, or 0 for no limit.
+    pub(crate) limit: u64,
+    /// Whether input data is missing, in which case no alert may resolve.
+    pub(crate) lacks_input: bool,
+}
+
+/// The samples that a rule records.
+pub(crate) type Samples = Vec<(Labels, Sample)>;
+
+/// The result of evaluating one rule.
+#[derive(Default)]
+pub(crate) struct RuleOutput {
+    pub(crate) samples: Samples,
+    pub(crate) changes: StateChanges,
+    /// The number of alerts that were omitted because of the limit.
+    pub(crate) omitted: usize,
+}
+
+impl RuleContext<'_> {
+    /// Evaluates `rule` and updates its alerts.
+    ///
+    /// If there are `binding_inputs`, the query uses the rule's bindings, which cache the selected
+    /// series from one evaluation to the next. Pass `None` if the source does not support bindings.
+    pub(crate) fn evaluate(
+        &self,
+        rule: &Rule,
+        state: &mut RuleState,
+        binding_inputs: Option<Inputs<'_>>,
+        budget: &mut BindingBudget,
+    ) -> Result<RuleOutput, String> {
+        if let Some(stored) = &rule.stored {
+            self.load_stored(rule, stored, &mut state.alerts);
+            return Ok(RuleOutput::default());
+        }
+        let results = match binding_inputs {
+            Some(inputs) => into_samples(budget.with_bindings(&mut state.bindings, |bindings| {
+                bindings.instant(&rule.query, inputs, self.query_time_ms, &self.settings.query)
+            }))?,
+            None => self.query_at(&rule.query, self.query_time_ms)?,
+        };
+        if rule.is_alert {
+            return self.update_alerts(rule, state, results);
+        }
+
+        let Some(series) = state.output_labels.series(rule, &results) else {
+            return Err(DUPLICATE_LABELS_ERROR.to_owned() + "rule labels");
+        };
+        if self.limit > 0 && series.len() as u64 > self.limit {
+            return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
+        }
+        let values = results.into_iter().map(|sample| sample.value);
+        let samples = clone_labels(series.iter()).zip(values).collect();
+        Ok(RuleOutput { samples, ..RuleOutput::default() })
+    }
+
+    /// Evaluates `query` at `time_ms`, without bindings.
+    pub(crate) fn query_at(
+        &self,
+        query: &Query,
+        time_ms: i64,
+    ) -> Result<Vec<InstantSample>, String> {
+        into_samples(query.instant(self.source, time_ms, &self.settings.query))
+    }
+
+    /// Updates the alerts of an alerting rule from the `results` of its expression.
+    fn update_alerts(
+        &self,
+        rule: &Rule,
+        state: &mut RuleState,
+        results: Vec<InstantSample>,
+    ) -> Result<RuleOutput, String> {
+        let alerts = &mut state.alerts;
+        let mut current_alerts = BTreeMap::new();
+        for sample in results {
+            let expand = |template: &Template| self.expand(template, rule, &sample);
+            let labels = self.alert_labels(rule, &sample);
+            let annotations = rule.annotations.iter();
+            let annotations = annotations.map(|(name, template)| (name.as_str(), expand(template)));
+            let annotations = Labels::new(annotations);
+            let value = sample.value.as_float().unwrap_or(0.0);
+            if current_alerts.insert(labels, (annotations, value)).is_some() {
+                return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
+            }
+        }
+
+        let has_missing_alert = || {
+            alerts
+                .values()
+                .any(|alert| alert.is_active() && !current_alerts.contains_key(&alert.labels))
+        };
+        let mut present_series = None;
+        if self.is_in_restart_grace(&rule.query, state.restored_ms) && has_missing_alert() {
+            present_series = Some(self.present_series(&rule.query, alerts.values()));
+        }
+        let has_cleared = |alert: &Alert| {
+            !self.lacks_input
+                && present_series.as_ref().is_none_or(|series| series.could_produce(&alert.labels))
+        };
+        let max_alerts = self.max_alerts();
+        let (changes, omitted) =
+            alert::advance(alerts, current_alerts, self.now_ms, rule, max_alerts, has_cleared);
+
+        let mut samples = Vec::new();
+        for alert in alerts.values().filter(|alert| alert.is_active()) {
+            let active_at_secs = alert.active_at_ms.div_euclid(1_000) as f64;
+            // As in Prometheus, if a label expanded to an empty string, `ALERTS` and
+            // `ALERTS_FOR_STATE` use the label's template text as its value.
+            let mut base = alert.labels.clone();
+            for (name, template) in &rule.labels {
+                if base.get(name).is_none() {
+                    base = base.with(name, template.text());
+                }
+            }
+            let labels = base.with(METRIC_NAME, ALERTS);
+            samples.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
+            samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(active_at_secs)));
+        }
+        Ok(RuleOutput { samples, changes, omitted })
+    }
+
+    /// Returns the error of a rule that has omitted alerts.
+    pub(crate) fn limit_error(&self, state: &RuleState, omitted: usize) -> String {
+        let total = state.alerts.values().filter(|alert| alert.is_active()).count() + omitted;
+        format!(
+            "exceeded limit of {} with {total} alerts: existing alerts are kept, and {omitted} are \
+             omitted",
+            self.max_alerts()
+        )
+    }
+
+    /// Returns the maximum number of alerts for one rule.
+    fn max_alerts(&self) -> usize {
+        let group_limit = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
+        group_limit.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))
+    }
+
+    /// Returns the labels of the alert for one result of `rule`.
+    pub(crate) fn alert_labels(&self, rule: &Rule, sample: &InstantSample) -> Labels {
+        let mut labels = sample.labels.without_name();
+        for (name, template) in &rule.labels {
+            labels = labels.with(name, &self.expand(template, rule, sample));
+        }
+        labels.with("alertname", &rule.name)
+    }
+
+    /// Expands a label or annotation template for one result of `rule`.
+    pub(crate) fn expand(
+        &self,
+        template: &Template,
+        rule: &Rule,
+        sample: &InstantSample,
+    ) -> String {
+        // Prometheus gives the template this name, which appears in error messages.
+        let name = &["__alert_", &rule.name].concat();
+        let query = |text: &str| {
+            let query = Query::parse(text).map_err(|error| error.to_string())?;
+            self.query_at(&query, self.now_ms)
+        };
+        template.expand(&TemplateInputs {
+            name,
+            labels: &sample.labels,
+            value: &sample.value,
+            now_ms: self.now_ms,
+            external_labels: &self.settings.external_labels,
+            external_url: &self.settings.external_url,
+            query: &query,
+        })
+    }
+}
+
+fn into_samples(result: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, String> {
+    match result.map_err(|error| error.to_string())? {
+        Answer::Vector(samples) => Ok(samples),
+        Answer::Scalar { time_ms, value } => {
+            let value = Sample::Float(value);
+            Ok(vec![InstantSample { labels: Labels::empty(), time_ms, value }])
+        }
+        _ => Err("rule result is not a vector or scalar".to_owned()),
+    }
+}
+
+/// Converts a duration to milliseconds, saturating at `i64::MAX`.
+pub(crate) fn duration_to_ms(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}

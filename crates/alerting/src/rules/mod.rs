@@ -1,0 +1,59 @@
+//! In-process evaluation of Prometheus recording and alerting rules.
+//!
+//! Applications use this module through `tachometer::rules`, which has the overview. The [`status`]
+//! module is only for the other tachometer crates.
+
+mod alert;
+mod binding;
+mod cause;
+mod engine;
+mod error;
+mod evaluate;
+mod file;
+pub mod limits;
+#[cfg(feature = "history")]
+mod manager;
+mod max_age;
+mod missing_metrics;
+mod output;
+mod parse;
+pub mod recipes;
+mod recorded;
+mod replace;
+mod resolution;
+mod sampling;
+mod silence;
+mod state;
+pub mod status;
+mod stored_alerts;
+mod template;
+mod tracked_source;
+mod write;
+mod yaml;
+
+/// A rule file with alerts for a Raft node that records `catalogue::raft`.
+///
+/// It covers a missing leader, leader flapping, follower lag, commit latency, stalled commits, RPC
+/// errors and stale data. These are the alerts of tachometer's first release. To include newer
+/// alerts, such as the alert for a silent follower, build the file with [`RuleFile::of_bundles`].
+///
+/// ```
+/// use tachometer::rules::{RAFT_RULES, RuleFile};
+/// assert_eq!(RuleFile::parse("raft.yml", RAFT_RULES)?.groups()[0].rules().len(), 12);
+/// # Ok::<(), tachometer::rules::RuleErrors>(())
+/// ```
+pub const RAFT_RULES: &str = include_str!("raft.yml");
+
+pub use alert::{Alert, AlertState, Transition};
+pub use cause::{Cause, causes, causes_by_state};
+pub use engine::{Evaluation, RuleObserver, RuleSettings, RuleStatus, Rules};
+pub use error::{RuleError, RuleErrors};
+pub use file::{Group, Rule, RuleFile};
+#[cfg(feature = "history")]
+pub use manager::{RuleManager, RuleManagerBuilder, SavedState};
+pub use recorded::Overlay;
+pub use silence::Silence;
+pub use state::{Restored, RulesState};
+
+#[cfg(feature = "notify")]
+pub(crate) use evaluate::duration_to_ms;

@@ -1,0 +1,32 @@
+//! The state of running rules, for the crates that display it.
+
+pub use crate::rules::engine::{GroupState, RuleState};
+#[cfg(feature = "history")]
+pub use crate::rules::manager::{
+    EvaluationEvent, EvaluationSubscriber, Evaluator, self_monitoring_declarations,
+};
+pub use crate::rules::max_age::beyond_retention;
+pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
+
+use super::{Rule, RuleFile, Rules};
+
+/// Returns the groups with their current state, for tests.
+pub fn groups(rules: &Rules) -> &[GroupState] {
+    &rules.groups
+}
+
+/// Returns the rule's expression as the Prometheus API formats it.
+pub fn formatted(rule: &Rule) -> &str {
+    &rule.formatted
+}
+
+/// Estimates the memory of a file's rules after YAML aliases are expanded.
+pub fn expanded_bytes(file: &RuleFile) -> usize {
+    file.expanded_bytes
+}
+
+/// Returns the evaluator that the manager shares with its thread.
+#[cfg(feature = "history")]
+pub fn evaluator(manager: &crate::rules::RuleManager) -> &std::sync::Arc<Evaluator> {
+    &manager.evaluator
+}
