@@ -70,11 +70,7 @@ impl Directory {
             return if can_retry { Ok(Err(error.to_string())) } else { Err(error) };
         }
 
-        let name =
-            |entry: io::Result<DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
-        let names = std::fs::read_dir(path).and_then(|all| all.map(name).collect());
-        let names: Vec<String> =
-            names.map_err(|error| io_error(path, "list the directory", &error))?;
+        let names = file_names(path)?;
         // A copied directory may lack the lock file, so a segment also counts as a history's file.
         let is_history_file =
             |name: &String| name == LOCK_FILE_NAME || format::number_of(name).is_some();
@@ -89,6 +85,8 @@ impl Directory {
             Err(reason) => return Ok(Err(reason)),
         };
 
+        // List the files again: the previous owner may have changed them before it unlocked.
+        let names = file_names(path)?;
         let with_number = |name: String| Some((format::number_of(&name)?, name));
         let mut numbered_names: Vec<_> = names.into_iter().filter_map(with_number).collect();
         numbered_names.sort();
@@ -215,4 +213,10 @@ fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
     })?;
     lock.write_owner();
     Ok(Ok(lock))
+}
+
+fn file_names(directory: &Path) -> Result<Vec<String>, Error> {
+    let name = |entry: io::Result<DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
+    let names = std::fs::read_dir(directory).and_then(|entries| entries.map(name).collect());
+    names.map_err(|error| io_error(directory, "list the directory", &error))
 }
