@@ -159,9 +159,9 @@ fn staged_scalars_are_read_like_flushed_ones() {
         let open = store.tiers[0].open_block();
         let mut heads = all_columns().map(|columns| &columns.head);
         unclosed_snapshots += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
-        // Reading is slow, so check only every 23rd step, and the last two rows of each block of
-        // 240 rows.
-        if step % 23 != 0 && !(238..252).contains(&(step % 240)) {
+        // Reading is slow, so check only every 23rd step, and the steps around the end of each
+        // block of 240 rows.
+        if step % 23 != 0 && (12..238).contains(&(step % 240)) {
             continue;
         }
         // The finest tier retains at least 300 rows.
