@@ -1,4 +1,5 @@
-//! The built-in dashboards, and the bundles that each one shows.
+//! The built-in dashboards, and the bundles that each one shows. A bundle is a set of metrics that
+//! is declared together with its panels and alerts.
 
 use super::dashboard::Dashboard;
 use std::collections::HashSet;

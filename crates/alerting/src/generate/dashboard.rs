@@ -87,8 +87,8 @@ impl Dashboard {
             }
         }
 
-        // The variables take their values from the labels of one metric. Use the first bundle's
-        // first metric that is recorded directly, and not derived from an expression.
+        // The `instance` and `group` variables take their values from the labels of one metric. Use
+        // the first metric of the first bundle, skipping metrics derived from an expression.
         if let Some((bundle, _)) = parts.first()
             && let Some(series) =
                 bundle.series().iter().find(|series| series.expression().is_none())

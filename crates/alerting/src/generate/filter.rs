@@ -83,7 +83,8 @@ fn prepend_matchers(braces: &str, matchers: &str) -> String {
     }
 
     let mut out = format!("{{{matchers},");
-    // Each matcher ends with a string. An `or` that does not follow a string is a label name.
+    // Each matcher ends with a string, so the keyword `or` can only come directly after a string.
+    // Anywhere else, `or` is a label name.
     while let Some(start) = rest.find(['"', '\'', '`']) {
         let end = start + quoted(&rest[start..]);
         out += &rest[..end];

@@ -12,8 +12,8 @@ const VARIABLE_MATCHERS: &str = r#"instance=~"$instance",group=~"$group""#;
 const STATE_COLORS: [&str; 8] =
     ["#8e8e8e", "green", "yellow", "blue", "purple", "orange", "red", "super-light-blue"];
 
-/// A Grafana panel. A declared heat map becomes two panels, one for the heat map and one for its
-/// lines, because Grafana cannot draw lines over a heat map.
+/// A Grafana panel. A declared panel that has both a heat map and lines becomes two Grafana panels,
+/// because Grafana cannot draw lines over a heat map.
 #[derive(Debug)]
 pub(super) struct GrafanaPanel<'a> {
     panel: &'a Panel,

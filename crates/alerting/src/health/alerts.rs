@@ -24,11 +24,11 @@ struct Candidate<'a> {
     position: usize,
     group: &'a Group,
     rule: &'a Rule,
-    kind: Kind<'a>,
+    kind: CandidateKind<'a>,
 }
 
 #[derive(Clone, Copy)]
-enum Kind<'a> {
+enum CandidateKind<'a> {
     Alert(&'a Alert),
     /// The rule's evaluation failed with this error.
     Failure(&'a str),
@@ -58,9 +58,10 @@ struct Components<'a, 'b> {
 }
 
 impl<'b> Components<'_, 'b> {
-    /// Returns the candidates of the component `name`, and whether that component fits within the
-    /// limits on the number of components and the length of a name. If it does not fit, or if
-    /// `name` is `None`, this returns the candidates of the component named `other`.
+    /// Returns the candidates of the component `name`, and whether that component fits in the
+    /// report. It does not fit if there are too many components or its name is too long.
+    ///
+    /// The component named `other` is used instead if `name` is `None` or does not fit.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
         let exists = self.by_name.contains_key(name) || self.declared_components.contains(name);
@@ -119,7 +120,7 @@ pub(super) fn summarize(
                 let since_ms =
                     failing_since.get(&key).copied().or(status.last_ms).unwrap_or(now_ms);
                 still_failing.insert(key, since_ms);
-                let kind = Kind::Failure(error);
+                let kind = CandidateKind::Failure(error);
                 let state = HealthState::Warning;
                 let (component, _) = components.get_or_insert(Some(METRICS));
                 let position = component.issues.len();
@@ -152,7 +153,7 @@ pub(super) fn summarize(
                 *count += 1;
                 counts.unknown_severities += usize::from(severity_state.is_none());
                 let since_ms = alert.active_at_ms;
-                let kind = Kind::Alert(alert);
+                let kind = CandidateKind::Alert(alert);
                 list.push(Candidate { state, since_ms, position: list.len(), group, rule, kind });
             }
         }
@@ -205,8 +206,8 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
         severity: None,
     };
     let alert = match candidate.kind {
-        Kind::Alert(alert) => alert,
-        Kind::Failure(error) => {
+        CandidateKind::Alert(alert) => alert,
+        CandidateKind::Failure(error) => {
             let (rule, group) = (rule.name(), group.name());
             let description =
                 format!("rule {rule:?} of group {group:?} cannot be evaluated: {error}");

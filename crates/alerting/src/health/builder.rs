@@ -22,7 +22,7 @@ use tachometer_support::sync::Mutex;
 pub struct HealthBuilder {
     components: BTreeSet<String>,
     checks: Vec<Check>,
-    /// The function of each of `checks`.
+    /// The function to call for each check, in the same order as `checks`.
     check_fns: Vec<CheckFn>,
     rules_every: Option<Duration>,
     unhealthy_from: HealthState,
@@ -76,8 +76,8 @@ impl HealthBuilder {
         /// Declares that rules are expected to be evaluated every `interval`.
         ///
         /// The node is not ready until the first evaluation, and is failing if an evaluation is
-        /// overdue by more than three intervals. Without this setting, overdue evaluations are only
-        /// detected after the first evaluation, using the engine's interval.
+        /// overdue by more than three intervals. Without this setting, no evaluation is expected
+        /// until the first has happened. Later evaluations are expected at the engine's interval.
         rules_every(interval: Duration) => rules_every;
         /// Sets the state at or above which `/health` returns 503. Defaults to
         /// [`Critical`](HealthState::Critical). With [`Healthy`](HealthState::Healthy), `/health`

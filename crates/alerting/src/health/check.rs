@@ -157,8 +157,8 @@ impl Check {
         }
     }
 
-    /// Fails the check if the call in progress has exceeded its timeout. Returns `true` only the
-    /// first time for each call.
+    /// Marks the check as failing if the running call has exceeded its timeout. Returns `true` if
+    /// the timeout is newly detected.
     pub(super) fn poll_timeout(&mut self, now: Moment) -> bool {
         let timeout = self.timeout;
         let Some(call) = &mut self.running_call else { return false };

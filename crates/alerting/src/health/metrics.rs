@@ -79,7 +79,7 @@ impl HealthMetrics {
     pub(super) fn publish(&self, prepared: &PreparedReport) {
         let metrics = &self.report;
         let mut states = self.states.lock();
-        // The loop leaves the gauges of vanished components in `previous`, which then drops them.
+        // If a component is no longer in the report, its gauge stays in `previous` and is dropped.
         let mut previous = std::mem::take(&mut *states);
         for component in &prepared.components {
             let existing = previous.remove(&component.name);

@@ -1,4 +1,4 @@
-//! Derives the health of a node's components for tachometer.
+//! Derives the health of a node's components from alerts, health checks and the engine's state.
 //!
 //! Applications use this module through `tachometer::health`, which has the overview.
 //!
@@ -75,6 +75,7 @@ impl Health {
     /// If a check never returns, neither does this method. A check that exceeds its timeout
     /// according to the engine's clock is failing, as usual.
     pub fn run_checks(&self) {
+        // In a forked child process, a lock may be held by a thread that no longer exists.
         if self.shared.engine.is_inherited() {
             return;
         }

@@ -150,7 +150,7 @@ pub struct RulesReport {
     /// The number of alerts with an unknown severity. They are treated as warnings.
     pub unknown_severities: usize,
     /// The number of alerts whose component would exceed the component limit. They are attributed
-    /// to `other`.
+    /// to the component named `other`.
     pub components_left_out: usize,
 }
 
@@ -272,8 +272,9 @@ pub struct Issue {
     /// A human-readable description. For an alert, this is its `summary` annotation, falling back
     /// to `description` and then to its name.
     pub what: String,
-    /// The state that the issue contributes to its component. For a pending, silenced or
-    /// informational alert, this is the state that it would otherwise contribute.
+    /// The state that the issue contributes to its component. For a pending or silenced alert, this
+    /// is the state that it would contribute if it were firing and not silenced. For an
+    /// informational alert, this is `Healthy`.
     pub state: HealthState,
     /// The time the issue began, in milliseconds since the Unix epoch. For an alert, this is when
     /// its condition began to hold. Serialized as `since`, in seconds.

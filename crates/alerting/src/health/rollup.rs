@@ -277,7 +277,7 @@ impl RollUp {
     }
 }
 
-/// Returns the component `name`, inserting it as `no_data` if it is missing.
+/// Returns the component `name`. If it is missing, it is inserted with `no_data` set.
 fn get_or_insert<'a, 'b>(
     by_name: &'a mut BTreeMap<&'b str, ComponentReport>,
     name: &'b str,

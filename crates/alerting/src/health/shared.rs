@@ -32,8 +32,10 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Reads the engine's current state. Do not call this with a lock held. The method briefly
-    /// holds a reference to the engine, and runs the engine's destructor if that is the last one.
+    /// Reads the engine's current state.
+    ///
+    /// Do not call this with a lock held. It briefly holds a strong reference to the engine, so it
+    /// runs the engine's destructor if all other references are dropped in the meantime.
     fn engine_state(&self) -> EngineState {
         match self.engine.if_alive() {
             Some(engine) if !engine.is_inherited() => EngineState::new(engine),

@@ -19,9 +19,9 @@ use tachometer_support::limits::DEFAULT_NOTIFY_RESEND_DELAY;
 /// notifications.
 ///
 /// As in Prometheus, a firing alert is resent after each
-/// [`resend_delay`](Alertmanager::resend_delay), and a resolved alert is resent for 15 minutes. A
-/// firing alert that is not resent expires after four resend delays or four of its group's
-/// evaluation intervals, whichever is longer.
+/// [`resend_delay`](Alertmanager::resend_delay), and a resolved alert is resent for 15 minutes. If
+/// resending stops, Alertmanager resolves a firing alert after four times the resend delay or four
+/// times the rule group's evaluation interval, whichever is longer.
 ///
 /// For a cluster, list every member. Each member has its own queue and thread and receives every
 /// alert. The members agree among themselves on which of them sends a notification. Alerts stay

@@ -119,8 +119,8 @@ impl NotifierBuilder {
         self
     }
 
-    /// Adds a label to each alert that is sent to Alertmanager or a webhook and has no label of
-    /// that name. To turn off a label that is added by default, give it an empty value.
+    /// Adds a label to the alerts sent to Alertmanager or a webhook. An alert's own label of the
+    /// same name takes precedence. To turn off a default label, give it an empty value.
     ///
     /// By default, alerts get the engine's [labels](tachometer_engine::EngineBuilder::label) and an
     /// `instance` label with the hostname and process ID. Without `instance`, Alertmanager would
@@ -191,7 +191,7 @@ fn external_labels(
     mut application_labels: Vec<(String, String)>,
     engine: &EngineHandle,
 ) -> Result<Labels, Error> {
-    // Only the validation is needed. Alert labels follow the same rules as those of a gauge.
+    // Validate the labels. Alert labels follow the same rules as the labels of a gauge.
     checked_labels(application_labels.clone(), tachometer_engine::Kind::Gauge)?;
     let engine_labels = engine.labels();
     add_instance(&mut application_labels, &engine_labels);

@@ -48,8 +48,8 @@ impl Endpoint {
     ) -> Result<Endpoint, Error> {
         let DeliverySettings { timeout, min_backoff, max_backoff, .. } = *settings;
         let run = move |mailbox: &Mailbox<Delivery<Queue>>| {
-            delivery::run(mailbox, |batch, flush_remaining| {
-                let attempt = AssertUnwindSafe(|| deliver(&batch, timeout.min(flush_remaining)));
+            delivery::run(mailbox, |batch, flush_time_left| {
+                let attempt = AssertUnwindSafe(|| deliver(&batch, timeout.min(flush_time_left)));
                 // The panic hook has already printed the details.
                 let outcome = catch_unwind(attempt).unwrap_or_else(|_| Outcome::Dropped {
                     reason: Reason::Panic,

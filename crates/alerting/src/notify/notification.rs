@@ -138,6 +138,7 @@ pub(super) struct GroupChange {
     pub(super) changed: Vec<ReportedAlert>,
     /// The alerts that were already firing and still are.
     pub(super) still_firing: Vec<ReportedAlert>,
+    /// The base URL for links in notifications.
     pub(super) external_url: Arc<str>,
     pub(super) external_labels: Labels,
 }

@@ -95,7 +95,7 @@ impl Queue {
     }
 
     /// Takes the firing alerts whose notifications were dropped, so that they can be queued again.
-    /// Does nothing unless the queue is empty, because they might not fit otherwise.
+    /// Does nothing until the queue is empty, because the alerts might otherwise be dropped again.
     pub(super) fn take_dropped_alerts(&mut self, dropped_alerts: &mut HashSet<Labels>) {
         if self.entries.by_position.is_empty() {
             dropped_alerts.extend(std::mem::take(&mut self.dropped_alerts));
@@ -128,7 +128,8 @@ impl Queue {
         let undelivered_count = std::mem::take(&mut self.entries).by_position.len();
         self.dropped_alerts = HashSet::new();
         self.drop_at_shutdown(undelivered_count);
-        // The gauge shows the empty queue, but the final status shows what the flush left behind.
+        // The queue length metric goes to zero, but the final status must still show how many
+        // entries were not delivered.
         self.reporter.set_queue_length(0);
         self.reporter.status.waiting = undelivered_count;
     }

@@ -67,7 +67,8 @@ struct RuleId {
 struct TrackedAlert {
     /// The number of the last evaluation that included the alert.
     last_evaluation: u64,
-    /// When the alert started firing. A different time means that it has resolved and fired again.
+    /// When the alert started firing. If a later evaluation gives a different time, the alert has
+    /// resolved and fired again.
     fired_at_ms: Option<i64>,
     /// A copy of the alert from when it was reported as firing. `None` until then, and again once
     /// the alert has resolved.
@@ -263,7 +264,7 @@ impl RuleContext<'_> {
             tracked.last_queued_ms.fill(None);
         }
 
-        // Silences are matched at most once, and only if a notification is due.
+        // Check the alert against the silences at most once, and only if a notification is due.
         let silenced = OnceCell::new();
         let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
         // A resolved alert is normally reported only if it was reported as firing. After a restart,

@@ -67,8 +67,8 @@ impl Webhook {
     }
 }
 
-/// Splits a group's change into messages of at most `capacity` alerts. Unchanged firing alerts fill
-/// any space that the changed alerts leave.
+/// Splits the changed alerts of a rule group into messages of at most `capacity` alerts. Any space
+/// left in a message is filled with the group's other firing alerts.
 pub(super) fn messages(
     change: &Arc<GroupChange>,
     capacity: usize,

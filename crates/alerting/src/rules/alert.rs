@@ -127,7 +127,7 @@ pub(crate) fn advance(
     has_cleared: impl Fn(&Alert) -> bool,
 ) -> (StateChanges, usize) {
     let mut changes = Vec::new();
-    let (hold_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
+    let (for_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
     alerts.retain(|labels, alert| {
         if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
@@ -177,7 +177,7 @@ pub(crate) fn advance(
             changes.push((AlertState::Inactive, alert.clone()));
         }
         let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
-        if alert.state == AlertState::Pending && elapsed_ms >= hold_ms {
+        if alert.state == AlertState::Pending && elapsed_ms >= for_ms {
             alert.state = AlertState::Firing;
             alert.fired_at_ms = Some(now_ms);
             changes.push((AlertState::Pending, alert.clone()));

@@ -5,8 +5,8 @@ use tachometer_engine::resources::{Allowance, within_cgroup};
 use tachometer_query::bound::Bindings;
 use tachometer_support::sync::Mutex;
 
-/// The maximum memory for the bindings of all rules. A rule whose bindings do not fit has the same
-/// results, but is slower.
+/// The maximum memory for the bindings of all rules. If a rule's bindings do not fit, the rule is
+/// evaluated more slowly, but with the same results.
 const MAX_BINDING_BYTES: usize = 256 << 20;
 
 /// Holds the bindings of one rule between its evaluations. The mutex is only there to make the slot

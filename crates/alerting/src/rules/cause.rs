@@ -5,8 +5,8 @@
 //! each alert is attributed to.
 //!
 //! - An alert with one of the [`ACCUSED_LABELS`], such as `peer="3"`, accuses the node that the
-//!   label names. If the accuser is accused too, whichever of the two is involved in more
-//!   accusations is at fault.
+//!   label names. The accused node is at fault, unless the accuser is itself accused and is
+//!   involved in more accusations. In that case, the accuser is at fault.
 //! - A consensus or network alert that accuses no node is a symptom. If exactly one node of the
 //!   consensus group is at fault, the symptom is attributed to that node. A symptom alone does
 //!   not put the reporting node at fault.
@@ -17,8 +17,8 @@
 //! - A pending alert can share a cause with a firing alert, but does not affect which node is
 //!   blamed for the firing alert.
 //! - A node that has lost its quorum and accuses several peers is isolated, and is the cause of its
-//!   own alerts. A peer is not counted here if another node also accuses it, or if the fleet
-//!   monitor cannot reach it.
+//!   own alerts. A peer does not count towards isolation if another node also accuses that peer, or
+//!   if the fleet monitor cannot reach it.
 //!
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
@@ -107,6 +107,7 @@ struct Report<'a> {
     reporter: Option<Member<'a>>,
     /// The node that raised the alert: `reporter`, or its process if it has no node label.
     origin: Member<'a>,
+    /// The peer that the alert names in one of the `ACCUSED_LABELS`.
     accused: Option<Member<'a>>,
 }
 
@@ -155,7 +156,8 @@ fn process_of(labels: &Labels) -> Option<&str> {
     PROCESS_LABELS.iter().find_map(|name| labels.get(name))
 }
 
-/// The processes that a firing, critical alert of the fleet monitor reports as unreachable.
+/// Returns the processes that the fleet monitor cannot reach. Only its firing alerts of severity
+/// `critical` or higher count.
 fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
@@ -199,10 +201,12 @@ fn count_each<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 
 /// The nodes that are isolated from their peers.
 ///
-/// A node is isolated if two conditions hold. First, it has lost its quorum in some group. Second,
-/// in most of the groups in which it accuses a peer, it accuses several peers that no other node
-/// accuses. The second condition excludes a node that merely shares a few groups with two dead
-/// peers.
+/// A node is isolated if both of these conditions hold:
+///
+/// 1. It has lost its quorum in some group.
+/// 2. It is the only accuser of several peers, in most of the groups in which it accuses anyone.
+///
+/// Requiring most groups excludes a node that merely shares a few groups with two dead peers.
 fn isolated_nodes<'a>(
     reports: &[Report<'a>],
     is_down: impl Fn(Member<'a>) -> bool,
@@ -338,12 +342,13 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let is_down =
         |member| directory.process_of(member).is_some_and(|process| unreachable.contains(process));
     let isolated = isolated_nodes(&reports, is_down);
-    // The blame for a firing alert is based on firing alerts only, and the blame for a pending
-    // alert on all alerts.
-    let all = Accusations::new(reports.iter(), &involvement, &isolated);
-    let firing =
+    // Only firing alerts decide which node is blamed for a firing alert. For a pending alert, all
+    // alerts are considered.
+    let all_accusations = Accusations::new(reports.iter(), &involvement, &isolated);
+    let firing_accusations =
         Accusations::new(reports.iter().filter(|report| report.is_firing), &involvement, &isolated);
-    let accusations_for = |report: &Report<'_>| if report.is_firing { &firing } else { &all };
+    let accusations_for =
+        |report: &Report<'_>| if report.is_firing { &firing_accusations } else { &all_accusations };
     let blamed: Vec<Option<Member<'_>>> =
         reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
     // For each group and alert name, the number of nodes that raise the alert about themselves
@@ -355,7 +360,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     });
     let reporter_counts =
         count_each(self_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
-    // For each process with alerts about it as a whole, whether any of them is firing.
+    // For each process that has whole-process alerts, whether any of those alerts is firing.
     let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
     for report in &reports {
         if let Some(process) = report.affected_process() {
@@ -428,7 +433,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
 #[derive(PartialEq, Eq, Hash)]
 enum CauseKey<'a> {
     Process(&'a str),
-    /// A node, with its process if several processes use its name.
+    /// A node. Its process is included if several processes have a node of that name.
     Node(Node<'a>, Option<&'a str>),
     /// An alert name, for symptoms that are not attributed to any node.
     Symptom(Cluster<'a>, Option<&'a str>),

@@ -220,7 +220,8 @@ pub struct Rules {
     /// The series that rules have recorded. Clones share the data, so they see later evaluations.
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
-    /// The alerts and series of removed rules, which the next evaluation ends.
+    /// The alerts and series of removed rules. The next evaluation ends the alerts and marks the
+    /// series as stale.
     pub(crate) removed: RemovedRules,
     /// Limits the total memory of the rules' bindings.
     binding_budget: BindingBudget,
@@ -339,11 +340,12 @@ impl Rules {
                 let tracked = TrackedSource::new(&overlay);
                 let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };
                 let on_read = |has_data| tracked.record_read(|| has_data);
-                let bound = bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
+                let binding_inputs =
+                    bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
                 let context =
                     RuleContext { source, settings, now_ms, query_time_ms, limit, lacks_input };
                 let started = elapsed();
-                let result = context.evaluate(rule, state, bound, binding_budget);
+                let result = context.evaluate(rule, state, binding_inputs, binding_budget);
                 state.has_no_data = rule.is_alert && tracked.found_no_data();
                 if reads_failing || result.is_err() {
                     failing_outputs.insert(rule.common_labels());

@@ -60,6 +60,7 @@ impl RuleContext<'_> {
         binding_inputs: Option<Inputs<'_>>,
         budget: &mut BindingBudget,
     ) -> Result<RuleOutput, String> {
+        // Alerts that were read from another process's history take the place of the query result.
         if let Some(stored) = &rule.stored {
             self.load_stored(rule, stored, &mut state.alerts);
             return Ok(RuleOutput::default());
@@ -120,6 +121,8 @@ impl RuleContext<'_> {
                 .values()
                 .any(|alert| alert.is_active() && !current_alerts.contains_key(&alert.labels))
         };
+        // Just after a restart, an alert may be missing from the results merely because its series
+        // have no samples yet. During that grace period, it ends only if its series are present.
         let mut present_series = None;
         if self.is_in_restart_grace(&rule.query, state.restored_ms) && has_missing_alert() {
             present_series = Some(self.present_series(&rule.query, alerts.values()));

@@ -2,8 +2,8 @@
 //! [`tachometer_support::limits`].
 
 /// The maximum size of a rule file's text after YAML aliases are expanded and group labels are
-/// copied into each rule. Each byte of an expression counts as eight, because a parsed expression
-/// takes more memory than its text.
+/// copied into each rule. An expression counts as eight times its length, because a parsed
+/// expression takes more memory than its text.
 pub const MAX_RULE_FILE_EXPANDED_BYTES: usize = 16 << 20;
 /// The maximum total size of a rule file's compiled regular expressions. Each counts as at least 16
 /// KiB.

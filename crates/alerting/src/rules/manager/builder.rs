@@ -104,8 +104,8 @@ impl RuleManagerBuilder {
     /// - one of the manager's metrics is already registered with a different definition;
     /// - the thread cannot be spawned.
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
-        // Require a history of this engine. Such a history subscribed to the engine before the
-        // manager, so it has already stored each snapshot when the rules are evaluated.
+        // The history must belong to this engine. It then receives each snapshot before the manager
+        // does, because it subscribed first, so the snapshot is stored before the rules read it.
         if engine.is_running() && !tachometer_history::rules::stores_snapshots_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
@@ -193,7 +193,8 @@ impl RuleManagerBuilder {
             evaluator.clone().spawn()?
         };
         let subscriber = Arc::downgrade(&evaluator);
-        // Let the engine use the active alerts to rank label values for `export_worst`.
+        // With `export_worst`, the engine exports only the worst values of a label, such as the
+        // worst Raft groups. Give it the active alerts, which it uses to rank those values.
         handle.rank_by_alerts(subscriber.clone());
         handle.subscribe(subscriber, |_, _| {});
         Ok(RuleManager { evaluator, thread })

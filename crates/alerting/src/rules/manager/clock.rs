@@ -22,7 +22,8 @@ impl EvaluationClock {
 
     /// Returns the time at which to evaluate a snapshot that was taken at `time_ms`.
     pub(super) fn with_snapshot(&mut self, time_ms: i64) -> i64 {
-        // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
+        // If the snapshot precedes the last evaluation by `HISTORY_GAP` or more, assume that the
+        // clock really was set back, and use the snapshot's time.
         let is_late =
             |last: &i64| (0..duration_to_ms(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
         self.time_ahead_of_snapshot_ms =

@@ -40,7 +40,7 @@ pub(super) struct Conditions {
 struct Progress {
     /// The time of the first snapshot that arrived after the latest evaluation began.
     waiting_since_ms: i64,
-    /// How often a limit had caused recorded samples to be lost, as of the previous evaluation.
+    /// The number of times that recorded samples were lost to a limit, as of the last evaluation.
     limit_hits: u64,
 }
 
@@ -79,13 +79,15 @@ impl Conditions {
     /// Reports newly loaded rules that read further back than the history's retention.
     pub(super) fn on_rules_loaded(&self, rules: &Rules) {
         let effect = "cannot see all of its data";
-        report(&self.beyond_retention, rules, effect, |state| state.beyond_retention.as_deref());
+        raise_or_clear(&self.beyond_retention, rules, effect, |state| {
+            state.beyond_retention.as_deref()
+        });
     }
 
     /// Reports failing rules and lost samples after an evaluation.
     pub(super) fn on_evaluation(&self, rules: &Rules) {
         let effect = "cannot be evaluated";
-        report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
+        raise_or_clear(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
         let limit_hits = rules.recorded.read().limit_hits;
         if std::mem::replace(&mut self.progress.lock().limit_hits, limit_hits) < limit_hits {
             let message = "the results of rules exceed their limit, so other rules may miss samples; \
@@ -110,7 +112,7 @@ impl Conditions {
 
 /// Raises `condition` with a message about the first rule that has a `problem`, or clears the
 /// condition if no rule has one. `effect` is the part of the message that follows the rule's name.
-fn report(
+fn raise_or_clear(
     condition: &Condition,
     rules: &Rules,
     effect: &str,

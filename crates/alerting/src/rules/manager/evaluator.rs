@@ -143,8 +143,8 @@ impl ActiveAlerts for Evaluator {
 
 impl Evaluator {
     pub(super) fn spawn(self: Arc<Self>) -> Result<Worker, Error> {
-        let attempt = "start the thread that evaluates rules";
-        Worker::spawn("tachometer-rules", attempt, Default::default(), move |_| self.run())
+        let operation = "start the thread that evaluates rules";
+        Worker::spawn("tachometer-rules", operation, Default::default(), move |_| self.run())
             .map_err(spawn_error)
     }
 
@@ -246,8 +246,8 @@ impl Evaluator {
         let bind = self.source.as_bind();
         let evaluate =
             || rules.evaluate_due(call_interval, now_ms, source, bind, generation.is_some());
-        // After a panic, the remaining rules wait for the next snapshot. The payload is discarded,
-        // because the panic hook has already printed it.
+        // After a panic, the remaining rules wait for the next snapshot. The panic payload is
+        // discarded, because the panic hook has already printed it.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
             self.report_panic();
             Evaluation::default()

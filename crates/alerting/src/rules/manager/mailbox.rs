@@ -18,8 +18,8 @@ pub(super) struct Mailbox {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// The generation (sequence number) and time in milliseconds of the latest snapshot, until the
-    /// rule thread receives it.
+    /// The snapshot that is waiting for the rule thread: its generation (sequence number), and its
+    /// time in milliseconds since the Unix epoch.
     snapshot: Option<(u64, i64)>,
     /// When to evaluate rules if no snapshot arrives. `None` if that time would overflow.
     overdue_at: Option<Instant>,

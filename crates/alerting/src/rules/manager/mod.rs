@@ -49,8 +49,8 @@ use tachometer_support::worker::Worker;
 ///
 /// Snapshots stop arriving if the engine's thread hangs, dies or is stopped. After
 /// [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS) intervals without
-/// a snapshot, the rules are evaluated once per interval at the current time, so that stale data
-/// alerts can fire. To avoid such alerts at shutdown, stop the manager before the engine.
+/// a snapshot, the rules are evaluated once per interval at the current time, so that alerts about
+/// stale data can fire. To avoid such alerts at shutdown, stop the manager before the engine.
 ///
 /// If the engine has a manual clock, the manager has no thread.
 /// [`Engine::refresh`](tachometer_engine::Engine::refresh) evaluates the rules before it returns,

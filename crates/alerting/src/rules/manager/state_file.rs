@@ -5,8 +5,8 @@
 //! read-only or unavailable, continues in memory and retries. When that process later acquires the
 //! file, it restores the saved alerts and silences before it overwrites the file.
 //!
-//! A damaged state file is renamed so that it can be inspected. An unrelated file is an error, and
-//! is left unchanged.
+//! A damaged state file is renamed so that it can be inspected. If the path names some other kind
+//! of file, loading fails and that file is left unchanged.
 
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::{Restored, RulesState};
