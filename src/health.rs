@@ -59,6 +59,9 @@
 //! component belong to `other`. A component has the state of its worst issue, and the overall
 //! status is the state of the worst component.
 //!
+//! A component's state is unknown if it has no checks and no alerts, and each of its alerting rules
+//! fails or lacks data. Such a component does not affect the overall status.
+//!
 //! # How alerts affect health
 //!
 //! | Alert | Effect |
@@ -94,8 +97,8 @@
 //!   the status is failing too, but the node stays ready. While a CPU budget slows evaluation,
 //!   the slower interval applies.
 //! - If data is not yet available, the status is failing and [`HealthReport::engine`] is
-//!   `starting`. This is the case until the first snapshot, the first result of each check and, if
-//!   rules are [expected](HealthBuilder::rules_every), their first evaluation.
+//!   `starting`. This is the case until the first snapshot has been taken, each check has returned
+//!   a result, and the rules, if [expected](HealthBuilder::rules_every), have been evaluated.
 //!
 //! # Start times
 //!

@@ -41,8 +41,8 @@
 //!
 //! A process can start with a clock that is behind the last rows written by the previous process.
 //! This is counted in `tachometer_history_clock_steps_total`. The last row is then shifted back to
-//! the present, and earlier rows are shifted by the same amount. Each gap reduces the shift of the
-//! rows before it, so rows before a long enough gap are not shifted. Once the clock is corrected,
+//! the present, and earlier rows are shifted by the same amount. A gap between rows absorbs some or
+//! all of the shift, so rows before a long enough gap are not shifted. Once the clock is corrected,
 //! all rows have their original times again.
 //!
 //! # Series lifetime
@@ -88,8 +88,9 @@
 //! stores them. Instead of dropping rows, its `refresh` therefore waits up to `HISTORY_PATIENCE`
 //! for the log thread.
 //!
-//! The log is written in format 3. A directory in format 1 or 2 is read and continued in format 3.
-//! Versions that support only the older formats then refuse to open it.
+//! The log is written in version 3 of its file format. A directory in format 1 or 2 can still be
+//! read, but new rows are written in format 3. After that, releases of tachometer that support only
+//! the older formats refuse to open the directory.
 //!
 //! A restart appears as a gap. All series of the new process start from zero, so the increases
 //! before and after the restart add up. If a process starts a history again on the same registry,

@@ -94,8 +94,8 @@
 //!
 //! 1. `crates/engine/src/record/counter.rs` has the handle, which passes the counter's position in
 //!    the shards to the `kernel` crate.
-//! 2. `crates/kernel/src/record/fast.rs` marks the thread as updating, and checks that its buffer
-//!    is still open.
+//! 2. `crates/kernel/src/record/fast.rs` marks the thread as updating, and checks that the
+//!    shard's current buffer accepts updates.
 //! 3. `crates/kernel/src/buffer/scalars.rs` adds to the counter in that buffer.
 //!
 //! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. `docs/architecture.md`

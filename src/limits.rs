@@ -1,8 +1,8 @@
 //! The limits of tachometer, what happens when each is reached, and where that is reported.
 //!
-//! A limit at which data is dropped, or a rule cannot be evaluated, also degrades monitoring: one
-//! line is logged when the degradation starts and one when it ends, `/health` lists it under
-//! `degraded`, and `tachometer_degradations` counts it. The application stays ready.
+//! If reaching a limit drops data or prevents a rule's evaluation, monitoring counts as degraded.
+//! One line is logged when the degradation starts and one when it ends, `/health` lists it under
+//! `degraded`, and `tachometer_degradations` counts it. The application's readiness is unaffected.
 //!
 //! A limit whose name starts with `DEFAULT_` can be configured. In the tables, "An error" means
 //! that the caller receives an error that names the limit.
@@ -51,7 +51,7 @@
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest request counts as timed out. | `raft_rpc_errors_total` |
 //! | 4,096 appends with unfinished writes on a Raft leader | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
-//! | [`MAX_OPENRAFT_MARKS`] runs of entries per log (the Raft adapters) | Old runs are merged, so the ages and sizes of old entries are less exact. | – |
+//! | [`MAX_OPENRAFT_MARKS`] ranges of consecutive entries tracked per log (the Raft adapters) | Old ranges are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
 //!
@@ -218,7 +218,7 @@
 //! | [`MAX_TEST_LINES`] in a list of an assertion message | The remaining lines are only counted. | The message |
 //! | [`MAX_WAITED_VALUES`] reported by a wait that times out | The values in the middle are omitted. | The message, `testing::Waited::left_out` |
 //! | [`MAX_ARTIFACT_EVENTS`] per run | The earliest and the latest events are kept, in equal numbers. | The artifact's `dropped_events` |
-//! | [`MAX_ARTIFACT_READINGS`] of memory usage | Every second reading is dropped, except the first and the latest. | – |
+//! | [`MAX_ARTIFACT_READINGS`] of memory usage | Every other reading is dropped, except the first and the latest. | – |
 //! | [`MAX_ARTIFACT_FACTS`] named values (facts) per run | Further facts are dropped. | The artifact's `dropped_facts` |
 //! | [`MAX_ARTIFACT_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The artifact |
 //! | [`MAX_JSON_BYTES`] per artifact, [`MAX_DECODED_BYTES`] of memory for its metrics | The metrics are omitted. | The artifact's `metrics_left_out` |

@@ -1,8 +1,8 @@
 //! PromQL evaluation over in-process series. Requires the `promql` feature.
 //!
 //! A [`Query`] is parsed once and evaluated against a [`Source`], either at one instant or at
-//! regular steps over a range. The history implements [`Source`]; rules and the listener's HTTP API
-//! evaluate queries.
+//! regular steps over a range. The embedded time series database, `History`, implements [`Source`].
+//! Rules and the listener's HTTP API use this module to evaluate their queries.
 //!
 //! The language and its results follow Prometheus 3.14, with the differences listed below.
 //! [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, tests compare

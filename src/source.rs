@@ -46,7 +46,7 @@
 //!
 //! Each source has its own thread, which sleeps between polls, so a source that is slow, fails or
 //! hangs does not delay the others. A poll fails as soon as its timeout expires, and a late result
-//! is discarded. The source is not polled again until that call returns, so it never uses more than
+//! is discarded. The source is not polled again until that poll returns, so it never uses more than
 //! one thread.
 //!
 //! A source is polled at a fixed interval, whether or not its polls succeed, so a target that comes

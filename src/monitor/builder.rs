@@ -25,7 +25,8 @@ enum ConfigSource {
 /// Configures a [`Monitor`].
 ///
 /// The operator's settings come from a configuration file and `TACHOMETER_*` environment variables.
-/// The builder supplies defaults for them, and adds what only code can provide.
+/// The builder supplies defaults for them, and adds what only code can provide, such as health
+/// checks. In the methods below, a name such as `[engine]` refers to a section of the file.
 ///
 /// ```
 /// use tachometer::rules::RuleFile;
@@ -180,8 +181,8 @@ impl MonitorBuilder {
     /// Starts everything that is configured, and logs the dashboard's URL.
     ///
     /// Call this before registering metrics if the configuration may have a `[process]` or
-    /// `[recording]` section. A process-wide section that has its default values leaves the
-    /// application's own settings unchanged.
+    /// `[recording]` section. These sections apply to the whole process. If such a section has only
+    /// default values, the application's own settings stay unchanged.
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid or needs a Cargo feature that is disabled,

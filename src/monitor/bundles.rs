@@ -1,4 +1,5 @@
-//! Keeps the rules up to date with a registry's bundles. Each [`Bundle`] declares its alerts.
+//! Keeps the rules up to date with a registry's bundles. A [`Bundle`] declares a set of metrics
+//! together with their alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,8 +27,8 @@ pub(super) struct BundleRules {
     app_files: Vec<RuleFile>,
     /// The result of [`registered_flags`] before the first call to `files`.
     initial_flags: Vec<bool>,
-    /// The conditions that report invalid rules in the log and in health, by bundle ID. A bundle
-    /// gets an entry when its rules are first found to be invalid.
+    /// Maps a bundle's ID to a `Condition`, which reports the bundle's invalid rules in the log and
+    /// in the health report. A bundle gets an entry when its rules are first found to be invalid.
     invalid_rule_conditions: BTreeMap<String, Condition>,
 }
 

@@ -58,7 +58,7 @@ pub struct AlertConfig {
     /// lost.
     pub liveness_timeouts: Option<u64>,
     /// The maximum age of the newest sample. If an engine stops taking snapshots, the alert for
-    /// this threshold fires, while all other alerts are based on old data.
+    /// this threshold fires to warn that all other alerts are based on old data.
     pub stale_data: Option<Span>,
 }
 

@@ -13,10 +13,11 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::{METRIC_NAME, Query};
 use tachometer_support::input::Allowance;
 
-/// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`].
+/// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`]. A parsed
+/// expression takes more memory than its text.
 const EXPRESSION_WEIGHT: usize = 8;
 
-// The valid keys, as errors list them.
+// The lists of valid keys that appear in error messages.
 const GROUP_KEYS: &str = "name, interval, query_offset, limit, labels and rules";
 const RULE_KEYS: &str = "record or alert, expr, for, keep_firing_for, labels and annotations";
 

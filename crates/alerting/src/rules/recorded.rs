@@ -1,5 +1,5 @@
-//! Keeps the series that rules record in memory, for later rules and for queries. [`Overlay`]
-//! combines them with another source.
+//! In-memory storage for the series that rules record, so that later rules and queries can read
+//! them. [`Overlay`] combines these series with another source.
 
 pub(crate) mod retention;
 mod selection;
@@ -150,7 +150,8 @@ where
         Ok(merged)
     }
 
-    /// Delegates to the underlying source, unless a recorded series is selected.
+    /// Delegates to the underlying source, unless a recorded series is selected. In that case,
+    /// returning `None` makes the caller fall back to `select`.
     fn ends(
         &self,
         matchers: &[Matcher],

@@ -88,6 +88,7 @@ impl Rules {
         for old in old_groups {
             let is_same_group =
                 |new: &&mut GroupState| new.file == old.file && new.group.name == old.group.name;
+            // The indices of the new rules that are not yet paired with an old rule, by identity.
             let mut indices: HashMap<_, VecDeque<usize>> = HashMap::new();
             let mut new_states: &mut [RuleState] = &mut [];
             if let Some(new) = self.groups.iter_mut().find(is_same_group) {

@@ -21,12 +21,12 @@ pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
             .any_selector(|matchers, _| candidates.iter().any(|series| selects(matchers, series)))
 }
 
-/// The series of one selector, each reduced to the labels that alerts also have. The key lists the
-/// names of the labels that remain.
+/// The label sets of one selector's series, without the labels whose names occur in no alert. The
+/// sets are grouped by the label names that remain.
 type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 
-/// For each selector of a query, the series that exist now and already existed in the middle of the
-/// selector's range.
+/// For each selector of a query, the series that have enough data for an alert to resolve. Such a
+/// series exists now, and has existed for at least half of the time range that the selector reads.
 pub(crate) struct PresentSeries(Vec<ByLabelNames>);
 
 impl RuleContext<'_> {
@@ -98,5 +98,6 @@ pub(crate) fn is_present(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool 
     series.floats(from_ms, to_ms, &mut floats);
     let last = floats.last().map(|(time, value)| (*time, !is_stale(*value)));
     let histogram = series.latest_histogram(from_ms, to_ms).map(|(time, _)| (time, true));
+    // The pairs compare by time first, so `max` picks the later sample.
     last.max(histogram).is_some_and(|(_, is_present)| is_present)
 }

@@ -12,10 +12,10 @@ const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_INTERVAL: Duration = Duration::from_secs(86_400);
 /// The minimum length of a range in sampling intervals. Such a range still has two samples if a
 /// sample is late or missing.
-const RANGE_INTERVALS: i64 = 4;
+const MIN_RANGE_INTERVALS: i64 = 4;
 /// The minimum `N` in an age test such as `time() - x > N`, in sampling intervals. A single missing
 /// sample then does not fire the alert.
-const STALE_INTERVALS: i64 = 3;
+const MIN_AGE_INTERVALS: i64 = 3;
 
 impl RuleFile {
     /// Adapts the rules to series that have one sample per `interval`, such as a scrape or push
@@ -27,7 +27,7 @@ impl RuleFile {
     /// | `keep_firing_for`, if set | four intervals |
     /// | `N` in `time() - x > N` | three intervals |
     /// | `for`, if set, unless the expression calls `time` or `timestamp` | one and a half intervals, so that one sample cannot fire the alert |
-    /// | `for`, if it is longer than the original length of a range that is raised | four intervals, so that one event in that range still cannot fire the alert |
+    /// | `for`, if it is longer than the original length of a range that is extended | four intervals, so that one event in that range still cannot fire the alert |
     ///
     /// Annotations are not changed.
     ///
@@ -53,7 +53,7 @@ impl RuleFile {
 
 /// Applies the changes listed at [`RuleFile::sampled_every`] to one rule.
 fn adapt(rule: &mut Rule, interval_ms: i64) {
-    let min_range_ms = RANGE_INTERVALS * interval_ms;
+    let min_range_ms = MIN_RANGE_INTERVALS * interval_ms;
     let mut root = rule.query.root().clone();
     // `short_ranges` collects the original lengths of the ranges that are extended.
     let mut short_ranges = Vec::new();
@@ -69,7 +69,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
             if matches!(binary.op, Op::Greater | Op::GreaterEqual) && is_age(&binary.lhs) =>
         {
             if let Node::Number(seconds) = &mut binary.rhs {
-                *seconds = seconds.max((STALE_INTERVALS * interval_ms) as f64 / 1_000.0);
+                *seconds = seconds.max((MIN_AGE_INTERVALS * interval_ms) as f64 / 1_000.0);
             }
         }
         Node::Call(name, ..) => measures_age |= name == "time" || name == "timestamp",
@@ -108,8 +108,9 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         extend(&mut rule.hold, min_range_ms);
     }
 
-    // An expression that measures an age, such as `time() - x`, needs no second sample: one sample
-    // already shows how long the condition has held.
+    // A `for` duration of one and a half intervals makes the alert wait for a second sample. An
+    // expression that measures an age, such as `time() - x`, need not wait: one sample already
+    // shows how long the condition has held.
     if !measures_age {
         extend(&mut rule.hold, interval_ms + interval_ms / 2);
     }

@@ -176,7 +176,8 @@ impl Rules {
         restored
     }
 
-    /// Advances the time to `now_ms`, and adjusts the alerts if the time has jumped.
+    /// Advances the time to `now_ms`, and adjusts the alerts if the time has moved backwards, or
+    /// forwards by more than `HISTORY_GAP`.
     #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
     pub(crate) fn advance_to(&mut self, now_ms: i64) {
         let elapsed_ms =

@@ -55,7 +55,8 @@ impl AlertConfig {
         };
         let recipes = [
             self.max_block_time.map(|Span(max)| {
-                // `check` has ensured that `max` is whole milliseconds and at most a day.
+                // Formatting cannot fail, because `check` has ensured that `max` is whole
+                // milliseconds and at most a day.
                 let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
                 let expression = for_protocol(
                     // The `offset` operand requires the counter to have existed for the whole

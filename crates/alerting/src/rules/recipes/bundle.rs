@@ -1,5 +1,5 @@
 //! Builds rules from metric bundles. A [`Bundle`] declares a set of metrics, and may also declare
-//! alerts and derived series, which are computed from an expression.
+//! alerts and derived series. A derived series is computed from an expression.
 
 use super::file::parse_query;
 use super::{Recipe, RecipeError};

@@ -9,7 +9,7 @@ use tachometer_query::syntax::Inspect;
 /// The number of steps in a subquery's window, which is enough to estimate a standard deviation or
 /// a slope.
 const SUBQUERY_STEPS: u32 = 60;
-/// The minimum step, which is the default evaluation interval.
+/// The minimum step of a subquery. It equals the default interval between rule evaluations.
 const MIN_STEP: Duration = Duration::from_secs(1);
 
 /// The input of a recipe: a selector, or an expression that returns a vector.

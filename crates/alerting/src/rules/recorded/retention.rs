@@ -7,11 +7,11 @@ use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {super::table::MaxAges, tachometer_query::Matcher};
 
-/// Once the table exceeds this size, it drops the samples that are too old for any rule to read,
-/// provided that a history also stores them.
-const UNTRIMMED_TABLE_BYTES: usize = 2 << 20;
+/// Once the table exceeds this size, it drops the float samples that are too old for any rule to
+/// read, provided that a history (the embedded time series database) also stores them.
+const TRIM_THRESHOLD_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
-const SERIES_BYTES: usize = 256;
+const SERIES_OVERHEAD_BYTES: usize = 256;
 
 impl RecordedTable {
     /// Records that a history also stores the float samples, so that the table only needs to keep
@@ -39,7 +39,7 @@ impl RecordedTable {
     pub(crate) fn expire(&mut self, now_ms: i64, retention_ms: i64) {
         let expiry_ms = now_ms.saturating_sub(retention_ms);
         let (mut bytes, mut first_ms) = self.trim(now_ms, expiry_ms, expiry_ms);
-        if self.is_in_history && !self.trims_floats && bytes > UNTRIMMED_TABLE_BYTES {
+        if self.is_in_history && !self.trims_floats && bytes > TRIM_THRESHOLD_BYTES {
             self.trims_floats = true;
             (bytes, first_ms) = self.trim(now_ms, expiry_ms, expiry_ms);
         }
@@ -73,7 +73,7 @@ impl RecordedTable {
                 empty_positions.push(position);
                 continue;
             };
-            bytes += size + label_bytes + SERIES_BYTES;
+            bytes += size + label_bytes + SERIES_OVERHEAD_BYTES;
             first_ms = first_ms.min(first);
         }
         for position in empty_positions.into_iter().rev() {

@@ -18,7 +18,10 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
     }
 }
 
-/// The selection of an [`Overlay`](super::Overlay).
+/// A selector that is bound to both layers of an [`Overlay`](super::Overlay).
+///
+/// Only `latest` can read recorded series. If any recorded series matches, `ends` and `increases`
+/// return `None`, which makes the query read the overlay through the `Source` trait instead.
 struct OverlaySelection {
     /// The same selector, bound to the underlying source.
     base: Box<dyn Selection>,

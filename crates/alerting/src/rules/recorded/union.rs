@@ -4,13 +4,13 @@
 use tachometer_query::Labels;
 use tachometer_query::bound::{ChangeLog, LogPosition, SeriesTable, insert_all};
 
-/// The position of a series in a layer that does not have the series.
+/// A placeholder position, which means that the layer does not have the series.
 const ABSENT: u32 = u32::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layer {
-    /// The underlying source. A position is an index in the [`SeriesTable`] of the series selected
-    /// there.
+    /// The underlying source. A position is an index in the [`SeriesTable`] that the source returns
+    /// for the selector.
     Base,
     /// The recorded series. A position is an index in their table.
     Recorded,

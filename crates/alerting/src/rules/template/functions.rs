@@ -330,13 +330,13 @@ fn escape_html(text: &str) -> String {
 
 /// Escapes text for a JavaScript string.
 fn escape_js(text: &str) -> String {
-    let needs_code_point = |c| {
+    let needs_unicode_escape = |c| {
         matches!(c, '<' | '>' | '&' | '=' | '\0'..' ' | '\u{80}'..='\u{a0}' | '\u{ad}')
             || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202f}' | '\u{feff}')
     };
     let escaped = text.chars().map(|c| match c {
         '\\' | '\'' | '"' => format!("\\{c}"),
-        c if needs_code_point(c) => format!("\\u{:04X}", u32::from(c)),
+        c if needs_unicode_escape(c) => format!("\\u{:04X}", u32::from(c)),
         c => c.to_string(),
     });
     escaped.collect()

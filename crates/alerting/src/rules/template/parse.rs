@@ -222,6 +222,7 @@ impl<'a> Parser<'a> {
         let (items, _) = self.body(/* allows_else */ false)?;
         self.variables = outer_variables;
         self.open_actions.pop();
+        // A name may be defined repeatedly, as long as at most one definition has a nonempty body.
         let existing = self.definitions.entry(name.clone()).or_default();
         if existing.is_empty() {
             *existing = items;

@@ -8,8 +8,8 @@ use std::mem;
 use tachometer_query::literal::unquote;
 use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 
-/// Prometheus puts this text before each template. To report the same columns in errors, its length
-/// is added to columns in the first line.
+/// The text that Prometheus puts before each template. Its length is added to the column of an
+/// error in the first line, so that the column matches the one that Prometheus reports.
 const PREFIX: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
 /// The control flow after a list of items.
@@ -184,7 +184,8 @@ impl Expansion<'_> {
             return fail(format!("exceeded maximum template depth ({MAX_TEMPLATE_LEVELS})"));
         }
 
-        // Any other call is counted through the commands of its pipeline.
+        // Every call must cost at least one step. Each command of the pipeline counts as a step, so
+        // only a call without commands is counted here.
         if pipe.commands.is_empty() {
             self.count_step(pipe.start, end)
                 .map_err(|error| ExecError { is_call: true, ..error })?;

@@ -183,7 +183,7 @@ fn check_arity(name: &str, args: &[Value], expected: usize) -> Result<(), String
     Err(format!("wrong number of args for {name}: want {expected} got {}", args.len()))
 }
 
-/// Calls a method of a time that takes one argument.
+/// Calls a one-argument method on the time `ns`, which is in nanoseconds since the Unix epoch.
 fn unary_method(ns: i64, name: &str, arg: &Value) -> Result<Value, String> {
     match (name, arg) {
         ("Format", Value::Text(layout)) => Ok(Value::Text(format(ns, layout))),
