@@ -196,7 +196,7 @@ pub enum Urgency {
     Pending,
     /// It is firing.
     Firing,
-    /// It is firing, and its severity is critical.
+    /// It is firing, and its severity is critical or higher.
     Critical,
 }
 

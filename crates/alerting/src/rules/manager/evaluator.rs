@@ -123,13 +123,20 @@ impl Subscriber for Evaluator {
     }
 }
 
+/// Returns `true` for the severities that make a component's health critical or failing.
+fn is_at_least_critical(severity: &str) -> bool {
+    ["critical", "error", "page", "failing"].iter().any(|name| name.eq_ignore_ascii_case(severity))
+}
+
 impl ActiveAlerts for Evaluator {
     fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency)) {
         let groups = self.view();
         let rules = groups.iter().flat_map(|group| &group.rules);
         for alert in rules.flat_map(|rule| rule.alerts.values()) {
             let urgency = match (alert.state, alert.labels.get("severity")) {
-                (AlertState::Firing, Some("critical")) => Urgency::Critical,
+                (AlertState::Firing, Some(severity)) if is_at_least_critical(severity) => {
+                    Urgency::Critical
+                }
                 (AlertState::Firing, _) => Urgency::Firing,
                 (AlertState::Pending, _) => Urgency::Pending,
                 _ => continue,

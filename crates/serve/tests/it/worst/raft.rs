@@ -103,6 +103,31 @@ fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
 }
 
 #[test]
+fn an_alert_that_is_at_least_critical_ranks_above_a_warning() {
+    for (severity, expected_group) in [("critical", 1), ("page", 1), ("Error", 1), ("warning", 0)] {
+        let process = Process::start(Worst::new("group", 1));
+        let history = History::builder().start(&process.engine).unwrap();
+        let text = format!(
+            "groups: [{{name: g, rules: [\
+             {{alert: A, expr: raft_log_bytes == 0, labels: {{severity: warning}}}}, \
+             {{alert: B, expr: raft_log_bytes == 1, labels: {{severity: {severity}}}}}]}}]"
+        );
+        let rules = RuleManager::builder().file(RuleFile::parse("rules.yml", &text).unwrap());
+        let _rules = rules.start(&process.engine, &history).unwrap();
+        let [slow, fast] =
+            [0u64, 1].map(|group| RaftMetrics::register(&process.group(group)).unwrap());
+        fast.log_bytes.set(1.0);
+        let mut scrape = Scrape::new();
+        for _ in 0..30 {
+            slow.commit_latency.record(100_000_000);
+            fast.commit_latency.record(1_000_000);
+            scrape = process.scrape_after(5);
+        }
+        assert_eq!(selected_groups(&scrape), [expected_group], "{severity}");
+    }
+}
+
+#[test]
 fn resolved_alerts_do_not_hide_a_group_that_is_failing() {
     let process = Process::start(Worst::new("group", 2));
     let history = History::builder().start(&process.engine).unwrap();
