@@ -10,9 +10,9 @@ use super::{Settings, Temporality};
 use crate::rejected;
 use crate::summaries::{Role, Summaries};
 use std::sync::Arc;
-use tachometer_engine::columns::{Diff, Position, is_gauge};
+use tachometer_engine::columns::{Diff, Layout, Position, is_gauge};
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Definition, Snapshot};
+use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// The flag of an end marker, which OTLP calls `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`.
 pub(super) const NO_RECORDED_VALUE: u64 = 1;
@@ -93,6 +93,46 @@ impl EndMarkers {
             }
         }
         markers
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.metrics.is_empty() && self.summaries.is_empty()
+    }
+
+    pub(super) fn append(&mut self, other: EndMarkers) {
+        self.metrics.extend(other.metrics);
+        self.summaries.extend(other.summaries);
+    }
+
+    /// Removes the markers of the series that `layout` has.
+    pub(super) fn remove_live(&mut self, layout: &Layout) {
+        self.retain(|name, kind, labels| {
+            let family = layout.family(name).filter(|family| family.definition.kind == kind);
+            family.is_none_or(|family| family.find(labels).is_none())
+        });
+    }
+
+    /// Keeps only the first `max_count` markers.
+    pub(super) fn truncate(&mut self, max_count: usize) {
+        let mut count = 0;
+        self.retain(|_, _, _| {
+            count += 1;
+            count <= max_count
+        });
+    }
+
+    /// Keeps the markers whose series' name, kind and labels satisfy `keep`. A summary is
+    /// represented by its `_count` series.
+    fn retain(&mut self, mut keep: impl FnMut(&str, Kind, &Labels) -> bool) {
+        self.metrics.retain_mut(|ExtraMetric { definition, points, .. }| {
+            points.retain(|point| keep(&definition.name, definition.kind, &point.labels));
+            !points.is_empty()
+        });
+        self.summaries.retain_mut(|SummaryMetric { definition, points }| {
+            let name = format!("{}_count", definition.name);
+            points.retain(|point| keep(&name, point.count.kind, point.labels()));
+            !points.is_empty()
+        });
     }
 }
 

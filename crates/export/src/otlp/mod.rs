@@ -21,12 +21,14 @@ mod messages;
 mod plan;
 mod protobuf;
 mod requests;
+mod resend;
 mod writer;
 
 pub use requests::OtlpRequests;
 
 use super::{Encoder, Sink};
 use crate::limits::{DEFAULT_OTLP_BUCKETS, MAX_OTLP_ATTRIBUTES, MIN_OTLP_BUCKETS};
+use extra::EndMarkers;
 use json::Json;
 use plan::RequestPlan;
 use protobuf::Protobuf;
@@ -302,25 +304,15 @@ impl OtlpEncoder {
     pub fn rollback(&mut self) {
         self.cursor.rollback();
     }
-}
 
-impl Encoder for OtlpEncoder {
-    fn content_type(&self) -> &str {
-        match self.encoding {
-            Encoding::Protobuf(_) => Self::PROTOBUF,
-            Encoding::Json(_) => Self::JSON,
-        }
-    }
-
-    fn is_delta(&self) -> bool {
-        self.settings.temporality == Temporality::Delta
-    }
-
-    fn acknowledge(&mut self, _snapshot: &Arc<Snapshot>) {
-        self.commit();
-    }
-
-    fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+    /// Encodes `snapshot` and `markers`. By default, the markers are those of the series that have
+    /// ended since the last delivered snapshot.
+    fn encode_with_markers(
+        &mut self,
+        snapshot: &Snapshot,
+        markers: Option<&EndMarkers>,
+        sink: &mut Sink<'_>,
+    ) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         // Decide what became of the previous request. A delta that was not committed is lost. A
         // cumulative request counts as delivered, unless the same snapshot is encoded again.
@@ -341,16 +333,43 @@ impl Encoder for OtlpEncoder {
 
         let OtlpEncoder { settings, plan, cursor, scratch, .. } = self;
         let diff = cursor.diff(snapshot);
+        let markers = match markers {
+            Some(markers) => markers,
+            None => &EndMarkers::from_diff(diff, settings),
+        };
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
-                RequestWriter { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
+                RequestWriter { format, snapshot, plan, diff, settings, scratch }
+                    .write(markers, sink)?;
             }
             Encoding::Json(format) => {
-                RequestWriter { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
+                RequestWriter { format, snapshot, plan, diff, settings, scratch }
+                    .write(markers, sink)?;
             }
         }
         self.cursor.stage(snapshot);
         Ok(())
+    }
+}
+
+impl Encoder for OtlpEncoder {
+    fn content_type(&self) -> &str {
+        match self.encoding {
+            Encoding::Protobuf(_) => Self::PROTOBUF,
+            Encoding::Json(_) => Self::JSON,
+        }
+    }
+
+    fn is_delta(&self) -> bool {
+        self.settings.temporality == Temporality::Delta
+    }
+
+    fn acknowledge(&mut self, _snapshot: &Arc<Snapshot>) {
+        self.commit();
+    }
+
+    fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        self.encode_with_markers(snapshot, None, sink)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Splits a snapshot into requests of a limited size, and tracks which of them were delivered.
 
 use super::plan::Format as _;
+use super::resend::MarkerTracker;
 use super::writer::SplitPoint;
 use super::{Encoding, Json, OtlpEncoder, Protobuf};
-use crate::Encoder as _;
+use crate::{Encoder as _, Sink};
 use std::ops::Range;
 use tachometer_engine::Snapshot;
 
@@ -11,6 +12,7 @@ use tachometer_engine::Snapshot;
 #[derive(Debug)]
 pub struct OtlpRequests {
     encoder: OtlpEncoder,
+    markers: MarkerTracker,
     /// The requests of the last snapshot.
     requests: Vec<SentRequest>,
     /// The number of those requests whose outcome has not been [reported](Self::report_outcome)
@@ -28,7 +30,12 @@ struct SentRequest {
 impl OtlpRequests {
     /// Wraps an encoder that has not been used for another receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpRequests {
-        OtlpRequests { encoder, requests: Vec::new(), unreported_count: 0 }
+        OtlpRequests {
+            encoder,
+            markers: MarkerTracker::new(),
+            requests: Vec::new(),
+            unreported_count: 0,
+        }
     }
 
     /// Returns the `Content-Type` of the requests.
@@ -56,7 +63,11 @@ impl OtlpRequests {
     /// Returns the request bodies for `snapshot`. Each has at most `max_bytes` bytes, unless a
     /// single metric is larger.
     pub fn encode(&mut self, snapshot: &Snapshot, max_bytes: usize) -> Vec<Vec<u8>> {
-        let encoded = self.encoder.to_vec(snapshot);
+        let markers = self.markers.take_due(snapshot, &self.encoder.settings);
+        let mut encoded = Vec::new();
+        self.encoder
+            .encode_with_markers(snapshot, Some(&markers), &mut Sink::memory(&mut encoded))
+            .expect("writing to memory cannot fail");
         let (open, close) = match self.encoder.encoding {
             Encoding::Protobuf(_) => (Protobuf::OPEN, Protobuf::CLOSE),
             Encoding::Json(_) => (Json::OPEN, Json::CLOSE),
@@ -81,15 +92,24 @@ impl OtlpRequests {
             start = end;
         }
         self.unreported_count = bodies.len();
+
+        // End markers follow the plan's metrics, so only the last requests can contain them.
+        let metric_count = self.encoder.plan.metrics.len();
+        let first_request =
+            self.requests.partition_point(|request| request.metrics.end < metric_count);
+        self.markers.track(markers, snapshot.generation(), first_request);
         bodies
     }
 
-    /// Reports whether the request at `index` was delivered or lost. With delta temporality, the
-    /// next requests include the lost data. With cumulative temporality, they repeat only the
-    /// markers for ended series.
-    pub fn report_outcome(&mut self, index: usize, is_delivered: bool) {
+    /// Reports whether the request at `index` of snapshot `generation` was delivered or lost.
+    /// Requests must be delivered in order, but may be lost in any order.
+    ///
+    /// The next requests repeat the end markers of a lost request. With delta temporality, they
+    /// also include its data.
+    pub fn report_outcome(&mut self, generation: u64, index: usize, is_delivered: bool) {
+        self.markers.report_outcome(generation, index, is_delivered);
         if !self.is_delta() {
-            return self.report_cumulative_outcome(index, is_delivered);
+            return;
         }
         if let Some(request) = self.requests.get_mut(index) {
             request.is_delivered = is_delivered;
@@ -97,19 +117,6 @@ impl OtlpRequests {
         self.unreported_count = self.unreported_count.saturating_sub(1);
         if self.unreported_count == 0 {
             self.commit_delivered();
-        }
-    }
-
-    /// Commits the snapshot once its end markers are delivered, or rolls it back if any may be
-    /// lost. End markers follow the plan's metrics, so only the last requests can contain them.
-    fn report_cumulative_outcome(&mut self, index: usize, is_delivered: bool) {
-        let OtlpEncoder { plan, cursor, scratch, .. } = &mut self.encoder;
-        let is_last = index + 1 >= self.requests.len();
-        let may_have_markers = is_last || self.requests[index].metrics.end == plan.metrics.len();
-        if is_delivered && (is_last || !scratch.has_end_markers) {
-            cursor.commit();
-        } else if !is_delivered && may_have_markers {
-            cursor.rollback();
         }
     }
 

@@ -131,8 +131,6 @@ pub(super) struct Scratch {
     open_offset: Option<usize>,
     /// The end of each closed `ResourceMetrics` in the latest request.
     pub(super) split_points: Vec<SplitPoint>,
-    /// Whether the latest request marks any series as ended.
-    pub(super) has_end_markers: bool,
 }
 
 /// The end of a `ResourceMetrics`, at which a request can be split.
@@ -146,14 +144,12 @@ pub(super) struct SplitPoint {
 
 impl<F: Format> RequestWriter<'_, F> {
     /// Writes the whole request.
-    pub(super) fn write(&mut self, sink: &mut Sink<'_>) -> io::Result<()> {
+    pub(super) fn write(&mut self, markers: &EndMarkers, sink: &mut Sink<'_>) -> io::Result<()> {
         let RequestWriter { plan, snapshot, .. } = *self;
-        let markers = EndMarkers::from_diff(self.diff, self.settings);
         let time_ns = nanoseconds(snapshot.unix_time());
         sink.buffer.extend_from_slice(F::OPEN);
         self.scratch.open_offset = None;
         self.scratch.split_points.clear();
-        self.scratch.has_end_markers = !markers.metrics.is_empty() || !markers.summaries.is_empty();
 
         for (index, metric) in plan.metrics.iter().enumerate() {
             self.ensure_resource_is_open(sink.buffer);

@@ -32,7 +32,7 @@ fn end_markers_are_resent_only_if_their_request_is_lost() {
         assert!(marker_index >= 2, "the snapshot must be split");
         let lost_index = if is_marker_lost { marker_index } else { 0 };
         for index in 0..bodies.len() {
-            requests.report_outcome(index, index != lost_index);
+            requests.report_outcome(engine.snapshot().generation(), index, index != lost_index);
         }
 
         let bodies = requests.encode(&snapshot_after_removal(), max_bytes);

@@ -18,6 +18,9 @@ use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 ///
 /// See [`Target::otlp`](super::Target::otlp) for how deltas and rejected points are handled.
 ///
+/// A protocol that wraps this one must pass on the outcome of every payload, because the markers
+/// for ended series are kept until then.
+///
 /// ```
 /// use tachometer::push::OtlpProtocol;
 /// use tachometer::{OtlpEncoder, Target};
@@ -97,7 +100,7 @@ impl Protocol for OtlpProtocol {
 
     fn acknowledged(&mut self, part: Part, _body: &[u8]) {
         let is_delivered = true;
-        self.requests.report_outcome(part.index, is_delivered);
+        self.requests.report_outcome(part.generation, part.index, is_delivered);
     }
 
     /// Retries only 429, 502, 503 and 504, as the specification requires
@@ -129,7 +132,7 @@ impl Protocol for OtlpProtocol {
 
     fn lost(&mut self, part: Part) {
         let is_delivered = false;
-        self.requests.report_outcome(part.index, is_delivered);
+        self.requests.report_outcome(part.generation, part.index, is_delivered);
     }
 }
 

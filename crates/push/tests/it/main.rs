@@ -12,6 +12,7 @@ mod grpc_server;
 mod lines;
 mod node;
 mod otlp;
+mod otlp_end_markers;
 mod parsers;
 mod payloads;
 mod protocols;
