@@ -1,7 +1,8 @@
-//! Formats numbers and times as the Prometheus API does, and computes quantiles.
+//! Formats numbers, times and bucket bounds as the Prometheus API does, and computes quantiles.
 
 pub use crate::functions::number::{quantile_of_sorted, sort};
 
+use crate::Bucket;
 use std::fmt::Write as _;
 
 /// Appends samples as comma-separated `[time,"value"]` pairs, until `out` has at least `target_len`
@@ -18,6 +19,18 @@ pub fn write_points(out: &mut String, samples: &[(i64, f64)], target_len: usize)
         out.push_str("\"]");
     }
     samples.len()
+}
+
+/// Returns Prometheus's code for which bounds of a bucket are inclusive: 0 for the upper (positive
+/// buckets), 1 for the lower (negative buckets), and 3 for both (the bucket around zero, or a
+/// bucket whose bounds are equal).
+pub fn boundary_rule(bucket: &Bucket) -> u64 {
+    match (bucket.lower, bucket.upper) {
+        (lower, upper) if lower == upper => 3,
+        (lower, _) if lower >= 0.0 => 0,
+        (_, upper) if upper <= 0.0 => 1,
+        _ => 3,
+    }
 }
 
 /// Appends milliseconds as seconds: 1500 becomes `1.500`, and 2000 becomes `2`.

@@ -6,6 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use tachometer::query::{Answer, Distribution, Labels, METRIC_NAME, Sample, SampleRange};
+use tachometer_query::number::{boundary_rule, number_text};
 
 use crate::terminal::escape;
 use crate::text::{format_duration, format_whole_seconds};
@@ -242,19 +243,18 @@ fn format_time(ms: i64) -> String {
 /// Converts a result to the `data` field of the Prometheus API.
 pub fn to_api_json(result: &Answer) -> Value {
     let point = |time: i64, value: Value| json!([time as f64 / 1000.0, value]);
-    let float = |time: i64, value: f64| point(time, json!(format_exact(value)));
+    let float = |time: i64, value: f64| point(time, json!(number_text(value)));
     let histogram = |time: i64, value: &Distribution| {
         let bucket = |bucket: &tachometer::query::Bucket| {
             json!([
-                // The API's boundary rule 0: the lower bound is exclusive, the upper inclusive.
-                0,
-                format_exact(bucket.lower),
-                format_exact(bucket.upper),
-                format_exact(bucket.count)
+                boundary_rule(bucket),
+                number_text(bucket.lower),
+                number_text(bucket.upper),
+                number_text(bucket.count)
             ])
         };
         let buckets: Vec<Value> = value.buckets().iter().map(bucket).collect();
-        let (count, sum) = (format_exact(value.count()), format_exact(value.sum()));
+        let (count, sum) = (number_text(value.count()), number_text(value.sum()));
         point(time, json!({"count": count, "sum": sum, "buckets": buckets}))
     };
     let metric = |labels: &Labels| Value::from_iter(labels.iter());
@@ -295,19 +295,25 @@ pub fn to_api_json(result: &Answer) -> Value {
     json!({"resultType": kind, "result": json})
 }
 
-/// Formats a number at full precision, as the API does.
-fn format_exact(value: f64) -> String {
-    match value {
-        f64::INFINITY => "+Inf".to_owned(),
-        f64::NEG_INFINITY => "-Inf".to_owned(),
-        value => value.to_string(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tachometer::query::InstantSample;
+    use tachometer::query::{Bucket, InstantSample};
+
+    #[test]
+    fn json_buckets_state_which_bounds_are_inclusive() {
+        let buckets = [(-2.0, -1.0), (-1.0, 1.0), (1.0, 2.0)].map(|(lower, upper)| Bucket {
+            lower,
+            upper,
+            count: 1.0,
+        });
+        let value = Sample::Histogram(Distribution::new(3.0, 0.0, buckets.to_vec()).into());
+        let sample = InstantSample { labels: Labels::empty(), time_ms: 0, value };
+        assert_eq!(
+            to_api_json(&Answer::Vector(vec![sample]))["result"][0]["histogram"][1]["buckets"],
+            json!([[1, "-2", "-1", "1"], [3, "-1", "1", "1"], [0, "1", "2", "1"]])
+        );
+    }
 
     #[test]
     fn numbers_have_six_figures() {

@@ -3,6 +3,7 @@
 use super::JsonResult;
 use crate::json::{Json, Value, list, map, object, omit_if_none};
 use tachometer_query::current::{self, charge};
+use tachometer_query::number::boundary_rule;
 pub(super) use tachometer_query::number::write_number as decimal_number;
 pub(super) use tachometer_query::number::{number, write_points, write_seconds};
 use tachometer_query::{Bucket, Distribution, Labels, QueryError};
@@ -97,18 +98,6 @@ impl Value for &Bucket {
             quoted(number, value).write(out);
         }
         out.text.push(']');
-    }
-}
-
-/// Returns Prometheus's code for which bounds of a bucket are inclusive: 0 for the upper (positive
-/// buckets), 1 for the lower (negative buckets), and 3 for both (the bucket around zero, or a
-/// bucket whose bounds are equal).
-fn boundary_rule(bucket: &Bucket) -> u64 {
-    match (bucket.lower, bucket.upper) {
-        (lower, upper) if lower == upper => 3,
-        (lower, _) if lower >= 0.0 => 0,
-        (_, upper) if upper <= 0.0 => 1,
-        _ => 3,
     }
 }
 
