@@ -248,7 +248,7 @@ pub struct Selector {
 impl Selector {
     /// Returns `matchers` and each list in `or_matchers`. A series is selected if it satisfies any
     /// one of these lists.
-    pub(crate) fn alternatives(&self) -> impl Iterator<Item = &[Matcher]> {
+    pub fn alternatives(&self) -> impl Iterator<Item = &[Matcher]> {
         std::iter::once(&self.matchers).chain(&self.or_matchers).map(|matchers| &**matchers)
     }
 }

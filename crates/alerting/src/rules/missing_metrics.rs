@@ -49,8 +49,12 @@ fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> 
     };
     match node {
         Node::Selector(expr) | Node::Matrix(expr, _) => {
-            let name = expr.matchers.iter().find_map(Matcher::metric);
-            name.filter(|name| !exists(name)).into_iter().collect()
+            // As with the `or` operator, report the first alternative if all are missing.
+            let mut missing = expr.alternatives().map(|matchers| {
+                matchers.iter().find_map(Matcher::metric).filter(|name| !exists(name))
+            });
+            let first = missing.next().flatten();
+            first.filter(|_| missing.all(|name| name.is_some())).into_iter().collect()
         }
         Node::Subquery(expr) => missing_in(&[&expr.inner]),
         Node::Paren(inner) | Node::Negate(inner) => missing_in(&[inner]),
@@ -177,6 +181,26 @@ impl Rules {
                 metrics.note = Some(describe(&missing, &names));
                 metrics.warning_key = warning_key;
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer_query::Query;
+
+    #[test]
+    fn a_selector_needs_only_one_of_its_alternatives() {
+        for (text, expected) in [
+            (r#"{__name__="a" or __name__="up"}"#, &[][..]),
+            (r#"{__name__="up" or __name__="a"}"#, &[]),
+            (r#"rate({__name__="a" or job="db"}[1m])"#, &[]),
+            (r#"{__name__="a" or __name__="b"}"#, &["a"]),
+            (r#"a{job="db" or job="web"}"#, &["a"]),
+        ] {
+            let query = Query::parse(text).unwrap();
+            assert_eq!(missing_metrics(query.root(), &mut |name| name == "up"), expected, "{text}");
         }
     }
 }
