@@ -61,8 +61,12 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
     let is_alternate = verb.flags.contains('#');
     let text = match (letter, arg) {
         ('v' | 'g' | 'f' | 'F' | 'e', Value::Float(value)) => format_float(letter, verb, *value),
-        ('v' | 'd', Value::Int(value)) | ('d', Value::MonthOrWeekday(value, _)) => {
-            apply_sign_flag(verb, value.to_string())
+        ('E' | 'G', Value::Float(value)) => {
+            format_float(letter.to_ascii_lowercase(), verb, *value).replace('e', "E")
+        }
+        ('v' | 'd' | 'x' | 'X' | 'o' | 'b', Value::Int(value))
+        | ('d', Value::MonthOrWeekday(value, _)) => {
+            return format_integer(letter, verb, *value);
         }
         ('v', Value::Text(text)) if is_alternate => format!("{:?}", truncate(text, verb.precision)),
         ('v' | 's', Value::Text(text)) => truncate(text, verb.precision),
@@ -76,7 +80,6 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
         },
         ('t', Value::Bool(value)) => value.to_string(),
         ('T', other) => other.type_name().to_owned(),
-        ('x' | 'X' | 'o' | 'b', Value::Int(value)) => format_in_radix(letter, verb, *value),
         ('c', Value::Int(value)) => {
             u32::try_from(*value).ok().and_then(char::from_u32).unwrap_or('\u{fffd}').to_string()
         }
@@ -127,22 +130,29 @@ fn format_float(letter: char, verb: &Verb<'_>, value: f64) -> String {
     apply_sign_flag(verb, text)
 }
 
-/// Formats an integer as a sign and a magnitude. Rust would print a negative number in two's
-/// complement.
-fn format_in_radix(letter: char, verb: &Verb<'_>, value: i64) -> String {
+/// Formats and pads an integer as a sign and a magnitude. Rust would print a negative number in
+/// two's complement.
+fn format_integer(letter: char, verb: &Verb<'_>, value: i64) -> String {
+    if value == 0 && verb.precision == Some(0) {
+        return " ".repeat(verb.width);
+    }
     let sign = apply_sign_flag(verb, if value < 0 { "-" } else { "" }.to_owned());
     let magnitude = value.unsigned_abs();
     // When Go pads with zeros, a prefix such as `0x` does not count towards the width.
     let pads_with_zeros = verb.flags.contains('0') && !verb.flags.contains('-');
     let width = if pads_with_zeros { verb.width.saturating_sub(sign.len()) } else { 0 };
+    // The precision is the minimum number of digits, and overrides the `0` flag.
+    let width = verb.precision.unwrap_or(width);
     let (prefix, digits) = match letter {
         'x' => ("0x", format!("{magnitude:0width$x}")),
         'X' => ("0X", format!("{magnitude:0width$X}")),
         'o' => ("0", format!("{magnitude:0width$o}")),
-        _ => ("0b", format!("{magnitude:0width$b}")),
+        'b' => ("0b", format!("{magnitude:0width$b}")),
+        _ => ("", format!("{magnitude:0width$}")),
     };
     let prefix = if verb.flags.contains('#') && !digits.starts_with(prefix) { prefix } else { "" };
-    sign + prefix + &digits
+    let (text, width) = (sign + prefix + &digits, verb.width);
+    if verb.flags.contains('-') { format!("{text:<width$}") } else { format!("{text:>width$}") }
 }
 
 fn padded(text: String, verb: &Verb<'_>, is_number: bool) -> String {

@@ -13,6 +13,20 @@ fn expand(text: &str) -> String {
 }
 
 #[test]
+fn printf_supports_integer_precision_and_upper_case_exponents() {
+    for (args, expected) in [
+        (r#""%.3d %.3d %+.3d %.3d %.3v" 7 -7 7 1234 7"#, "007 -007 +007 1234 007"),
+        (r#""|%6.3d|%-6.3d|%06.3d|" 7 7 -7"#, "|   007|007   |  -007|"),
+        (r#""|%.0d|%+02.0d|%.0d|" 0 0 5"#, "||  |5|"),
+        (r#""%#.4x %#.3o %.4b" 255 8 5"#, "0x00ff 010 0101"),
+        (r#""%E %010.1E" 1234.5678 -0.5"#, "1.234568E+03 -005.0E-01"),
+        (r#""%G %G %.2G %#G" 1.5 0.00001 1234.0 1e7"#, "1.5 1E-05 1.2E+03 1.00000E+07"),
+    ] {
+        assert_eq!(expand(&format!("{{{{ printf {args} }}}}")), expected);
+    }
+}
+
+#[test]
 fn printf_supports_the_alternate_format_flag() {
     for (args, expected) in [
         (r#""%#x %#X %#o %#o %#b" 255 -255 8 0 5"#, "0xff -0XFF 010 0 0b101"),
