@@ -10,6 +10,8 @@ use tachometer_support::input::{read_file, text::decoded};
 const MAX_EXCERPTS: usize = 100;
 /// The maximum length of a source line that is shown. An error in a longer line gets no excerpt.
 const MAX_EXCERPT_BYTES: usize = 4 << 10;
+/// The maximum number of space-separated words in a path. Each costs a file system lookup.
+const MAX_PATH_WORDS: usize = 32;
 
 /// Formats an expression and its error, with a caret if `reason` has a position.
 pub fn annotate_expression(expression: &str, reason: &str) -> String {
@@ -67,20 +69,32 @@ fn parse_line_and_column(text: &str) -> Option<(usize, usize)> {
     (line > 0 && column > 0).then_some((line, column))
 }
 
+/// Parses the `path:line` or `path:line:column` at the end of `text`, if that file exists.
+fn trailing_file_position(text: &str) -> Option<(&str, usize, Option<usize>)> {
+    let (text, last) = split_trailing_number(text)?;
+    let (text, line, column) = match split_trailing_number(text) {
+        Some((text, line)) => (text, line, Some(last)),
+        None => (text, last, None),
+    };
+    // A path can contain spaces, so it may start at any word. Prefer the longest path.
+    let suffixes = text.rmatch_indices(' ').map(|(index, _)| &text[index + 1..]).chain([text]);
+    let path = suffixes.take(MAX_PATH_WORDS).filter(|path| Path::new(path).is_file()).last()?;
+    Some((path, line, column))
+}
+
+/// Splits a colon and a positive number from the end of `text`.
+fn split_trailing_number(text: &str) -> Option<(&str, usize)> {
+    let (rest, number) = text.rsplit_once(':')?;
+    Some((rest, number.parse().ok().filter(|&number| number > 0)?))
+}
+
 /// Returns the source line and column for an error that names `rules.yml:7:` or `tacho.toml:7:9:`.
 /// Positions within an expression are translated to positions in the file.
 fn source_line(error: &str) -> Option<(String, usize)> {
-    let mut positions = error.split(' ').filter_map(|word| {
-        let (path, rest) = word.strip_suffix(':')?.split_once(':')?;
-        let (line, column) = match parse_line_and_column(rest) {
-            Some((line, column)) => (line, Some(column)),
-            None => (rest.parse().ok()?, None),
-        };
-        Path::new(path).is_file().then_some((path, line, column))
-    });
     // Use the last position. The message for a rule file can have two: first the setting that names
     // the file, and then the error within the file.
-    let (path, line, column): (_, usize, _) = positions.next_back()?;
+    let (path, line, column) =
+        error.rmatch_indices(": ").find_map(|(end, _)| trailing_file_position(&error[..end]))?;
     let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
     let text = decoded(&text).ok()?;
     let line_at = |line: usize| text.lines().nth(line.checked_sub(1)?);
@@ -135,6 +149,24 @@ mod tests {
         // A column beyond the text, and an invalid position.
         assert!(annotate_expression("a", "1:99: parse error: x").ends_with('x'));
         assert!(annotate_expression("a", "0:0: parse error: x").contains("0:0"));
+    }
+
+    #[test]
+    fn paths_may_contain_spaces_and_colons() {
+        let folder = tempfile::tempdir().unwrap();
+        // On Windows, the folder's drive letter provides the colon.
+        let name = if cfg!(windows) { "my new rules.yml" } else { r"C:\my new rules.yml" };
+        let file = folder.path().join(name);
+        std::fs::write(&file, "expr: sum(\n").unwrap();
+        for prefix in ["", "x.toml:1:1: `files`: "] {
+            for position in ["1:8", "1: expr: 1:2: parse error"] {
+                let error = format!("{prefix}{}:{position}: odd", file.display());
+                assert_eq!(
+                    annotate_file_errors(&error),
+                    format!("{error}\n  expr: sum(\n         ^")
+                );
+            }
+        }
     }
 
     #[test]
