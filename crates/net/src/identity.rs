@@ -12,13 +12,15 @@ pub fn instance() -> String {
     }
 }
 
+/// Returns the name of this machine, or an empty string if it is unknown.
 #[cfg(unix)]
-fn hostname() -> String {
+pub fn hostname() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
+/// Returns the name of this machine, or an empty string if it is unknown.
 #[cfg(not(unix))]
-fn hostname() -> String {
+pub fn hostname() -> String {
     std::env::var("COMPUTERNAME").unwrap_or_default()
 }
 

@@ -386,8 +386,3 @@ fn warn_if_truncated(total: usize, limit: usize) {
         warn(|| "results truncated due to limit".to_owned());
     }
 }
-
-/// Returns the name of this machine, or an empty string if it is unknown.
-pub(super) fn host_name() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned()
-}

@@ -3,10 +3,11 @@
 
 use super::parameters::limit;
 use super::serialize::to_json;
-use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES, host_name};
+use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES};
 use crate::json::{self, Value, list, object};
 use std::collections::BTreeMap;
 use tachometer_engine::resources::MemoryUsage;
+use tachometer_net::identity::hostname;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{METRIC_NAME, Request, duration};
 use tachometer_support::limits::HTTP_QUERY_THREADS;
@@ -44,7 +45,7 @@ impl Api {
         object! {
             "startTime": rfc3339(self.started_ms),
             "CWD": &*std::env::current_dir().unwrap_or_default().to_string_lossy(),
-            "hostname": host_name(),
+            "hostname": hostname(),
             "serverTime": rfc3339(self.now_ms()),
             "reloadConfigSuccess": true,
             "lastConfigTime": rfc3339(self.started_ms),

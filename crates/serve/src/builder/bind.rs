@@ -158,7 +158,7 @@ impl ListenerBuilder {
 /// host is the name of this machine.
 #[cfg(feature = "promql")]
 fn advertised_address(local: std::net::SocketAddr) -> String {
-    let name = crate::api::host_name();
+    let name = tachometer_net::identity::hostname();
     if local.ip().is_unspecified() && !name.is_empty() {
         return format!("{name}:{}", local.port());
     }
@@ -200,5 +200,18 @@ fn bind_error(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> 
         attempt: format!("listen on {address:?}"),
         kind: error.kind(),
         reason: format!("{error}; {advice}"),
+    }
+}
+
+#[cfg(all(test, feature = "promql"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unspecified_address_is_advertised_by_hostname() {
+        let advertised = |address: &str| advertised_address(address.parse().unwrap());
+        let hostname = tachometer_net::identity::hostname();
+        assert_eq!(advertised("0.0.0.0:9464"), format!("{hostname}:9464"));
+        assert_eq!(advertised("127.0.0.1:9464"), "127.0.0.1:9464");
     }
 }
