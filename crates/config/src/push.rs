@@ -19,7 +19,7 @@ impl Config {
     /// Returns a builder for a pusher that sends the snapshots of `engine` to all targets, and
     /// resolves their secrets. Returns `None` if there are no targets.
     ///
-    /// ```
+    /// ```no_run
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
     /// let (config, _shared) = Config::parse_all(

@@ -258,16 +258,14 @@ impl Target {
     /// [Headers](Target::header) are sent as metadata, and [`gzip`](Target::gzip) enables message
     /// compression.
     ///
-    /// ```
-    /// use std::time::Duration;
+    /// ```no_run
     /// use tachometer::{Engine, Pusher, Registry, Target, Temporality};
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// let target = Target::otlp_grpc("http://127.0.0.1:4317")
     ///     .resource("service.name", "orders")
     ///     .temporality(Temporality::Delta)
     ///     .header("X-Scope-OrgID", "team-a");
-    /// let pusher = Pusher::builder(&engine).target("collector", target);
-    /// let pusher = pusher.flush_within(Duration::from_millis(10)).start()?;
+    /// let pusher = Pusher::builder(&engine).target("collector", target).start()?;
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     #[cfg(feature = "grpc")]

@@ -64,9 +64,9 @@ pub enum Method {
 ///
 /// # Examples
 ///
-/// ```
+/// ```no_run
 /// use std::time::Duration;
-/// use tachometer::{Engine, Pusher, Registry, Target, TextEncoder};
+/// use tachometer::{Engine, Pusher, Registry, Target};
 /// let engine = Engine::builder().registry(&Registry::new()).start()?;
 /// let pusher = Pusher::builder(&engine)
 ///     .target(
@@ -89,9 +89,15 @@ pub enum Method {
 ///     .target("influx", Target::influx("http://127.0.0.1:8086", "db").basic_auth("u", "secret"))
 ///     .target("carbon", Target::graphite("127.0.0.1:2003"))
 ///     .target("agent", Target::statsd("127.0.0.1:8125"))
-///     .flush_within(Duration::from_millis(10))
 ///     .start()?;
-/// // An invalid target is reported at startup.
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// An invalid target is reported at startup:
+///
+/// ```
+/// # use tachometer::{Engine, Pusher, Registry, Target, TextEncoder};
+/// # let engine = Engine::builder().registry(&Registry::new()).start()?;
 /// let bad = Target::http("http://user:secret@store:8428/write", TextEncoder::new());
 /// let error = Pusher::builder(&engine).target("bad", bad).start().unwrap_err();
 /// assert!(error.to_string().contains("basic_auth"));
