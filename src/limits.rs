@@ -128,7 +128,7 @@
 //! |---|---|---|
 //! | [`MAX_PUSH_TARGETS`] per pusher | The pusher does not start. | An error |
 //! | [`MAX_PUSH_GONE_SERIES`] series removed between two deliveries to a target, or as many as the largest snapshot had | The final values of further series are not sent. | `tachometer_push_dropped_total{reason="gone"}` |
-//! | 1,000 OTLP end markers to be sent again with one snapshot, or as many as the largest snapshot had series | Further markers are not sent. Their series end once the receiver's lookback period has passed. | – |
+//! | 1,000 OTLP end markers to be sent again with one snapshot, or as many as the largest snapshot had series; 1,000 snapshots with undelivered markers | The excess markers are not sent again. Their series end once the receiver's lookback period has passed. | The log, once |
 //! | [`DEFAULT_PUSH_SPOOL_ENTRIES`] or [`DEFAULT_PUSH_SPOOL_BYTES`] per spool, at most [`MAX_PUSH_SPOOL_BYTES`] | The oldest payload is dropped. | `tachometer_push_dropped_total{reason="full"}` |
 //! | A payload is larger than its spool | The payload is dropped. | `tachometer_push_dropped_total{reason="too_large"}` |
 //! | [`DEFAULT_PUSH_TIME_LIMIT`] per attempt | The attempt is retried after a backoff of [`DEFAULT_PUSH_RETRY_FIRST`] to [`DEFAULT_PUSH_RETRY_LONGEST`]. | `tachometer_push_failures_total{reason="timeout"}` |

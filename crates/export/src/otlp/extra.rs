@@ -112,13 +112,14 @@ impl EndMarkers {
         });
     }
 
-    /// Keeps only the first `max_count` markers.
-    pub(super) fn truncate(&mut self, max_count: usize) {
+    /// Keeps only the first `max_count` markers. Returns the number of removed markers.
+    pub(super) fn truncate(&mut self, max_count: usize) -> usize {
         let mut count = 0;
         self.retain(|_, _, _| {
             count += 1;
             count <= max_count
         });
+        count.saturating_sub(max_count)
     }
 
     /// Keeps the markers whose series' name, kind and labels satisfy `keep`. A summary is

@@ -4,8 +4,15 @@ use super::Settings;
 use super::extra::EndMarkers;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked};
+use tachometer_engine::diagnostics::{Level, log_message};
 
-/// The number of lost markers that one snapshot may resend, unless some snapshot had more series.
+/// The number of snapshots whose markers may wait for an outcome. A protocol that wraps the OTLP
+/// protocol might never report one.
+const MAX_PENDING_SNAPSHOTS: usize = 1_000;
+
+/// The number of lost markers that one snapshot may resend. The limit rises to the number of series
+/// in the largest snapshot.
+///
 /// Without a limit, requests could grow during an outage until the receiver refuses them all.
 const MAX_RESENT_MARKERS: usize = 1_000;
 
@@ -18,6 +25,7 @@ pub(super) struct MarkerTracker {
     /// The markers that may not have been delivered, oldest first.
     pending: Vec<PendingMarkers>,
     max_resent: usize,
+    has_warned: bool,
 }
 
 /// The markers that were sent with one snapshot.
@@ -33,7 +41,12 @@ struct PendingMarkers {
 impl MarkerTracker {
     pub(super) fn new() -> MarkerTracker {
         let cursor = Cursor::new(Tracked::Series);
-        MarkerTracker { cursor, pending: Vec::new(), max_resent: MAX_RESENT_MARKERS }
+        MarkerTracker {
+            cursor,
+            pending: Vec::new(),
+            max_resent: MAX_RESENT_MARKERS,
+            has_warned: false,
+        }
     }
 
     /// Returns the markers to send with `snapshot`: the lost ones, and those of the series that
@@ -48,7 +61,9 @@ impl MarkerTracker {
             markers.append(lost.markers);
         }
         self.max_resent = self.max_resent.max(snapshot.len());
-        markers.truncate(self.max_resent);
+        if markers.truncate(self.max_resent) > 0 {
+            self.warn_once();
+        }
 
         markers.append(EndMarkers::from_diff(self.cursor.diff(snapshot), settings));
         self.cursor.advance(snapshot);
@@ -65,6 +80,18 @@ impl MarkerTracker {
                 is_lost: false,
             });
         }
+        if self.pending.len() > MAX_PENDING_SNAPSHOTS {
+            self.pending.remove(0);
+            self.warn_once();
+        }
+    }
+
+    fn warn_once(&mut self) {
+        if !std::mem::replace(&mut self.has_warned, true) {
+            let message = "too many OTLP end markers are unconfirmed to resend them all; the \
+                           receiver may show ended series until its lookback period has passed";
+            log_message(Level::Warn, message);
+        }
     }
 
     /// Records the outcome of the request at `index` of snapshot `generation`.
@@ -78,5 +105,31 @@ impl MarkerTracker {
                     pending.generation == generation && index >= pending.first_request;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::OtlpEncoder;
+    use tachometer_engine::{Engine, ManualClock, Registry};
+
+    #[test]
+    fn markers_do_not_accumulate_if_no_outcome_is_reported() {
+        let registry = Registry::new();
+        let clock = ManualClock::at(std::time::Duration::from_secs(1));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let settings = OtlpEncoder::new().settings;
+        let mut tracker = MarkerTracker::new();
+        for id in 0..MAX_PENDING_SNAPSHOTS + 10 {
+            let scope = registry.scope([("id", id.to_string())]).unwrap();
+            scope.gauge("level", "A level.").unwrap().set(1.0);
+            let snapshot = engine.refresh();
+            let markers = tracker.take_due(&snapshot, &settings);
+            tracker.track(markers, snapshot.generation(), 0);
+            scope.unregister();
+        }
+        assert_eq!(tracker.pending.len(), MAX_PENDING_SNAPSHOTS);
+        assert!(tracker.has_warned);
     }
 }

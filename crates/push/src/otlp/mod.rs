@@ -18,8 +18,8 @@ use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 ///
 /// See [`Target::otlp`](super::Target::otlp) for how deltas and rejected points are handled.
 ///
-/// A protocol that wraps this one must pass on the outcome of every payload, because the markers
-/// for ended series are kept until then.
+/// A protocol that wraps this one should pass on the outcome of every payload, so that lost
+/// markers for ended series are sent again.
 ///
 /// ```
 /// use tachometer::push::OtlpProtocol;
