@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::time::Duration;
 use tachometer::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
 use tachometer::{Engine, Health, ManualClock, Registry};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 const NOW_MS: i64 = 1_700_000_000_000;
 
@@ -22,7 +22,7 @@ groups:
 fn health(c: &mut Criterion) {
     for alerts in [0, 10, 10_000] {
         // An in-memory data source with one healthy series, and `alerts` series that fire `Down`.
-        let mut memory = Memory::default().with(&[("__name__", "up")], &[(NOW_MS, 1.0)]);
+        let mut memory = MemorySource::default().with(&[("__name__", "up")], &[(NOW_MS, 1.0)]);
         for index in 0..alerts {
             let instance = index.to_string();
             let labels = [("__name__", "up"), ("instance", &*instance)];

@@ -7,14 +7,14 @@ use std::time::Duration;
 use tachometer::catalogue::raft::{Outcome, RaftMetrics, Rpc};
 use tachometer::query::{Answer, Bucket, Distribution, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, Unit};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 const END_MS: i64 = 1_700_003_600_000;
 
 /// Creates `count` counters with a sample every 15 s for an hour, and one histogram per hundred
 /// counters.
-fn series(count: usize) -> Memory {
-    let mut memory = Memory::default();
+fn series(count: usize) -> MemorySource {
+    let mut memory = MemorySource::default();
     for index in 0..count {
         let sample = |step: i64| {
             (END_MS - 3_600_000 + step * 15_000, (step * (index as i64 % 7 + 1)) as f64)

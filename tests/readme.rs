@@ -108,7 +108,7 @@ fn the_chart_shows_the_raw_results() {
             lines.push(format!(r#"<text x="{end}" y="{baseline}">{nanoseconds} ns</text>"#));
         }
     }
-    test_support::generated::assert_current(
+    test_support::generated::assert_up_to_date(
         "docs/comparison.svg",
         &(lines.join("\n") + "\n</svg>\n"),
     );

@@ -10,7 +10,7 @@ use tachometer::query::{STALE, Settings};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::serve::Responder;
 use tachometer::{Engine, History, Listener, ManualClock, Registry};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -118,7 +118,7 @@ fn responder() -> &'static (Engine, Responder, RuleManager) {
             let value = |i| if i == stale_index { STALE } else { i as f64 / 3.0 };
             (0..40).map(|i| ((END_SECONDS - 600 + i * 15) * 1_000, value(i))).collect()
         };
-        let memory = Memory::default()
+        let memory = MemorySource::default()
             .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &samples_stale_at(7))
             .with(&[("__name__", "a"), ("x", "2 \"\\\n ü")], &samples_stale_at(39))
             .with(&[("__name__", "b_total"), ("x", "1")], &samples_stale_at(-1));

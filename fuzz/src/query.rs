@@ -6,15 +6,15 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer::query::{Answer, Bucket, Distribution, Query, QueryError, STALE, Sample, Settings};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// The end of the test data, in Unix milliseconds.
 const END_MS: i64 = 1_700_000_600_000;
 
 /// The data that queries read: ten minutes of samples, 15 seconds apart, including staleness
 /// markers, NaN and infinity.
-fn memory() -> &'static Memory {
-    static MEMORY: OnceLock<Memory> = OnceLock::new();
+fn memory() -> &'static MemorySource {
+    static MEMORY: OnceLock<MemorySource> = OnceLock::new();
     MEMORY.get_or_init(|| {
         let times = || (0..40).map(|index| END_MS - 600_000 + index * 15_000);
         let samples_from =
@@ -26,7 +26,7 @@ fn memory() -> &'static Memory {
         let histograms: Vec<_> =
             times().map(|t| (t, histogram((t / 15_000 % 20) as f64))).collect();
         let bucket = |le| [("__name__", "l_bucket"), ("le", le)];
-        Memory::default()
+        MemorySource::default()
             .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &samples_from(|t| (t % 17) as f64))
             .with(
                 &[("__name__", "a"), ("x", "2"), ("y", "p")],

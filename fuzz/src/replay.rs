@@ -41,7 +41,7 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
 fn every_saved_input_agrees_with_its_oracle() {
     // Run in a new process, because `operations` applies process-wide settings, and that must
     // happen before any metric is updated.
-    test_support::own_process(replay_all);
+    test_support::run_isolated(replay_all);
 }
 
 fn replay_all() {

@@ -7,15 +7,15 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// The data that rules read: three series of six samples, one minute apart.
-fn memory() -> &'static Memory {
-    static MEMORY: OnceLock<Memory> = OnceLock::new();
+fn memory() -> &'static MemorySource {
+    static MEMORY: OnceLock<MemorySource> = OnceLock::new();
     MEMORY.get_or_init(|| {
         let samples_from =
             |value: fn(i64) -> f64| -> Vec<_> { (0..6).map(|t| (t * 60_000, value(t))).collect() };
-        Memory::default()
+        MemorySource::default()
             .with(
                 &[("__name__", "up"), ("i", "a.b:80")],
                 &samples_from(|t| if t % 3 == 0 { 0.0 } else { 1.0 }),

@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn engine_time_includes_the_threads_of_components() {
-        test_support::own_process(|| {
+        test_support::run_isolated(|| {
             assert_eq!(engine_time(), None);
             let rules = thread::Builder::new().name("tachometer-rules".to_owned()).spawn(|| {
                 while thread_time() < Duration::from_millis(50) {}

@@ -11,7 +11,7 @@ use tachometer::{
     Counter, EnumFamily, Family, FloatCounter, FloatFamily, Gauge, Histogram, ManualClock,
     Precision, Registry, StateSet, Unit, UpDownCounter, group,
 };
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::{manual_engine_with_clock, run_isolated};
 
 tachometer::labels! {
     /// The size class of an allocation.
@@ -79,7 +79,7 @@ fn allocate(times: usize) {
 /// makes while it registers the metrics.
 #[test]
 fn recording_works_in_the_global_allocator() {
-    own_process(|| {
+    run_isolated(|| {
         IS_ENABLED.store(true, Relaxed);
         allocate(100);
         std::thread::spawn(|| allocate(100)).join().unwrap();
@@ -123,7 +123,7 @@ static SUMMARY: OnceLock<tachometer::Summary> = OnceLock::new();
 
 #[test]
 fn a_summary_works_in_the_allocator() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let settings = tachometer::SummarySettings::new();
         let engine = manual_engine_with_clock(&registry, &ManualClock::at(Duration::ZERO));
@@ -179,7 +179,7 @@ fn record_in_every_kind(size: u64) {
 /// come from short-lived threads, and from the engine as it takes snapshots and expires series.
 #[test]
 fn every_kind_of_handle_works_in_the_allocator() {
-    own_process(|| {
+    run_isolated(|| {
         const THREADS: u64 = 2;
         const ALLOCATIONS_PER_THREAD: u64 = 50;
         EVERY_KIND_IS_ENABLED.store(true, Relaxed);
@@ -236,7 +236,7 @@ thread_local! {
 #[test]
 #[cfg(unix)]
 fn recording_works_in_panic_hooks_signal_handlers_and_destructors() {
-    own_process(|| {
+    run_isolated(|| {
         extern "C" fn handle(_: i32) {
             SIGNALS.inc();
         }
@@ -266,7 +266,7 @@ fn recording_works_in_panic_hooks_signal_handlers_and_destructors() {
 
 #[test]
 fn an_allocator_can_read_a_counter_and_record_in_a_float_family() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let metric = |name| registry.metric(name, "Allocations.");
         let floats = metric("halves_total").float_counter_family(&["size"]).unwrap();

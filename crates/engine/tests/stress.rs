@@ -28,14 +28,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Group, Histogram, Registry, UpDownCounter, group};
-use test_support::own_process;
+use test_support::run_isolated;
 use test_support::{causality, conservation, manual_engine, stress_duration};
 
 /// Threads pass tokens to each other. No snapshot may show the receipt of a token without its
 /// sending.
 #[test]
 fn snapshots_are_causal() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         causality::run_token_workload(&engine, &registry, stress_duration());
@@ -44,7 +44,7 @@ fn snapshots_are_causal() {
 
 #[test]
 fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).own_metrics(false);
         let engine = builder.interval(Duration::from_millis(1)).start().unwrap();
@@ -59,7 +59,7 @@ fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
 
 #[test]
 fn groups_are_atomic() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let threads = 2;
@@ -69,7 +69,7 @@ fn groups_are_atomic() {
 
 #[test]
 fn nothing_is_lost_as_threads_start_and_exit() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
         let engine = builder.start().unwrap();
@@ -184,7 +184,7 @@ fn destructors_of_thread_locals_still_count() {
 
 #[test]
 fn a_group_that_outlives_its_threads_shard_still_counts() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, .. } = handles(&registry);
@@ -223,7 +223,7 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
 
 #[test]
 fn an_open_group_does_not_block_snapshots() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, .. } = handles(&registry);
@@ -323,7 +323,7 @@ const VALUE: u64 = 1 << 50;
 
 #[test]
 fn a_thread_suspended_inside_an_update_loses_nothing() {
-    own_process(|| {
+    run_isolated(|| {
         install_suspend_handler();
         let registry = Registry::new();
         let limit = Duration::from_millis(5);
@@ -409,7 +409,7 @@ fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
 #[test]
 #[cfg(target_os = "linux")]
 fn short_lived_threads_do_not_accumulate_memory() {
-    own_process(|| {
+    run_isolated(|| {
         const ALIVE: u32 = 8;
         let threads = if cfg!(debug_assertions) { 20_000 } else { 100_000 };
         let registry = Registry::new();
@@ -456,7 +456,7 @@ fn short_lived_threads_do_not_accumulate_memory() {
 #[test]
 #[cfg(target_os = "linux")]
 fn many_records_take_no_memory() {
-    own_process(|| {
+    run_isolated(|| {
         let records: u64 = if cfg!(debug_assertions) { 10_000_000 } else { 1_000_000_000 };
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();

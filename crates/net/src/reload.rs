@@ -182,7 +182,7 @@ mod tests {
     use crate::secret::Credential;
     use std::fs;
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use test_support::process::stderr_of;
+    use test_support::process::isolated_stderr;
 
     /// A new directory that contains the file `token`, and a value that reloads from that file.
     fn token_file(name: &str) -> (PathBuf, Reloading<String>) {
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn each_rotation_and_the_first_failure_are_logged() {
-        let Some(log) = stderr_of(|| {
+        let Some(log) = isolated_stderr(|| {
             let (directory, value) = token_file("log");
             mark_stable(&value);
             for (text, expected) in

@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn max_spacing_covers_every_range_selector() {
-        let source = test_support::promql::memory::Memory::default()
+        let source = test_support::promql::memory::MemorySource::default()
             .with(&[("__name__", "fast")], &[(0, 0.0), (1_000, 0.0)])
             .with(&[("__name__", "slow")], &[(0, 0.0), (60_000, 0.0)]);
         for (text, seconds) in [

@@ -115,7 +115,7 @@ pub fn rank(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use test_support::promql::memory::Memory;
+    use test_support::promql::memory::MemorySource;
 
     #[test]
     fn classic_histograms_are_ranked() {
@@ -123,7 +123,7 @@ mod tests {
             ("hotstuff_peer_latency_seconds_bucket", "peer", "peer_latency"),
             ("raft_log_append_duration_seconds_bucket", "node", "log_append"),
         ] {
-            let mut source = Memory(Vec::new());
+            let mut source = MemorySource(Vec::new());
             // Each peer has a single bucket of values. Peer 2's bound is four times the others'.
             for (peer, bound) in [("1", "0.25"), ("2", "1"), ("3", "0.25")] {
                 for le in [bound, "+Inf"] {

@@ -15,7 +15,7 @@ use tachometer::{
     Engine, History, ManualClock, Monitor, MonitorBuilder, Registry, Snapshot, group,
 };
 use test_support::loopback::wait_until;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// Like the built-in rule of the same name, but it fires after one second instead of eight. It
 /// keeps firing, so that the process can be killed even after the follower has reconnected.
@@ -111,7 +111,7 @@ fn a_thread_that_delayed_snapshots_is_named() {
     // A thread below holds a `group()` guard, which makes snapshots wait for it. Use a separate
     // process, because the guard would also delay the snapshots of other tests' engines, some of
     // which have a long timeout.
-    own_process(|| {
+    run_isolated(|| {
         let folder = tempfile::tempdir().expect("a folder");
         let engine =
             Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(100));

@@ -12,7 +12,7 @@ thread_local! {
 }
 
 /// The system allocator, with a per-thread count.
-pub struct Counting;
+pub struct CountingAllocator;
 
 fn count_one() {
     // The cell is const-initialized and has no destructor, so it is usable even during thread exit.
@@ -20,7 +20,7 @@ fn count_one() {
 }
 
 // SAFETY: every call is forwarded unchanged to the system allocator.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count_one();
         // SAFETY: the caller upholds the same contract.
@@ -53,11 +53,12 @@ pub fn count() -> u64 {
 /// Returns the number of allocations that `work` makes on this thread.
 ///
 /// # Panics
-/// Panics if [`Counting`] is not the global allocator, because the result would always be zero.
+/// Panics if [`CountingAllocator`] is not the global allocator, because the result would always be
+/// zero.
 pub fn allocations(work: impl FnOnce()) -> u64 {
     // Allocate once, so that the count cannot be zero if the allocator is installed.
     drop(std::hint::black_box(Box::new(0)));
-    assert!(count() > 0, "`Counting` is not the global allocator");
+    assert!(count() > 0, "`CountingAllocator` is not the global allocator");
     let before = count();
     work();
     count() - before

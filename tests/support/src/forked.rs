@@ -8,7 +8,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How a child ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum ChildExit {
     /// `body` returned.
     Returned,
     /// `body` panicked. The message is on standard error.
@@ -21,7 +21,7 @@ pub enum End {
 
 /// Runs `body` in a forked child, and returns how the child ended. Only the parent returns from
 /// this function.
-pub fn in_child(body: impl FnOnce()) -> End {
+pub fn run_forked(body: impl FnOnce()) -> ChildExit {
     // SAFETY: the child only runs `body` and calls `_exit`. glibc keeps its own locks usable after
     // a fork, and the engine's locks are what these tests check.
     let pid = unsafe { libc::fork() };
@@ -34,7 +34,7 @@ pub fn in_child(body: impl FnOnce()) -> End {
     wait_for_child(pid)
 }
 
-fn wait_for_child(pid: libc::pid_t) -> End {
+fn wait_for_child(pid: libc::pid_t) -> ChildExit {
     let deadline = Instant::now() + TIMEOUT;
     let mut status = 0;
     loop {
@@ -46,11 +46,15 @@ fn wait_for_child(pid: libc::pid_t) -> End {
                 unsafe { libc::kill(pid, libc::SIGKILL) };
                 // SAFETY: as above.
                 unsafe { libc::waitpid(pid, &mut status, 0) };
-                return End::Hung;
+                return ChildExit::Hung;
             }
-            _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 0 => return End::Returned,
-            _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 1 => return End::Panicked,
-            _ => return End::Other(status),
+            _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 0 => {
+                return ChildExit::Returned;
+            }
+            _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 1 => {
+                return ChildExit::Panicked;
+            }
+            _ => return ChildExit::Other(status),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 /// Asserts that the contents of the file at `path`, relative to the repository's root, equal
 /// `text`. If the environment variable `TACHOMETER_BLESS` is set, writes `text` to the file first.
 #[track_caller]
-pub fn assert_current(path: &str, text: &str) {
+pub fn assert_up_to_date(path: &str, text: &str) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
     if std::env::var_os("TACHOMETER_BLESS").is_some() {
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();

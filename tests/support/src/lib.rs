@@ -11,7 +11,6 @@
 pub mod causality;
 pub mod conservation;
 pub mod counting;
-pub mod disks;
 #[cfg(feature = "floats")]
 pub mod floats;
 pub mod folders;
@@ -19,9 +18,9 @@ pub mod forked;
 pub mod generated;
 pub mod http;
 pub mod loopback;
+pub mod mounts;
 #[cfg(feature = "otlp")]
 pub mod otlp;
-pub mod page;
 pub mod process;
 pub mod prometheus;
 #[cfg(feature = "promql")]
@@ -33,8 +32,9 @@ pub mod random;
 pub mod servers;
 #[cfg(feature = "spool")]
 pub mod spool;
+pub mod text_format;
 
-pub use process::own_process;
+pub use process::run_isolated;
 
 use std::time::Duration;
 use tachometer::{Engine, ManualClock, Registry};

@@ -3,14 +3,14 @@
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The environment variable that is set in the child process of [`own_process`]. It has no
+/// The environment variable that is set in the child process of [`run_isolated`]. It has no
 /// `TACHOMETER_` prefix, because tachometer reads such variables as configuration settings.
 const CHILD_VARIABLE: &str = "TEST_SUPPORT_CHILD";
 /// A child process that runs longer than this counts as hung.
 const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Returns a command that runs the calling test, and no other, in a new process.
-pub fn this_test() -> Command {
+pub fn current_test_command() -> Command {
     // The test harness names each test's thread after the test.
     let thread = std::thread::current();
     let mut command = Command::new(std::env::current_exe().expect("a test has a path"));
@@ -25,18 +25,18 @@ pub fn this_test() -> Command {
 ///
 /// # Panics
 /// Panics if the process fails or hangs. The message includes its standard error.
-pub fn own_process(body: impl FnOnce()) {
-    stderr_of(body);
+pub fn run_isolated(body: impl FnOnce()) {
+    isolated_stderr(body);
 }
 
-/// Like [`own_process`], but returns what the process wrote to standard error. In the child process
-/// it returns `None`.
-pub fn stderr_of(body: impl FnOnce()) -> Option<String> {
-    run_in(this_test(), body)
+/// Like [`run_isolated`], but returns what the process wrote to standard error. In the child
+/// process it returns `None`.
+pub fn isolated_stderr(body: impl FnOnce()) -> Option<String> {
+    run_isolated_with(current_test_command(), body)
 }
 
-/// Like [`stderr_of`], with a `command` that wraps or extends [`this_test`].
-pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
+/// Like [`isolated_stderr`], with a `command` that wraps or extends [`current_test_command`].
+pub fn run_isolated_with(mut command: Command, body: impl FnOnce()) -> Option<String> {
     if std::env::var_os(CHILD_VARIABLE).is_some() {
         body();
         return None;
@@ -48,10 +48,10 @@ pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
         .stderr(Stdio::piped())
         .spawn()
         .expect("a second process of this test");
-    let mut errors = process.stderr.take().expect("a pipe");
-    let mut output = process.stdout.take().expect("a pipe");
-    let errors = std::thread::spawn(move || read_text(&mut errors));
-    let output = std::thread::spawn(move || read_text(&mut output));
+    let mut stderr = process.stderr.take().expect("a pipe");
+    let mut stdout = process.stdout.take().expect("a pipe");
+    let stderr = std::thread::spawn(move || read_text(&mut stderr));
+    let stdout = std::thread::spawn(move || read_text(&mut stdout));
     let deadline = Instant::now() + TIMEOUT + super::stress_duration();
     let status = loop {
         if let Some(status) = process.try_wait().expect("our own child") {
@@ -64,14 +64,14 @@ pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
         }
         std::thread::sleep(Duration::from_millis(10));
     };
-    let errors = errors.join().expect("reading does not panic");
-    let output = output.join().expect("reading does not panic");
-    let has_run_one_test = output.contains("1 passed");
+    let stderr = stderr.join().expect("reading does not panic");
+    let stdout = stdout.join().expect("reading does not panic");
+    let has_run_one_test = stdout.contains("1 passed");
     match status {
-        Some(status) if status.success() && has_run_one_test => Some(errors),
-        Some(status) if status.success() => panic!("{command:?} ran no test:\n{output}"),
-        Some(status) => panic!("the test's process ended with {status}:\n{errors}"),
-        None => panic!("the test's process hung:\n{errors}"),
+        Some(status) if status.success() && has_run_one_test => Some(stderr),
+        Some(status) if status.success() => panic!("{command:?} ran no test:\n{stdout}"),
+        Some(status) => panic!("the test's process ended with {status}:\n{stderr}"),
+        None => panic!("the test's process hung:\n{stderr}"),
     }
 }
 

@@ -14,15 +14,19 @@ use std::time::{Duration, SystemTime};
 use tachometer::{Buckets, Registry, Unit};
 
 /// A process that is killed on drop.
-pub struct Running(Child);
+pub struct ServerProcess(Child);
 
-impl Running {
+impl ServerProcess {
     /// Starts `command` and waits until all `addresses` accept connections. If `path` is not empty,
     /// also waits until a GET request for `path` at the first address returns 200. Returns `None`
     /// if the process exits instead.
-    pub fn start(command: &mut Command, addresses: &[SocketAddr], path: &str) -> Option<Running> {
+    pub fn start(
+        command: &mut Command,
+        addresses: &[SocketAddr],
+        path: &str,
+    ) -> Option<ServerProcess> {
         let child = command.stdin(Stdio::null()).spawn();
-        let mut running = Running(child.unwrap_or_else(|error| {
+        let mut process = ServerProcess(child.unwrap_or_else(|error| {
             panic!("cannot start {:?}: {error}; run .ci/install", command.get_program())
         }));
         let is_ready = || {
@@ -34,7 +38,7 @@ impl Running {
         wait(|| {
             if is_ready() {
                 Ok(Some(()))
-            } else if running.has_ended() {
+            } else if process.has_exited() {
                 Ok(None)
             } else {
                 Err(format!("{command:?} is not ready"))
@@ -42,23 +46,23 @@ impl Running {
         })?;
         // Check again that the server is running. If it has exited, the connections above were
         // accepted by another process that took the address.
-        (!running.has_ended()).then_some(running)
+        (!process.has_exited()).then_some(process)
     }
 
     /// Sends SIGTERM, so that the process persists its data, and waits for it to exit.
     pub fn stop(&mut self) {
-        if !self.has_ended() {
+        if !self.has_exited() {
             crate::process::signal(&self.0, libc::SIGTERM);
         }
-        wait_until("the server to exit", || self.has_ended());
+        wait_until("the server to exit", || self.has_exited());
     }
 
-    fn has_ended(&mut self) -> bool {
+    fn has_exited(&mut self) -> bool {
         self.0.try_wait().unwrap().is_some()
     }
 }
 
-impl Drop for Running {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -67,7 +71,7 @@ impl Drop for Running {
 
 /// A running server with a private directory. It is killed on drop.
 pub struct Server {
-    running: Option<Running>,
+    process: Option<ServerProcess>,
     /// The addresses that the server listens on.
     pub addresses: Vec<SocketAddr>,
     /// The first of `addresses`.
@@ -83,11 +87,11 @@ impl Server {
         port_count: usize,
         command: impl Fn(&Path, &[SocketAddr]) -> Command,
     ) -> Server {
-        Server::start_with(name, port_count, "", command)
+        Server::start_with_ready_path(name, port_count, "", command)
     }
 
     /// Like [`Server::start`], but also waits until the first port responds to `path` with 200.
-    pub fn start_with(
+    pub fn start_with_ready_path(
         name: &str,
         port_count: usize,
         path: &str,
@@ -105,9 +109,9 @@ impl Server {
             let mut command = command(&folder, &addresses);
             let file = |name: &str| File::create(folder.join(name)).unwrap();
             command.stdout(file("output")).stderr(file("errors"));
-            if let Some(running) = Running::start(&mut command, &addresses, path) {
+            if let Some(process) = ServerProcess::start(&mut command, &addresses, path) {
                 let address = addresses[0];
-                return Server { running: Some(running), addresses, address, folder };
+                return Server { process: Some(process), addresses, address, folder };
             }
         }
         let logs = ["output", "errors"].map(|name| fs::read_to_string(folder.join(name)).unwrap());
@@ -133,7 +137,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        drop(self.running.take());
+        drop(self.process.take());
         let _ = fs::remove_dir_all(self.folder.join("data"));
         // If the test failed, keep the server's logs for inspection.
         if !std::thread::panicking() {
@@ -198,13 +202,13 @@ pub fn percent_encoded(text: &str) -> String {
 }
 
 /// Returns the Unix time, in whole seconds.
-pub fn now() -> Duration {
+pub fn unix_time() -> Duration {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     Duration::from_secs(now.as_secs())
 }
 
 /// Distinct label values that cover every character that some format must escape.
-pub const ODD_LABEL_VALUES: [&str; 14] = [
+pub const EDGE_CASE_LABEL_VALUES: [&str; 14] = [
     "plain",
     "/api/v1/a b",
     "a,b=c d",
@@ -221,11 +225,11 @@ pub const ODD_LABEL_VALUES: [&str; 14] = [
     "a%20b",
 ];
 
-/// Returns a registry with a series for each of [`ODD_LABEL_VALUES`], and values at the limits of
-/// their types.
-pub fn odd_registry() -> Registry {
+/// Returns a registry with a series for each of [`EDGE_CASE_LABEL_VALUES`], and values at the
+/// limits of their types.
+pub fn edge_case_registry() -> Registry {
     let registry = Registry::new();
-    for (index, value) in ODD_LABEL_VALUES.iter().enumerate() {
+    for (index, value) in EDGE_CASE_LABEL_VALUES.iter().enumerate() {
         let metric = registry.metric("odd_total", "Odd labels.").label("odd", *value);
         metric.counter().unwrap().add(index as u64 + 1);
     }

@@ -3,13 +3,13 @@
 use tachometer_push::{Payload, spool_format};
 
 /// Returns the bytes of a spool file: the numbered `payloads`, followed by records that mark the
-/// numbers in `settled` as no longer queued.
-pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
+/// numbers in `removed` as no longer queued.
+pub fn write(payloads: &[(u64, Payload)], removed: &[u64]) -> Vec<u8> {
     let mut out = spool_format::MAGIC.to_vec();
     for (number, payload) in payloads {
         spool_format::write_entry(*number, payload, &mut out);
     }
-    for number in settled {
+    for number in removed {
         spool_format::write_removal(*number, &mut out);
     }
     out

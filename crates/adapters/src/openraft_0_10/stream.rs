@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn the_waiting_time_grows_while_a_request_hangs_without_a_timeout() {
-        test_support::own_process(|| {
+        test_support::run_isolated(|| {
             let clock = ManualClock::at(Duration::ZERO);
             clock.drive_timers(|| {
                 let registry = Registry::new();

@@ -20,7 +20,7 @@ mod tower;
 mod trace;
 mod tracing;
 
-use test_support::counting::Counting;
+use test_support::counting::CountingAllocator;
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;

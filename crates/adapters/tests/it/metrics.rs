@@ -5,8 +5,8 @@ use tachometer::facade::metrics::Recorder;
 use tachometer::limits::{DEGRADATION_QUIET, MAX_LABEL_VALUE_BYTES};
 use tachometer::{ManualClock, Precision, Registry, RegistrySettings};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::own_process;
-use test_support::page::{parse, value};
+use test_support::run_isolated;
+use test_support::text_format::{parse, value};
 use test_support::{manual_engine, render_text};
 
 fn recorder() -> (Registry, Recorder) {
@@ -16,7 +16,7 @@ fn recorder() -> (Registry, Recorder) {
 }
 
 /// Returns the number of updates that the recorder refused for `reason`.
-fn refused(samples: &test_support::page::Samples, reason: &str) -> u64 {
+fn refused(samples: &test_support::text_format::Samples, reason: &str) -> u64 {
     let labels = [("facade", "metrics"), ("reason", reason)];
     value(samples, "tachometer_facade_refused_total", &labels).unwrap().parse().unwrap()
 }
@@ -227,7 +227,7 @@ fn threads_that_race_to_create_series_lose_nothing() {
 
 #[test]
 fn one_recorder_is_installed_and_a_second_is_an_error() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         Recorder::new(&registry).unwrap().install().unwrap();
         std::thread::spawn(|| counter!("global_total").increment(1)).join().unwrap();

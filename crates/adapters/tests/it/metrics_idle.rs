@@ -11,8 +11,8 @@ use tachometer::facade::metrics::Recorder;
 use tachometer::{Counter, Engine, ManualClock, Registry, Snapshot};
 use test_support::causality::SetOnDrop;
 use test_support::manual_engine_with_clock;
-use test_support::own_process;
 use test_support::random::Random;
+use test_support::run_isolated;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -204,7 +204,7 @@ fn an_expired_name_can_be_reused() {
 /// the process lives.
 #[test]
 fn a_series_shared_with_a_static_does_not_expire() {
-    own_process(|| {
+    run_isolated(|| {
         static SHARED: Counter = Counter::new("static_total", "static_total");
         SHARED.inc();
         let clock = ManualClock::at(Duration::ZERO);
@@ -284,7 +284,7 @@ fn recorders_and_threads_are_independent_and_leak_nothing() {
 /// a recorder frees the storage of its series.
 #[test]
 fn slots_of_recorders_that_were_dropped_are_used_again() {
-    own_process(|| {
+    run_isolated(|| {
         const SERIES: usize = 1_000;
         // `configure_small_arenas` lowers the process's series limit, and returns that limit.
         let rounds = test_support::process::configure_small_arenas() / SERIES + 20;
@@ -305,7 +305,7 @@ fn slots_of_recorders_that_were_dropped_are_used_again() {
 
 #[test]
 fn no_update_is_lost_while_series_expire_concurrently() {
-    own_process(|| {
+    run_isolated(|| {
         let test = Fixture::new(SECOND);
         let (records, sum) = (AtomicU64::new(0), AtomicU64::new(0));
         let (first_active_series, done) = (AtomicU64::new(0), AtomicBool::new(false));

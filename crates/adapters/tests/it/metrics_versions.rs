@@ -4,8 +4,8 @@ use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::{ManualClock, Registry};
 use test_support::counting::allocations;
-use test_support::process::stderr_of;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, render_text};
+use test_support::process::isolated_stderr;
+use test_support::{manual_engine, manual_engine_with_clock, render_text, run_isolated};
 
 /// Records with every kind of macro in the crate `$metrics`, which is one version of `metrics`.
 macro_rules! record {
@@ -55,7 +55,7 @@ fn both_versions_give_the_same_series() {
 
 #[test]
 fn install_serves_both_versions() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         Recorder::new(&registry).unwrap().limit(1).install().unwrap();
         record!(metrics);
@@ -71,7 +71,7 @@ fn install_serves_both_versions() {
 
 #[test]
 fn install_keeps_an_existing_0_25_recorder_and_warns() {
-    let log = stderr_of(|| {
+    let log = isolated_stderr(|| {
         metrics_0_25::set_global_recorder(metrics_0_25::NoopRecorder).unwrap();
         let registry = Registry::new();
         Recorder::new(&registry).unwrap().install().unwrap();
@@ -79,7 +79,7 @@ fn install_keeps_an_existing_0_25_recorder_and_warns() {
         record!(metrics_0_25);
         assert_eq!(manual_engine(&registry).refresh().counter("jobs_total"), Ok(3));
     });
-    // `stderr_of` runs the closure in a child process, and returns `None` in that child.
+    // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
     assert!(log.is_none_or(|log| log.contains("0.25 already has another recorder")));
 }
 

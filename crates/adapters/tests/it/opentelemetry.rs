@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::facade::opentelemetry::MeterProvider;
 use tachometer::{Gauge, Precision, Registry, RegistrySettings};
-use test_support::page::{parse, value};
+use test_support::text_format::{parse, value};
 use test_support::{manual_engine, render_text};
 
 #[test]

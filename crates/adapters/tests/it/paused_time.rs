@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::facade::tower::HttpLayer;
 use tachometer::facade::tracing::MetricsLayer;
 use tachometer::{Operations, Registry, Sampler, Stamp, TimerClock, Unit};
-use test_support::{manual_engine, own_process, render_text};
+use test_support::{manual_engine, render_text, run_isolated};
 use tokio::time::{Instant, sleep};
 use tower::{Layer as _, ServiceExt as _, service_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -71,7 +71,7 @@ fn run() -> String {
 
 #[test]
 fn timers_measure_paused_time_and_every_run_is_identical() {
-    own_process(|| {
+    run_isolated(|| {
         let expected = run();
         assert_eq!(run(), expected);
         for thread in [(); 4].map(|()| thread::spawn(run)) {
@@ -82,7 +82,7 @@ fn timers_measure_paused_time_and_every_run_is_identical() {
 
 #[test]
 fn the_most_recently_installed_clock_applies_until_it_is_dropped() {
-    own_process(|| {
+    run_isolated(|| {
         let install = |nanos| TimerClock::install(move || Duration::from_nanos(nanos));
         let _first = install(0);
         let origin = Stamp::now();

@@ -7,9 +7,9 @@ use std::sync::Barrier;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tachometer::{Registry, facade::process};
 use test_support::loopback::wait_for;
-use test_support::own_process;
 use test_support::process::cpu_time;
-use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_text};
+use test_support::run_isolated;
+use test_support::{manual_engine, manual_engine_with_own_metrics, render_text, text_format};
 
 /// Returns the number on the line of `/proc/self/status` that starts with `name`.
 fn status(name: &str) -> f64 {
@@ -20,7 +20,7 @@ fn status(name: &str) -> f64 {
 
 #[test]
 fn a_requested_snapshot_has_current_values() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let interval = Duration::from_millis(10);
@@ -62,7 +62,7 @@ fn a_requested_snapshot_has_current_values() {
 
 #[test]
 fn values_match_the_kernel() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let engine = manual_engine(&registry);
@@ -114,15 +114,15 @@ fn values_match_the_kernel() {
         assert!(switches(&now) > switches(&first), "sleeping is a voluntary switch");
         drop(files);
 
-        let samples = page::parse(&render_text(&engine));
-        let exported = page::value(&samples, "process_cpu_seconds_total", &[]).unwrap();
+        let samples = text_format::parse(&render_text(&engine));
+        let exported = text_format::value(&samples, "process_cpu_seconds_total", &[]).unwrap();
         assert!(exported.parse::<f64>().unwrap() < 3600.0, "seconds, not nanoseconds: {exported}");
     });
 }
 
 #[test]
 fn counters_match_the_kernel_over_many_snapshots() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let engine = manual_engine(&registry);
@@ -140,7 +140,7 @@ fn counters_match_the_kernel_over_many_snapshots() {
 
 #[test]
 fn a_missing_value_has_no_series() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         process::register_at(&registry, Path::new("/nonexistent/proc/self")).unwrap();
         assert_eq!(render_text(&manual_engine(&registry)), "");
@@ -149,7 +149,7 @@ fn a_missing_value_has_no_series() {
 
 #[test]
 fn malformed_and_deleted_files_affect_only_their_own_series() {
-    own_process(|| {
+    run_isolated(|| {
         let directory =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("proc-{}", std::process::id()));
         let process_directory = directory.join("1");
@@ -169,8 +169,8 @@ fn malformed_and_deleted_files_affect_only_their_own_series() {
         process::register_at(&registry, &process_directory).unwrap();
         let engine = manual_engine_with_own_metrics(&registry);
         let now = engine.refresh();
-        let samples = page::parse(&render_text(&engine));
-        let exported = |name: &str| page::value(&samples, name, &[]).map(str::to_owned);
+        let samples = text_format::parse(&render_text(&engine));
+        let exported = |name: &str| text_format::value(&samples, name, &[]).map(str::to_owned);
         assert_eq!(exported("process_threads").as_deref(), Some("7"));
         assert_eq!(exported("process_max_fds").as_deref(), Some("+Inf"));
         assert_eq!(exported("process_major_page_faults_total").as_deref(), Some("22"));
@@ -199,7 +199,7 @@ fn malformed_and_deleted_files_affect_only_their_own_series() {
 
 #[test]
 fn a_panic_before_a_snapshot_is_counted_and_stops_nothing() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         registry.before_snapshots(|| panic!("on purpose"));
         let late = registry.counter("late_total", "Late.").unwrap();

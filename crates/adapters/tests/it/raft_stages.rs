@@ -6,7 +6,7 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{History, ManualClock, Registry};
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::{manual_engine_with_clock, run_isolated};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -48,7 +48,7 @@ impl Leader {
 
 #[test]
 fn a_write_records_the_time_of_each_stage_of_the_ready_loop() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let snapshot = clock.drive_timers(|| {
@@ -73,7 +73,7 @@ fn a_write_records_the_time_of_each_stage_of_the_ready_loop() {
 
 #[test]
 fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 use tachometer::{Registry, Snapshot, facade};
 use test_support::loopback::wait_for;
-use test_support::{manual_engine, page, render_text};
+use test_support::{manual_engine, render_text, text_format};
 
 #[test]
 fn tasks_and_workers_are_counted() {
@@ -48,10 +48,10 @@ fn tasks_and_workers_are_counted() {
     });
     // A join handle can complete before the runtime has counted the end of its task.
     let samples = wait_for("all tasks to end", || {
-        let samples = page::parse(&render_text(&engine));
-        (page::value(&samples, "tokio_alive_tasks", &[]) == Some("0")).then_some(samples)
+        let samples = text_format::parse(&render_text(&engine));
+        (text_format::value(&samples, "tokio_alive_tasks", &[]) == Some("0")).then_some(samples)
     });
-    assert!(page::value(&samples, "tokio_worker_parks_total", &[("worker", "1")]).is_some());
+    assert!(text_format::value(&samples, "tokio_worker_parks_total", &[("worker", "1")]).is_some());
     // A runtime that has shut down can still be read.
     drop(runtime);
     engine.refresh();

@@ -4,7 +4,7 @@ use std::time::Duration;
 use tachometer::facade::TraceContext;
 use tachometer::facade::tracing::{Builder, MetricsLayer};
 use tachometer::{Encoder as _, OpenMetricsEncoder, Registry};
-use test_support::page::{parse, value};
+use test_support::text_format::{parse, value};
 use test_support::{manual_engine, render_text};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan as _;

@@ -3,11 +3,11 @@
 
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::declare::Bundle;
-use test_support::own_process;
+use test_support::run_isolated;
 
 #[test]
 fn an_optional_bundle_has_no_absence_alert() {
-    own_process(|| {
+    run_isolated(|| {
         let names = |bundle: &Bundle| bundle.alerts().map(|alert| alert.name).collect::<Vec<_>>();
         let raft = RaftMetrics::declaration();
         let all = names(&raft);

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use tachometer::config::{BudgetConfig, Config};
 use tachometer::{Engine, History, Listener, Registry};
-use test_support::own_process;
+use test_support::run_isolated;
 
 #[test]
 fn the_configured_budget_applies_to_running_components() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let _history = History::builder().max_bytes(64 << 20).start(&engine).unwrap();

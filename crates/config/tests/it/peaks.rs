@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tachometer::config::Config;
 use tachometer::{Engine, ManualClock, Peaks, Registry};
-use test_support::own_process;
+use test_support::run_isolated;
 
 #[test]
 fn the_section_applies_to_engines_that_start_later() {
-    own_process(|| {
+    run_isolated(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("peaks.toml");
         std::fs::write(&path, "[peaks]\nwindow = '10m'\nhistograms = ['batch*']\n").unwrap();
         Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();
@@ -34,7 +34,7 @@ fn the_section_applies_to_engines_that_start_later() {
 
 #[test]
 fn a_configured_window_replaces_the_one_in_code_even_if_it_is_the_default() {
-    own_process(|| {
+    run_isolated(|| {
         for (text, expected) in [("", 7.0), ("peaks.window = '1m'", 0.0)] {
             Config::parse_all(text).unwrap().1.apply_changes().unwrap();
             let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));

@@ -7,12 +7,12 @@ use tachometer::config::{Config, QueriesConfig};
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{Engine, Listener, Registry};
-use test_support::own_process;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
+use test_support::run_isolated;
 
 #[test]
 fn rules_and_listeners_use_the_configured_limits() {
-    own_process(|| {
+    run_isolated(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("queries.toml");
         let text = "[queries]\nmax_bytes = 1_000_000\nmax_samples = 10_000\ntime_limit = \"7s\"\n";
         std::fs::write(&path, text).unwrap();
@@ -24,7 +24,7 @@ fn rules_and_listeners_use_the_configured_limits() {
 
         // Each series needs a few hundred bytes, so reading all 5,000 exceeds `max_bytes`. The rule
         // `all` therefore fails, and the rule `one` succeeds.
-        let mut source = Memory::default();
+        let mut source = MemorySource::default();
         for key in 0..5_000 {
             source = source.with(&[("__name__", "a"), ("key", &key.to_string())], &[(0, 1.0)]);
         }

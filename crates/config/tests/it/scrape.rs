@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use tachometer::Registry;
 use tachometer::config::Config;
 use tachometer::serve::Responder;
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 #[test]
 fn configured_sums_apply_to_later_listeners() {
-    own_process(|| {
+    run_isolated(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("scrape.toml");
         std::fs::write(&path, "[scrape.sum_over]\ngroup = [\"raft_*\"]\n").unwrap();
         Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();

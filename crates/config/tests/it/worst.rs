@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use tachometer::config::Config;
 use tachometer::serve::Responder;
 use tachometer::{Engine, Registry, Worst};
-use test_support::own_process;
+use test_support::run_isolated;
 
 fn write_file(name: &str, text: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
@@ -14,7 +14,7 @@ fn write_file(name: &str, text: &str) -> PathBuf {
 
 #[test]
 fn the_section_replaces_the_setting_of_later_engines() {
-    own_process(|| {
+    run_isolated(|| {
         let text = "[worst]\nlabel = 'queue'\ncount = 1\nby = 'free'\nlowest = true\ncombine.free = 'sum'\n";
         let path = write_file("worst.toml", text);
         Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();

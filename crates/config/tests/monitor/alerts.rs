@@ -7,7 +7,7 @@ use tachometer::health::HealthState;
 use tachometer::limits::MAX_PUSH_GONE_SERIES;
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Monitor, Registry};
-use test_support::process::stderr_of;
+use test_support::process::isolated_stderr;
 use test_support::push::fake::FakeServer;
 
 const RULES: &str =
@@ -71,8 +71,8 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
 
 #[test]
 fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
-    // `stderr_of` runs the closure in a child process, and returns `None` in that child.
-    let Some(log) = stderr_of(|| {
+    // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
+    let Some(log) = isolated_stderr(|| {
         let file = config_file("replaced", "rules.files = ['queue.yml']");
         std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
         for keeps_alerts in [true, false] {
@@ -100,7 +100,7 @@ fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
 
 #[test]
 fn alerts_are_logged_if_nothing_else_receives_them() {
-    let Some(log) = stderr_of(|| {
+    let Some(log) = isolated_stderr(|| {
         let registry = Registry::new();
         let _raft = register_leaderless_raft(&registry);
         let (builder, clock) = manual_builder(&registry);

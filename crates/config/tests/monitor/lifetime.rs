@@ -3,11 +3,11 @@
 use super::{config_file, manual_builder};
 use std::time::{Duration, Instant};
 use tachometer::{Monitor, MonitorBuilder, Registry};
-use test_support::process::stderr_of;
+use test_support::process::isolated_stderr;
 
 #[test]
 fn start_logs_the_url_of_the_dashboard_or_else_of_the_metrics() {
-    let Some(log) = stderr_of(|| {
+    let Some(log) = isolated_stderr(|| {
         for settings in ["", "listener.prefix = '/internal'", "listener.page = false"] {
             let builder =
                 manual_builder(&Registry::new()).0.config_file(config_file("url", settings));
@@ -38,7 +38,7 @@ fn builder(address: &str) -> MonitorBuilder {
 fn only_a_monitor_that_is_dropped_early_without_stop_logs_a_warning() {
     use std::fs;
     use std::os::fd::{AsFd as _, AsRawFd as _};
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         let kept: &'static Monitor = builder("127.0.0.1:0").start().unwrap().keep_running();
         assert!(super::body(kept, "/metrics").contains("process_"));
 
@@ -73,7 +73,9 @@ fn only_a_monitor_that_is_dropped_early_without_stop_logs_a_warning() {
 #[test]
 fn a_program_that_exits_right_after_the_drop_logs_no_warning() {
     let started = Instant::now();
-    let Some(log) = stderr_of(|| drop(builder("127.0.0.1:0").start().unwrap())) else { return };
+    let Some(log) = isolated_stderr(|| drop(builder("127.0.0.1:0").start().unwrap())) else {
+        return;
+    };
     // On a loaded machine, the process may last long enough for the warning to be correct.
     assert!(!log.contains(WARNING) || started.elapsed() >= Duration::from_secs(1), "{log}");
 }

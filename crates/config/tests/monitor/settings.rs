@@ -5,14 +5,14 @@ use tachometer::config::Config;
 use tachometer::query::Settings;
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, History, Monitor, Registry, RegistrySettings, StartError};
-use test_support::own_process;
-use test_support::process::{run_in, stderr_of, this_test};
+use test_support::process::{current_test_command, isolated_stderr, run_isolated_with};
 use test_support::push::fake::FakeServer;
+use test_support::run_isolated;
 
 #[test]
 fn one_call_serves_metrics_queries_health_and_the_dashboard() {
     static COMMITS: Counter = Counter::new("commits_total", "Log entries committed.");
-    own_process(|| {
+    run_isolated(|| {
         let monitor = tachometer::start("127.0.0.1:0").unwrap();
         COMMITS.add(3);
         monitor.engine().refresh();
@@ -53,7 +53,7 @@ fn dropping_the_monitor_flushes_the_history_and_the_targets() {
 
 #[test]
 fn process_wide_sections_take_effect() {
-    own_process(|| {
+    run_isolated(|| {
         let text = "listener.address = '127.0.0.1:0'\nqueries.max_samples = 1234\nrecording.family_limit = 1";
         let monitor = tachometer::start_from_file(config_file("shared", text)).unwrap();
         assert_eq!(Settings::default().max_samples, 1234);
@@ -98,9 +98,9 @@ fn the_operator_overrides_the_address_and_labels_in_code() {
 
 #[test]
 fn the_environment_overrides_the_address_in_code() {
-    let mut command = this_test();
+    let mut command = current_test_command();
     command.env("TACHOMETER_LISTENER_ADDRESS", "127.0.0.1:0");
-    run_in(command, || {
+    run_isolated_with(command, || {
         let monitor = tachometer::start("unix:/nonexistent/metrics.sock").unwrap();
         assert_eq!(monitor.config().listener.address, "127.0.0.1:0");
     });
@@ -149,8 +149,8 @@ fn config_check_describes_the_process_wide_sections() {
 #[test]
 #[allow(deprecated, reason = "tests the deprecated functions")]
 fn loading_only_a_config_reports_the_sections_that_it_discards() {
-    // `stderr_of` runs the closure in a child process, and returns `None` in that child.
-    let Some(log) = stderr_of(|| {
+    // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
+    let Some(log) = isolated_stderr(|| {
         let file = config_file("discarded", "formats.created = false");
         Config::parse(tachometer::config::EXAMPLE).unwrap();
         Config::load_all(Some(&file)).unwrap();

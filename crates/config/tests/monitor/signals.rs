@@ -4,7 +4,7 @@ use super::config_file;
 use std::collections::BTreeSet;
 use tachometer::Monitor;
 use test_support::loopback::wait_until;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// Returns the name and the mask of blocked signals of a thread. `task` is the thread's directory
 /// in `/proc`.
@@ -16,7 +16,7 @@ fn read_name_and_mask(task: &std::path::Path) -> Option<(String, u64)> {
 
 #[test]
 fn background_threads_block_asynchronous_signals() {
-    own_process(|| {
+    run_isolated(|| {
         let own_mask = || read_name_and_mask("/proc/thread-self".as_ref()).unwrap().1;
         let original_mask = own_mask();
         let receiver = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();

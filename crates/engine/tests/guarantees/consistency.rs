@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Gauge, Histogram, ManualClock, Registry, UpDownCounter};
 use test_support::loopback::NEVER;
-use test_support::own_process;
+use test_support::run_isolated;
 
 static STARTED: Counter = Counter::new("started_total", "Started.");
 static FINISHED: Counter = Counter::new("finished_total", "Finished.");
@@ -30,7 +30,7 @@ fn engine() -> Engine {
 
 #[test]
 fn snapshots_are_complete_with_more_busy_threads_than_cores() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = engine();
         let threads = many_threads();
         let period = histogram_period();
@@ -66,7 +66,7 @@ fn snapshots_are_complete_with_more_busy_threads_than_cores() {
 
 #[test]
 fn snapshots_with_a_stuck_thread_are_incomplete_but_have_all_finished_updates() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = engine();
         let stuck = OpenGroup::new(|group| group.add(&STARTED, 1), |group| group.add(&STARTED, 1));
         let update = |round| {
@@ -96,7 +96,7 @@ fn snapshots_with_a_stuck_thread_are_incomplete_but_have_all_finished_updates() 
 
 #[test]
 fn series_expire_while_a_thread_is_stuck() {
-    own_process(|| {
+    run_isolated(|| {
         const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
@@ -147,10 +147,10 @@ fn stop_after_incomplete_cuts(cuts: usize) {
 
 #[test]
 fn stop_includes_the_updates_of_a_thread_that_delayed_one_snapshot() {
-    own_process(|| stop_after_incomplete_cuts(1));
+    run_isolated(|| stop_after_incomplete_cuts(1));
 }
 
 #[test]
 fn stop_includes_the_updates_of_a_thread_that_delayed_two_snapshots() {
-    own_process(|| stop_after_incomplete_cuts(2));
+    run_isolated(|| stop_after_incomplete_cuts(2));
 }

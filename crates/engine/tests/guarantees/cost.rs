@@ -12,7 +12,7 @@ use tachometer::{Engine, Family, Histogram, ManualClock, Registry};
 use test_support::counting::allocations;
 use test_support::process::resident_bytes;
 use test_support::{
-    manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, own_process,
+    manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, run_isolated,
 };
 
 fn histograms(registry: &Registry, count: usize) -> Vec<Histogram> {
@@ -39,7 +39,7 @@ fn resident() -> u64 {
 
 #[test]
 fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
-    own_process(|| {
+    run_isolated(|| {
         const THREADS: usize = 16;
         let registry = Registry::new();
         let series = histograms(&registry, 100);
@@ -86,7 +86,7 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
 
 #[test]
 fn a_snapshot_does_not_allocate_for_unchanged_series() {
-    own_process(|| {
+    run_isolated(|| {
         let [few, many] = [10, 2_000].map(|count| {
             let registry = Registry::new();
             let series = histograms(&registry, count);
@@ -105,7 +105,7 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "storage is never freed")]
 fn expiry_lowers_memory() {
-    own_process(|| {
+    run_isolated(|| {
         const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
         const SERIES: usize = 2_000;
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
@@ -139,7 +139,7 @@ fn expiry_lowers_memory() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "storage is never freed")]
 fn the_memory_of_ended_threads_is_returned() {
-    own_process(|| {
+    run_isolated(|| {
         const THREADS: usize = 32;
         let registry = Registry::new();
         let series = histograms(&registry, 200);

@@ -7,7 +7,7 @@ use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::{Counter, Engine, Family, Gauge, Group, Registry, Snapshot, StateSet, group};
 use test_support::loopback::NEVER;
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 const SNAPSHOTS: usize = 40;
 
@@ -43,7 +43,7 @@ fn gauges<const N: usize>(now: &Snapshot, names: [&str; N]) -> [f64; N] {
 
 #[test]
 fn gauges_of_one_thread_keep_their_order() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         // `committed` is updated after `appended`, which is the opposite of their registration
         // order, and before `applied`, which matches it.
@@ -64,7 +64,7 @@ fn gauges_of_one_thread_keep_their_order() {
 
 #[test]
 fn gauges_of_different_threads_keep_their_order() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let [mirrored, committed, applied] =
             spread_gauges(&registry, ["mirrored", "committed", "applied"]);
@@ -85,7 +85,7 @@ fn gauges_of_different_threads_keep_their_order() {
 
 #[test]
 fn gauges_of_families_keep_their_order_with_counters_and_histograms() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let indexes: Family<Gauge, 1> = registry.metric("index", "Index.").family(["of"]).unwrap();
         let _series = ["applied", "committed"].map(|stage| indexes.handle([stage]));
@@ -113,7 +113,7 @@ fn gauges_of_families_keep_their_order_with_counters_and_histograms() {
 
 #[test]
 fn a_state_set_agrees_with_a_gauge_and_a_counter() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let role: StateSet<Role> = registry.state_set("role", "Role.").unwrap();
         let [term] = spread_gauges(&registry, ["term"]);
@@ -163,7 +163,7 @@ fn check_equal(now: &Snapshot) -> f64 {
 
 #[test]
 fn gauges_in_the_groups_of_a_busy_thread_change_together() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = engine(register());
         let step: Step = &|index| {
             let group = group();
@@ -179,7 +179,7 @@ fn gauges_in_the_groups_of_a_busy_thread_change_together() {
 
 #[test]
 fn gauges_in_a_group_that_spans_a_cut_change_together() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(register());
         for (set, index) in SETTERS.into_iter().cycle().zip(1..=12) {
             let value = f64::from(index);
@@ -204,7 +204,7 @@ fn gauges_in_a_group_that_spans_a_cut_change_together() {
 
 #[test]
 fn a_gauge_set_during_a_cut_does_not_overtake_a_counter() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(register());
         for index in 1..=4 {
             let open = OpenGroup::empty();

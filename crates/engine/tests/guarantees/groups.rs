@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use tachometer::{Counter, Engine, Group, Histogram, Registry, Snapshot, UpDownCounter, group};
 use test_support::loopback::NEVER;
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 static STARTED: Counter = Counter::new("started_total", "Started.");
 static FINISHED: Counter = Counter::new("finished_total", "Finished.");
@@ -67,7 +67,7 @@ fn check_no_partial_job(now: &Snapshot) {
 
 #[test]
 fn a_job_received_in_a_group_opened_before_the_cut_stays_causal() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(register());
         for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
             let worker = OpenGroup::new(|_| (), finisher);
@@ -82,7 +82,7 @@ fn a_job_received_in_a_group_opened_before_the_cut_stays_causal() {
 
 #[test]
 fn a_job_received_in_a_group_opened_during_the_cut_stays_causal() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(register());
         for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
             let earlier = OpenGroup::empty();
@@ -99,7 +99,7 @@ fn a_job_received_in_a_group_opened_during_the_cut_stays_causal() {
 
 #[test]
 fn a_job_sent_in_a_group_opened_before_the_cut_stays_causal() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(register());
         let client = OpenGroup::new(start_in, |_| ());
         finish();
@@ -110,7 +110,7 @@ fn a_job_sent_in_a_group_opened_before_the_cut_stays_causal() {
 
 #[test]
 fn a_job_sent_in_a_group_opened_during_the_cut_stays_causal() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(register());
         for jobs in 1..=6 {
             let earlier = OpenGroup::empty();
@@ -181,7 +181,7 @@ fn busy_workers_that_receive_in_groups_stay_causal() {
         start();
         queue.send();
     };
-    own_process(|| check_busy_workers(client, |_| true));
+    run_isolated(|| check_busy_workers(client, |_| true));
 }
 
 #[test]
@@ -191,5 +191,5 @@ fn a_busy_client_that_sends_in_groups_stays_causal() {
         start_in(&group);
         queue.send();
     };
-    own_process(|| check_busy_workers(client, |now| now.deferred_groups() == 0));
+    run_isolated(|| check_busy_workers(client, |now| now.deferred_groups() == 0));
 }

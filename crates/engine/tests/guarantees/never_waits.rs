@@ -17,7 +17,7 @@ use tachometer::{
     StateSet, UpDownCounter, group,
 };
 use test_support::loopback::NEVER;
-use test_support::{counting, manual_engine, manual_engine_with_clock, own_process};
+use test_support::{counting, manual_engine, manual_engine_with_clock, run_isolated};
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const WITH_ENGINE: bool = true;
@@ -112,12 +112,12 @@ fn check_every_kind_of_update(with_engine: bool) {
 
 #[test]
 fn no_kind_of_update_waits_with_an_engine() {
-    own_process(|| check_every_kind_of_update(WITH_ENGINE));
+    run_isolated(|| check_every_kind_of_update(WITH_ENGINE));
 }
 
 #[test]
 fn no_kind_of_update_waits_without_an_engine() {
-    own_process(|| check_every_kind_of_update(WITHOUT_ENGINE));
+    run_isolated(|| check_every_kind_of_update(WITHOUT_ENGINE));
 }
 
 /// Records one value per round in each histogram, cycling through the 64 powers of two. A thread
@@ -140,18 +140,18 @@ fn check_every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
 #[test]
 fn values_of_every_magnitude_never_wait_with_an_engine() {
     let (histograms, rounds) = (20, 60 * 64);
-    own_process(|| check_every_magnitude(WITH_ENGINE, histograms, rounds));
+    run_isolated(|| check_every_magnitude(WITH_ENGINE, histograms, rounds));
 }
 
 #[test]
 fn values_of_every_magnitude_never_wait_without_an_engine() {
     let (histograms, rounds) = (400, 4 * 64);
-    own_process(|| check_every_magnitude(WITHOUT_ENGINE, histograms, rounds));
+    run_isolated(|| check_every_magnitude(WITHOUT_ENGINE, histograms, rounds));
 }
 
 #[test]
 fn series_that_are_registered_after_the_thread_was_prepared_never_wait() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let late = Arc::new(OnceLock::<Vec<(Counter, Histogram)>>::new());
         let shared = late.clone();
@@ -182,7 +182,7 @@ fn series_that_are_registered_after_the_thread_was_prepared_never_wait() {
 
 #[test]
 fn unknown_labels_of_a_full_family_never_wait() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 1);
         // The first label that does not fit registers the overflow series.
@@ -202,7 +202,7 @@ fn unknown_labels_of_a_full_family_never_wait() {
 /// recorder has completed a round.
 #[test]
 fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 1_000);
@@ -238,7 +238,7 @@ fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
 
 #[test]
 fn a_known_label_that_is_about_to_expire_never_waits() {
-    own_process(|| {
+    run_isolated(|| {
         static SHOULD_UPDATE: AtomicBool = AtomicBool::new(false);
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -313,7 +313,7 @@ fn a_first_update_never_waits_in_a_signal_handler_that_interrupts_malloc() {
         assert_eq!(unsafe { libc::pthread_kill(thread.as_pthread_t(), libc::SIGUSR1) }, 0);
         thread.join().unwrap();
     };
-    own_process(|| check_signal_handler(|| (0..50).for_each(interrupt_a_thread)));
+    run_isolated(|| check_signal_handler(|| (0..50).for_each(interrupt_a_thread)));
 }
 
 #[test]
@@ -335,5 +335,5 @@ fn a_first_update_never_waits_in_a_signal_handler_that_interrupts_a_registration
         thread.join().unwrap();
         HANDLED.load(Ordering::SeqCst) > allocation
     };
-    own_process(|| check_signal_handler(|| _ = (0..).find(|&number| !interrupt_at(number))));
+    run_isolated(|| check_signal_handler(|| _ = (0..).find(|&number| !interrupt_at(number))));
 }

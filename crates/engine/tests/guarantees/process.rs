@@ -5,7 +5,7 @@ use std::sync::Barrier;
 use std::thread;
 use tachometer::Registry;
 use test_support::process::virtual_bytes;
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 /// The bytes of the process's mappings that a core dump includes, and of those that it leaves out.
 fn mapped_bytes() -> (u64, u64) {
@@ -36,7 +36,7 @@ fn check_excluded<T>(work: impl FnOnce() -> T) -> T {
 
 #[test]
 fn reserved_memory_is_left_out_of_core_dumps() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let sizes = check_excluded(|| {
             let sizes = registry.histogram("sizes", "Sizes.").unwrap();
@@ -58,7 +58,7 @@ fn reserved_memory_is_left_out_of_core_dumps() {
 
 #[test]
 fn two_thousand_threads_leave_half_of_a_39_bit_address_space() {
-    own_process(|| {
+    run_isolated(|| {
         const THREADS: usize = 2_000;
         let before = virtual_bytes();
         let registry = Registry::new();

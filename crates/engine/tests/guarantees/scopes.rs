@@ -9,7 +9,7 @@ use tachometer::{
     TextEncoder,
 };
 use tachometer_engine::columns::SnapshotExt as _;
-use test_support::own_process;
+use test_support::run_isolated;
 
 const GROUPS: usize = 200;
 
@@ -29,7 +29,7 @@ fn start(registry: &Registry) -> Engine {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "the heap also holds the shared storage")]
 fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let before = heap_bytes();
         let engine = start(&registry);

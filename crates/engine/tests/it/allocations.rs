@@ -13,7 +13,7 @@ use tachometer::{
 };
 use test_support::counting::allocations;
 use test_support::manual_engine;
-use test_support::own_process;
+use test_support::run_isolated;
 
 labels! {
     /// A label with fixed values.
@@ -171,7 +171,7 @@ fn recording_does_not_allocate() {
 
 #[test]
 fn a_thread_without_a_shard_does_not_allocate() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         Metrics::new().check();
     });
@@ -179,7 +179,7 @@ fn a_thread_without_a_shard_does_not_allocate() {
 
 #[test]
 fn recording_with_fences_does_not_allocate() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().barrier(Mode::Fence).apply().unwrap();
         Metrics::new().check();
     });
@@ -187,7 +187,7 @@ fn recording_with_fences_does_not_allocate() {
 
 #[test]
 fn recording_with_a_full_arena_does_not_allocate() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         Metrics::new().check();
     });

@@ -4,7 +4,7 @@
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
-use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_text};
+use test_support::{manual_engine, manual_engine_with_own_metrics, render_text, text_format};
 
 #[test]
 fn invalid_metric_names_are_rejected() {
@@ -166,7 +166,7 @@ fn a_histogram_reserves_its_sample_names() {
             registry.histogram("size", "Sizes.").expect_err("one of its sample names is taken");
         assert!(matches!(&error, Error::Conflict { existing, .. } if existing.contains(&name)));
         // `parse` panics if the response is invalid.
-        page::parse(&render_text(&manual_engine(&registry)));
+        text_format::parse(&render_text(&manual_engine(&registry)));
     }
 }
 
@@ -222,8 +222,8 @@ fn invalid_bucket_bounds_are_rejected() {
     }
     let without_bounds = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[]));
     without_bounds.histogram().unwrap().record(3);
-    let samples = page::parse(&render_text(&manual_engine(&registry)));
-    assert_eq!(page::value(&samples, "size_bucket", &[("le", "+Inf")]), Some("1"));
+    let samples = text_format::parse(&render_text(&manual_engine(&registry)));
+    assert_eq!(text_format::value(&samples, "size_bucket", &[("le", "+Inf")]), Some("1"));
 }
 
 /// Returns strings that break an encoder that does not escape, or a parser that splits naively.
@@ -279,15 +279,22 @@ fn unusual_label_values_and_help_texts_are_escaped() {
         registry.metric(&name, short).label("text", text.as_str()).gauge().unwrap().set(0.5);
     }
     let text = render_text(&engine);
-    let samples = page::parse(&text);
+    let samples = text_format::parse(&text);
     for (index, text) in unusual_texts().iter().enumerate() {
         let labels = [("text", text.as_str()), ("again", text.as_str())];
         // A label with an empty value is not exported.
         let (counter_labels, gauge_labels) =
             if text.is_empty() { (&[][..], &[][..]) } else { (&labels[..], &labels[..1]) };
         let count = (index + 1).to_string();
-        assert_eq!(page::value(&samples, "texts_total", counter_labels), Some(&*count), "{text:?}");
-        assert_eq!(page::value(&samples, &format!("helped_{index}"), gauge_labels), Some("0.5"));
+        assert_eq!(
+            text_format::value(&samples, "texts_total", counter_labels),
+            Some(&*count),
+            "{text:?}"
+        );
+        assert_eq!(
+            text_format::value(&samples, &format!("helped_{index}"), gauge_labels),
+            Some("0.5")
+        );
     }
     assert_eq!(samples.len(), 2 * unusual_texts().len(), "unexpected samples");
     // Label values that differ only in where they are split are different series.
@@ -332,8 +339,8 @@ fn panicking_and_non_finite_callbacks_are_exported_safely() {
     assert_eq!(now.counter("from_a_callback_total").unwrap(), 3);
     let mut text = Vec::new();
     tachometer::TextEncoder::new().encode(&now, &mut text);
-    let samples = page::parse(std::str::from_utf8(&text).unwrap());
-    let value = |name| page::value(&samples, name, &[]);
+    let samples = text_format::parse(std::str::from_utf8(&text).unwrap());
+    let value = |name| text_format::value(&samples, name, &[]);
     assert_eq!((value("panics"), value("infinite")), (Some("NaN"), Some("-Inf")));
     let number = |name| value(name).unwrap().parse::<f64>().unwrap();
     assert_eq!((number("huge"), number("tiny")), (f64::MAX, -f64::MIN_POSITIVE / 3.0));

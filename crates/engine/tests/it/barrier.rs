@@ -11,9 +11,9 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tachometer::{Engine, Error, Mode, ProcessSettings, Registry, barrier_mode};
-use test_support::own_process;
 use test_support::random::Random;
-use test_support::{causality, conservation, page, render_text, stress_duration};
+use test_support::run_isolated;
+use test_support::{causality, conservation, render_text, stress_duration, text_format};
 
 fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
@@ -28,8 +28,8 @@ fn check_fence_mode() {
     causality::run_token_workload(&engine, &registry, stress_duration() / 3);
     let group_threads = 2;
     causality::run_group_workload(&engine, &registry, group_threads, stress_duration() / 3);
-    let samples = page::parse(&render_text(&engine));
-    let info = page::value(&samples, "tachometer_info", &[("barrier", "fence")]);
+    let samples = text_format::parse(&render_text(&engine));
+    let info = text_format::value(&samples, "tachometer_info", &[("barrier", "fence")]);
     assert_eq!(info, Some("1"), "the mode must be exported");
     let sampled = registry.histogram("sampled", "One in many.").unwrap();
     let one_in = NonZeroU32::new(10).unwrap();
@@ -44,7 +44,7 @@ fn check_fence_mode() {
 
 #[test]
 fn fences_can_be_selected_explicitly() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().barrier(Mode::Fence).apply().unwrap();
         check_fence_mode();
     });
@@ -52,7 +52,7 @@ fn fences_can_be_selected_explicitly() {
 
 #[test]
 fn a_sandbox_without_membarrier_uses_fences() {
-    own_process(|| {
+    run_isolated(|| {
         forbid_membarrier(libc::EPERM);
         let error = ProcessSettings::new().barrier(Mode::Membarrier).apply().unwrap_err();
         let Error::InvalidSetting { setting: "barrier", .. } = &error else { panic!("{error:?}") };
@@ -63,7 +63,7 @@ fn a_sandbox_without_membarrier_uses_fences() {
 
 #[test]
 fn a_kernel_without_membarrier_uses_fences() {
-    own_process(|| {
+    run_isolated(|| {
         forbid_membarrier(libc::ENOSYS);
         check_fence_mode();
     });
@@ -72,7 +72,7 @@ fn a_kernel_without_membarrier_uses_fences() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "membarrier is never used")]
 fn the_mode_is_chosen_once() {
-    own_process(|| {
+    run_isolated(|| {
         assert_eq!(barrier_mode(), Mode::Membarrier, "this kernel has membarrier");
         ProcessSettings::new()
             .barrier(Mode::Membarrier)
@@ -82,8 +82,8 @@ fn the_mode_is_chosen_once() {
         assert!(error.to_string().contains("another mode is already in use"), "{error}");
         let registry = Registry::new();
         let text = render_text(&fast_engine(&registry));
-        let samples = page::parse(&text);
-        let info = page::value(&samples, "tachometer_info", &[("barrier", "membarrier")]);
+        let samples = text_format::parse(&text);
+        let info = text_format::value(&samples, "tachometer_info", &[("barrier", "membarrier")]);
         assert_eq!(info, Some("1"));
     });
 }
@@ -91,7 +91,7 @@ fn the_mode_is_chosen_once() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "membarrier is never used")]
 fn losing_membarrier_after_startup_falls_back_to_fences() {
-    let logged = test_support::process::stderr_of(|| {
+    let logged = test_support::process::isolated_stderr(|| {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
         // A manual engine takes snapshots on this thread, so the first call to `refresh` after

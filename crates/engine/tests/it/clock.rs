@@ -6,7 +6,7 @@
 use std::time::Duration;
 use tachometer::limits::{CLOCK_PATIENCE, CLOCK_SLEW};
 use tachometer::{Counter, Engine, ManualClock, Registry};
-use test_support::process::stderr_of;
+use test_support::process::isolated_stderr;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
@@ -130,7 +130,7 @@ fn time_advances_during_suspend() {
 
 #[test]
 fn a_jump_is_logged_once() {
-    let Some(log) = stderr_of(|| {
+    let Some(log) = isolated_stderr(|| {
         let app = start_app(START);
         for wall in [2 * DAY, Duration::ZERO, 2 * DAY] {
             app.clock.set_wall(START + wall);

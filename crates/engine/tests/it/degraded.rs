@@ -9,8 +9,8 @@ use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use tachometer::{Counter, Engine, Family, ManualClock, Registry};
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::process::stderr_of;
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::process::isolated_stderr;
+use test_support::{manual_engine_with_clock, run_isolated};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -27,7 +27,7 @@ pub fn problems(engine: &Engine) -> Vec<String> {
 /// Runs `body` in a child process, and returns the messages that it logs. Returns `None` in the
 /// child itself.
 fn log_lines_of(body: impl FnOnce()) -> Option<Vec<String>> {
-    let text = stderr_of(body)?;
+    let text = isolated_stderr(body)?;
     Some(
         text.lines().filter_map(|line| line.strip_prefix("tachometer: ")).map(Into::into).collect(),
     )
@@ -157,7 +157,7 @@ fn a_full_family_degrades_only_its_own_engine() {
 
 #[test]
 fn a_refused_static_and_a_panicking_callback_degrade_monitoring() {
-    own_process(|| {
+    run_isolated(|| {
         static REFUSED: Counter = Counter::new("has a space", "Refused.");
         let engine = test_support::manual_engine(Registry::global());
         REFUSED.inc();

@@ -11,8 +11,10 @@ use tachometer::{
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
 use tachometer_engine::columns::{RemovedSeries, SnapshotPreparer};
-use test_support::process::stderr_of;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, page, render_text};
+use test_support::process::isolated_stderr;
+use test_support::{
+    manual_engine, manual_engine_with_clock, render_text, run_isolated, text_format,
+};
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -91,7 +93,7 @@ fn statics_and_bundles_convert_to_the_unit_of_the_name() {
             wait: Histogram = "seconds", unit(Unit::Seconds);
         }
     }
-    own_process(|| {
+    run_isolated(|| {
         SINGLE.record_duration(QUARTER_SECOND);
         BY_ENUM.at(Side::Right).record_duration(QUARTER_SECOND);
         BY_TEXT.at(["left"]).record_duration(QUARTER_SECOND);
@@ -109,9 +111,10 @@ fn buckets_and_sums_have_fractional_seconds() {
     let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
     fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER_SECOND);
     registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER_SECOND);
-    let samples = page::parse(&render_text(&manual_engine(&registry)));
+    let samples = text_format::parse(&render_text(&manual_engine(&registry)));
     for name in ["fixed_seconds", "auto_seconds"] {
-        let sample_value = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
+        let sample_value =
+            |part, labels| text_format::value(&samples, &format!("{name}_{part}"), labels);
         assert_eq!(sample_value("sum", &[]), Some("0.25"));
         assert_eq!(sample_value("bucket", &[("le", "0.1")]), Some("0"));
         assert_eq!(sample_value("bucket", &[("le", "0.5")]), Some("1"));
@@ -294,8 +297,9 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     let is_final = false;
     let (sent, _) = SnapshotPreparer::default().prepare(&engine.refresh(), &removed, is_final);
     let text = String::from_utf8(tachometer::TextEncoder::new().to_vec(&sent)).unwrap();
-    let samples = page::parse(&text);
-    let left = |name, le: &[_]| page::value(&samples, name, &[le, &[("side", "left")]].concat());
+    let samples = text_format::parse(&text);
+    let left =
+        |name, le: &[_]| text_format::value(&samples, name, &[le, &[("side", "left")]].concat());
     assert_eq!(left("wait_seconds_sum", &[]), Some("3"));
     assert_eq!(left("wait_seconds_bucket", &[("le", "2.5")]), Some("0"));
     assert_eq!(left("wait_seconds_bucket", &[("le", "5.0")]), Some("1"));
@@ -303,7 +307,7 @@ fn a_removed_series_is_sent_in_the_new_unit() {
 
 #[test]
 fn conversion_problems_are_logged_once() {
-    let log = stderr_of(|| {
+    let log = isolated_stderr(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let sizes = registry.metric("size_bytes", "Sizes.").unit(Unit::Bytes).histogram().unwrap();

@@ -14,8 +14,8 @@ use tachometer::{
     Unit, group, labels,
 };
 use test_support::causality::SetOnDrop;
-use test_support::own_process;
 use test_support::random::Random;
+use test_support::run_isolated;
 use test_support::{
     manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, stress_duration,
 };
@@ -59,7 +59,7 @@ fn values_of(now: &Snapshot, name: &str) -> Vec<u64> {
 /// has replaced it.
 #[test]
 fn the_last_exemplar_of_each_power_of_two_is_kept() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let clock = ManualClock::at(START);
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -156,7 +156,7 @@ fn families_and_groups_record_exemplars() {
 /// has replaced it.
 #[test]
 fn the_largest_exemplar_wins_among_threads() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
@@ -183,7 +183,7 @@ fn the_largest_exemplar_wins_among_threads() {
 /// Short-lived threads record continuously while snapshots are taken.
 #[test]
 fn concurrent_exemplars_are_never_torn() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
@@ -236,7 +236,7 @@ fn concurrent_exemplars_are_never_torn() {
 /// its own process, because other tests' cuts would also wait for that thread.
 #[test]
 fn an_incomplete_cut_defers_new_exemplars() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let clock = ManualClock::at(START);
         let engine = tachometer::Engine::builder()
@@ -338,7 +338,7 @@ fn dropped_and_counted(records: u64) -> (u64, u64) {
 
 #[test]
 fn a_full_arena_drops_exemplars_and_counts_values() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         assert_eq!(dropped_and_counted(1_000), (1_001, 1_001));
     });
@@ -346,7 +346,7 @@ fn a_full_arena_drops_exemplars_and_counts_values() {
 
 #[test]
 fn a_thread_without_a_shard_drops_exemplars_and_counts_values() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         assert_eq!(dropped_and_counted(1_000), (1_001, 1_001));
     });

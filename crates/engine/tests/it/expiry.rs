@@ -13,8 +13,8 @@ use tachometer::{
 };
 use test_support::causality::SetOnDrop;
 use test_support::manual_engine_with_clock;
-use test_support::own_process;
 use test_support::random::Random;
+use test_support::run_isolated;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 /// How long a series of [`Fixture::family`] must go without updates before it expires.
@@ -390,7 +390,7 @@ impl Sums {
 
 #[test]
 fn no_update_is_lost_under_series_churn() {
-    own_process(|| {
+    run_isolated(|| {
         let fixture = Fixture::new();
         let metric = |name| fixture.registry.metric(name, "By key.").limit(40).expire_after(SECOND);
         let churn = Churn {

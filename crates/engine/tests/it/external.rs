@@ -374,8 +374,8 @@ fn a_conflict_degrades_monitoring_unless_it_is_with_a_process_metric() {
 #[test]
 fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
     use std::sync::atomic::{AtomicBool, Ordering};
-    use test_support::forked::{End, in_child};
-    test_support::own_process(|| {
+    use test_support::forked::{ChildExit, run_forked};
+    test_support::run_isolated(|| {
         let registry = Registry::new();
         let (publisher, is_done) = (Publisher::new(&registry), AtomicBool::new(false));
         let gauges = |value| {
@@ -395,10 +395,10 @@ fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
                 publisher.publish(&gauges(2.0));
                 assert_eq!(manual_engine(&registry).refresh().gauge("level_7"), Ok(2.0));
             };
-            let ends = (0..10).map(|_| in_child(child)).collect();
+            let ends = (0..10).map(|_| run_forked(child)).collect();
             is_done.store(true, Ordering::Relaxed);
             ends
         });
-        assert!(ends.iter().all(|end| *end == End::Returned), "{ends:?}");
+        assert!(ends.iter().all(|end| *end == ChildExit::Returned), "{ends:?}");
     });
 }

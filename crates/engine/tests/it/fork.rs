@@ -14,9 +14,9 @@ use tachometer::{
 };
 use tachometer_engine::adapter::when_running;
 use tachometer_engine::resources::{CpuUsage, MemoryUsage, Reservation};
-use test_support::forked::{End, in_child};
+use test_support::forked::{ChildExit, run_forked};
 use test_support::manual_engine;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// One metric of each kind.
 struct Metrics {
@@ -79,12 +79,12 @@ impl Metrics {
 
 #[test]
 fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
-    own_process(|| {
+    run_isolated(|| {
         let metrics = Metrics::new();
         metrics.record(50, 1 << 30);
         let engine = Engine::builder().registry(&metrics.registry).start().unwrap();
         metrics.check(&engine.refresh(), 50, 1 << 30);
-        let end = in_child(|| {
+        let end = run_forked(|| {
             let child_engine = Engine::builder()
                 .registry(&metrics.registry)
                 .start()
@@ -103,7 +103,7 @@ fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
             assert_eq!(last.counter("count_total").unwrap(), 24);
             assert_eq!(last.counter("fresh_total").unwrap(), 9);
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
         metrics.check(&engine.refresh(), 50, 1 << 30);
         metrics.record(0, 0);
         metrics.gauge.set(50.0);
@@ -118,35 +118,35 @@ fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
 
 #[test]
 fn a_child_of_a_child_starts_from_zero_again() {
-    own_process(|| {
+    run_isolated(|| {
         let metrics = Metrics::new();
         metrics.record(3, 10);
         let engine = manual_engine(&metrics.registry);
-        let end = in_child(|| {
+        let end = run_forked(|| {
             metrics.record(4, 20);
             let child_engine = manual_engine(&metrics.registry);
-            let end = in_child(|| {
+            let end = run_forked(|| {
                 metrics.record(5, 30);
                 metrics.check(&manual_engine(&metrics.registry).refresh(), 5, 30);
                 assert!(!child_engine.is_running() && !engine.is_running());
             });
-            assert_eq!(end, End::Returned);
+            assert_eq!(end, ChildExit::Returned);
             metrics.check(&child_engine.refresh(), 4, 20);
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
         metrics.check(&engine.refresh(), 3, 10);
     });
 }
 
 #[test]
 fn an_inherited_engine_never_blocks() {
-    own_process(|| {
+    run_isolated(|| {
         let metrics = Metrics::new();
         metrics.record(5, 10);
         let engine = Engine::builder().registry(&metrics.registry).start().unwrap();
         let before = engine.refresh().generation();
         let mut engine = Some(engine);
-        let end = in_child(|| {
+        let end = run_forked(|| {
             metrics.record(1, 10);
             let engine = engine.take().expect("a copy of the parent's");
             assert!(!engine.is_running());
@@ -162,7 +162,7 @@ fn an_inherited_engine_never_blocks() {
             let child_engine = manual_engine(&metrics.registry);
             metrics.check(&child_engine.refresh(), 1, 10);
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
         let engine = engine.expect("only the child took it");
         assert!(engine.is_running());
         metrics.check(&engine.stop(), 5, 10);
@@ -171,13 +171,13 @@ fn an_inherited_engine_never_blocks() {
 
 #[test]
 fn a_group_can_be_open_across_a_fork() {
-    own_process(|| {
+    run_isolated(|| {
         let metrics = Metrics::new();
         let open = group();
         open.add(&metrics.counter, 1);
         open.record(&metrics.histogram, 7);
         let open = std::cell::Cell::new(Some(open));
-        let end = in_child(|| {
+        let end = run_forked(|| {
             let open = open.take().expect("a copy of the parent's");
             // The group's earlier updates belong to the parent. The child closes its own copy.
             open.add(&metrics.counter, 10);
@@ -191,7 +191,7 @@ fn a_group_can_be_open_across_a_fork() {
                 assert!(now.histogram("values").unwrap().is_empty());
             }
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
         let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 3);
@@ -201,7 +201,7 @@ fn a_group_can_be_open_across_a_fork() {
 
 #[test]
 fn forking_is_safe_during_updates_and_snapshots() {
-    own_process(|| {
+    run_isolated(|| {
         const FORKS: u64 = 200;
         let metrics = Metrics::new();
         let builder = Engine::builder().registry(&metrics.registry);
@@ -234,14 +234,14 @@ fn forking_is_safe_during_updates_and_snapshots() {
                 }
             });
             for _ in 0..FORKS {
-                outcomes.push(in_child(|| check_child_of_busy_parent(&metrics, &engine)));
-                if outcomes.last() != Some(&End::Returned) {
+                outcomes.push(run_forked(|| check_child_of_busy_parent(&metrics, &engine)));
+                if outcomes.last() != Some(&ChildExit::Returned) {
                     break;
                 }
             }
             should_stop.store(true, Ordering::Relaxed);
         });
-        assert_eq!(outcomes, [End::Returned; FORKS as usize]);
+        assert_eq!(outcomes, [ChildExit::Returned; FORKS as usize]);
         let last = engine.stop();
         let recorded = recorded.into_inner();
         assert_eq!(last.counter("count_total").unwrap(), 2 * recorded);
@@ -254,7 +254,7 @@ fn forking_is_safe_during_updates_and_snapshots() {
 /// to `before_snapshots`. A fork may happen while the list is being read.
 #[test]
 fn forking_is_safe_while_collectors_are_read() {
-    own_process(|| {
+    run_isolated(|| {
         let metrics = Metrics::new();
         // Add so many collectors that reading the list takes most of each snapshot's time.
         for _ in 0..50_000 {
@@ -262,7 +262,7 @@ fn forking_is_safe_while_collectors_are_read() {
         }
         let engine = manual_engine(&metrics.registry);
         let should_stop = AtomicBool::new(false);
-        let outcomes: Vec<End> = std::thread::scope(|scope| {
+        let outcomes: Vec<ChildExit> = std::thread::scope(|scope| {
             scope.spawn(|| {
                 while !should_stop.load(Ordering::Relaxed) {
                     engine.refresh();
@@ -272,13 +272,15 @@ fn forking_is_safe_while_collectors_are_read() {
                 metrics.registry.counter("fresh_total", "Of the child.").unwrap().inc();
             };
             let mut outcomes = Vec::new();
-            while outcomes.len() < 50 && outcomes.last().is_none_or(|last| *last == End::Returned) {
-                outcomes.push(in_child(child));
+            while outcomes.len() < 50
+                && outcomes.last().is_none_or(|last| *last == ChildExit::Returned)
+            {
+                outcomes.push(run_forked(child));
             }
             should_stop.store(true, Ordering::Relaxed);
             outcomes
         });
-        assert_eq!(outcomes, [End::Returned; 50]);
+        assert_eq!(outcomes, [ChildExit::Returned; 50]);
     });
 }
 
@@ -286,11 +288,11 @@ fn forking_is_safe_while_collectors_are_read() {
 /// fork resets that counter to zero, so closing the group in the child must not make it underflow.
 #[test]
 fn a_group_without_a_shard_can_be_open_across_a_fork() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let metrics = Metrics::new();
         let open = std::cell::Cell::new(Some(group()));
-        let end = in_child(|| {
+        let end = run_forked(|| {
             let open = open.take().expect("a copy of the parent's");
             open.add(&metrics.counter, 10);
             drop(open);
@@ -299,7 +301,7 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
             assert!(now.is_complete(), "the group was closed");
             assert_eq!(now.counter("count_total").unwrap(), 10);
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
         let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 2);
@@ -309,7 +311,7 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
 /// The memory of in-flight requests belongs to the process that serves them.
 #[test]
 fn a_child_does_not_inherit_request_memory() {
-    own_process(|| {
+    run_isolated(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
         // Part 2 is the pool for requests, and its field 1 is the number of bytes in use.
         let bytes = || MemoryUsage::now().parts[2].1;
@@ -318,7 +320,7 @@ fn a_child_does_not_inherit_request_memory() {
         parent_reservation.grow_to(1 << 20, 4).unwrap();
         assert_eq!(Reservation::default().grow_to(1, 4), Err(1 << 20), "the pool is exhausted");
         let mut parent_reservation = Some(parent_reservation);
-        let end = in_child(|| {
+        let end = run_forked(|| {
             assert_eq!(bytes(), 0);
             let mut child_reservation = Reservation::default();
             child_reservation.grow_to(512 << 10, 4).unwrap();
@@ -327,7 +329,7 @@ fn a_child_does_not_inherit_request_memory() {
             drop(child_reservation);
             assert_eq!(bytes(), 0);
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
         assert_eq!(bytes(), 1 << 20);
         drop(parent_reservation);
         assert_eq!(bytes(), 0);
@@ -337,9 +339,9 @@ fn a_child_does_not_inherit_request_memory() {
 /// Other threads continuously read the memory and CPU usage, which takes the budget's locks.
 #[test]
 fn forking_is_safe_while_the_budget_is_locked() {
-    own_process(|| {
+    run_isolated(|| {
         let stop = AtomicBool::new(false);
-        let outcomes: Vec<End> = std::thread::scope(|scope| {
+        let outcomes: Vec<ChildExit> = std::thread::scope(|scope| {
             for read_budget in [|| _ = MemoryUsage::now(), || _ = CpuUsage::now()] {
                 let stop = &stop;
                 scope.spawn(move || {
@@ -356,14 +358,15 @@ fn forking_is_safe_while_the_budget_is_locked() {
                 );
             };
             let mut outcomes = Vec::new();
-            while outcomes.len() < 200 && outcomes.last().is_none_or(|last| *last == End::Returned)
+            while outcomes.len() < 200
+                && outcomes.last().is_none_or(|last| *last == ChildExit::Returned)
             {
-                outcomes.push(in_child(child));
+                outcomes.push(run_forked(child));
             }
             stop.store(true, Ordering::Relaxed);
             outcomes
         });
-        assert_eq!(outcomes, [End::Returned; 200]);
+        assert_eq!(outcomes, [ChildExit::Returned; 200]);
     });
 }
 
@@ -390,7 +393,7 @@ fn check_child_of_busy_parent(metrics: &Metrics, parent_engine: &Engine) {
 /// lock that the fork handlers do not take.
 #[test]
 fn forking_is_safe_during_stop_and_wait_for() {
-    own_process(|| {
+    run_isolated(|| {
         let metrics = Metrics::new();
         let (callback_entered, in_callback) = mpsc::channel();
         let (resume, resumed) = mpsc::channel::<()>();
@@ -417,7 +420,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
                 })
             });
             in_predicate.recv().unwrap();
-            let forked = in_child(|| {
+            let forked = run_forked(|| {
                 assert!(!engine.is_running());
                 assert_eq!(engine.refresh().generation(), 0, "the parent had no snapshot yet");
                 assert_eq!(engine.stop().generation(), 0);
@@ -426,7 +429,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
                 metrics.record(2, 10);
                 assert_eq!(metrics.counter.clone().inc(), ());
             });
-            assert_eq!(forked, End::Returned);
+            assert_eq!(forked, ChildExit::Returned);
             drop((resume, release_predicate));
         });
         assert_eq!(engine.snapshot().generation(), 1);
@@ -437,7 +440,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
 #[test]
 fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
     use tachometer_engine::standalone::{Handle, Metric, Totals, Type};
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let spent = registry.metric("spent", "Spent.").float_counter_family(&["shop"]).unwrap();
         spent.at(&["north"]).add(8.0);
@@ -446,29 +449,29 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
         gauge.add_to_integer_gauge(-7_i64 as u64);
         counter.add(3);
         manual_engine(&registry).refresh();
-        let end = in_child(|| {
+        let end = run_forked(|| {
             spent.at(&["north"]).add(0.5);
             assert_eq!(manual_engine(&registry).refresh().float_counter("spent").unwrap(), 0.5);
             let totals = Totals::of_all();
             assert_eq!((totals.number(&gauge), totals.number(&counter)), (-7.0, 0.0));
             assert_eq!((gauge.bits() as i64, counter.bits()), (-7, 0));
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
     });
 }
 
 #[test]
 fn a_child_defers_callbacks_until_it_has_an_engine_of_its_own() {
     static HAS_STARTED: AtomicBool = AtomicBool::new(false);
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let _engine = manual_engine(&registry);
-        let end = in_child(|| {
+        let end = run_forked(|| {
             when_running(&registry, || HAS_STARTED.store(true, Ordering::Relaxed));
             assert!(!HAS_STARTED.load(Ordering::Relaxed), "the parent's engine does not run here");
             let _child_engine = manual_engine(&registry);
             assert!(HAS_STARTED.load(Ordering::Relaxed));
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
     });
 }

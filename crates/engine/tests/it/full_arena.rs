@@ -15,7 +15,7 @@ use tachometer::limits::{ARENA_BYTES, MAX_SHARDS};
 use tachometer::{
     Counter, Engine, Error, Family, Histogram, ManualClock, Precision, ProcessSettings, Registry,
 };
-use test_support::own_process;
+use test_support::run_isolated;
 use test_support::{causality, conservation, manual_engine_with_own_metrics, stress_duration};
 
 /// Starts an engine that takes a snapshot every millisecond.
@@ -36,7 +36,7 @@ const THREAD_LIFETIMES: usize = if cfg!(debug_assertions) { 400 } else { 1_200 }
 
 #[test]
 fn histograms_are_exact_without_arena_space() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         let registry = Registry::new();
         let engine = manual_engine_with_own_metrics(&registry);
@@ -93,7 +93,7 @@ fn histograms_are_exact_without_arena_space() {
 
 #[test]
 fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         let (registry, other) = (Registry::new(), Registry::new());
         let engine = manual_engine_with_own_metrics(&registry);
@@ -114,7 +114,7 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
 
 #[test]
 fn cuts_are_consistent_without_arena_space() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         assert_cuts_are_causal();
         let registry = Registry::new();
@@ -124,7 +124,7 @@ fn cuts_are_consistent_without_arena_space() {
 
 #[test]
 fn histograms_are_exact_when_the_arena_fills_up() {
-    own_process(|| {
+    run_isolated(|| {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (96 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
@@ -147,7 +147,7 @@ fn histograms_are_exact_when_the_arena_fills_up() {
 
 #[test]
 fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
-    own_process(|| {
+    run_isolated(|| {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (16 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
@@ -171,7 +171,7 @@ fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
 
 #[test]
 fn updates_are_exact_with_more_threads_than_shards() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().max_shards(2).apply().unwrap();
         let registry = Registry::new();
         let engine = fast_engine(&registry);
@@ -185,7 +185,7 @@ fn updates_are_exact_with_more_threads_than_shards() {
 
 #[test]
 fn updates_are_exact_without_shards() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let registry = Registry::new();
         let engine = fast_engine(&registry);
@@ -197,7 +197,7 @@ fn updates_are_exact_without_shards() {
 
 #[test]
 fn an_open_group_without_a_shard_makes_cuts_incomplete() {
-    own_process(|| {
+    run_isolated(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let registry = Registry::new();
         // Keep the short default cut timeout, because each cut below waits that long for the open
@@ -237,7 +237,7 @@ static NO_SLOT_HISTOGRAM: Histogram = Histogram::new("nowhere", "There is no cel
 #[cfg(target_os = "linux")]
 #[cfg_attr(tachometer_portable, ignore = "no address space is reserved")]
 fn exhausted_address_space_rejects_metrics_without_panicking() {
-    own_process(|| {
+    run_isolated(|| {
         limit_address_space(4 << 20);
         let error = Registry::new().counter("count_total", "Counted.").unwrap_err();
         assert_eq!(error, Error::OutOfAddressSpace);
@@ -269,7 +269,7 @@ fn limit_address_space(extra_bytes: u64) {
 
 #[test]
 fn settings_are_validated_and_must_precede_recording() {
-    own_process(|| {
+    run_isolated(|| {
         let small = ProcessSettings::MIN_ARENA_BYTES - 1;
         let settings = ProcessSettings::new();
         for (settings, name, reason) in [

@@ -9,7 +9,7 @@ use tachometer::{
     UpDownCounter, labels,
 };
 use test_support::manual_engine;
-use test_support::own_process;
+use test_support::run_isolated;
 
 labels! {
     /// A label with fixed values.
@@ -74,7 +74,7 @@ fn check(now: &Snapshot, times: u64) {
 
 #[test]
 fn every_handle_of_a_series_updates_the_same_series() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::global();
         let engine = manual_engine(registry);
         // Record through fields, which are registered before the statics are first used.
@@ -160,7 +160,7 @@ impl UnusedHandles {
 
 #[test]
 fn concurrent_first_uses_of_a_static_lose_nothing() {
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         const THREADS: usize = 8;
         // Each round has one rejected handle. Stay below `MAX_REJECTED`, so that all are listed.
         const ROUNDS: usize = 40;
@@ -276,7 +276,7 @@ fn check_estimate(estimate: u64, calls: u64, deviation: f64, what: &str) {
 fn sampled_timers_count_without_bias() {
     // The sampling state is stored with the histogram, in storage that later histograms reuse. In a
     // shared process, the first sample could therefore get another test's weight.
-    own_process(check_sampled_counts);
+    run_isolated(check_sampled_counts);
 }
 
 fn check_sampled_counts() {
@@ -385,7 +385,7 @@ fn a_handle_outlives_its_registry() {
 
 #[test]
 fn reading_a_counter_does_not_need_the_lock_of_a_snapshot() {
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         let registry = Registry::new();
         let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
         let sizes = registry.metric("size", "Sizes.").float_histogram(&[1.0]).unwrap();

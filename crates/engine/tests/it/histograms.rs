@@ -13,9 +13,9 @@ use tachometer::{
     OpenMetricsEncoder, OtlpEncoder, Precision, ProtobufEncoder, Registry, Sampler, SeriesView,
     Snapshot, Stamp, StatsdEncoder, Temporality, TextEncoder, Unit, Value, group,
 };
-use test_support::own_process;
 use test_support::random::Random;
-use test_support::{manual_engine, page, render_text};
+use test_support::run_isolated;
+use test_support::{manual_engine, render_text, text_format};
 
 #[test]
 fn a_zero_count_records_nothing() {
@@ -70,7 +70,7 @@ fn a_batch_equals_its_single_values() {
 
 #[test]
 fn a_batch_is_atomic() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
@@ -339,18 +339,18 @@ proptest! {
         for values in rounds {
             for value in values.iter() { histogram.record(*value); }
             all_values.extend(values);
-            let samples = page::parse(&render_text(&engine));
+            let samples = text_format::parse(&render_text(&engine));
             for bound in bounds {
                 // The bucket that contains the bound is counted in full.
                 let highest = bucket_upper_bound(&hdr, *bound as u64);
                 let below =
                     all_values.iter().filter(|value| **value <= highest).count().to_string();
                 let le = bound.to_string();
-                let exported = page::value(&samples, "values_bucket", &[("le", &le)]);
+                let exported = text_format::value(&samples, "values_bucket", &[("le", &le)]);
                 prop_assert_eq!(exported, Some(&*below), "le {}", le);
             }
             let count = all_values.len().to_string();
-            prop_assert_eq!(page::value(&samples, "values_count", &[]), Some(&*count));
+            prop_assert_eq!(text_format::value(&samples, "values_count", &[]), Some(&*count));
         }
     }
 }
@@ -423,7 +423,7 @@ fn overflowing_weights_do_not_panic() {
             assert!(!encoder.to_vec(&now).is_empty());
         }
         let text = TextEncoder::new().to_vec(&now);
-        page::parse(std::str::from_utf8(&text).unwrap());
+        text_format::parse(std::str::from_utf8(&text).unwrap());
         previous = now;
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer::{Error, Kind, MetricBuilder, Registry, Snapshot, StateSet, Unit, bundle, labels};
-use test_support::own_process;
+use test_support::run_isolated;
 use test_support::{manual_engine, render_text};
 
 labels! {
@@ -76,7 +76,7 @@ fn state_sets_with_different_labels_are_independent() {
 /// The state changes continuously while snapshots are taken.
 #[test]
 fn every_snapshot_has_exactly_one_state() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
@@ -102,7 +102,7 @@ static REFUSED: StateSet<Role> = StateSet::new("refused role", "A name that is n
 
 #[test]
 fn static_state_sets_register_or_are_listed_as_rejected() {
-    own_process(|| {
+    run_isolated(|| {
         STATIC.register().unwrap();
         STATIC.set(Role::Candidate);
         REFUSED.set(Role::Leader);

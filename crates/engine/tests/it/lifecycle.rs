@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier, mpsc};
 use std::time::Duration;
 use tachometer::{Engine, Error, Histogram, ManualClock, Registry, Unit};
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 #[test]
 fn a_registry_has_one_engine_at_a_time() {
@@ -147,7 +147,7 @@ fn the_final_snapshot_has_every_update() {
 
 #[test]
 fn recording_continues_when_an_engine_is_dropped() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let counter = registry.counter("count_total", "Counted.").unwrap();
         let histogram = registry.histogram("values", "Values.").unwrap();

@@ -9,8 +9,8 @@ use tachometer::{
     Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, LabelEnum, Precision, Registry,
     UpDownCounter,
 };
-use test_support::process::{configure_small_arenas, own_process};
-use test_support::{manual_engine, manual_engine_with_own_metrics, page, render_text};
+use test_support::process::{configure_small_arenas, run_isolated};
+use test_support::{manual_engine, manual_engine_with_own_metrics, render_text, text_format};
 
 tachometer::labels! {
     /// A label with fixed values.
@@ -44,7 +44,7 @@ fn too_many_labels_and_overlong_texts_are_rejected() {
     assert!(text.contains("in the value of label \"text\" (4097): the limit is 4096"), "{text}");
     assert!(registry.scope([("text", &value)]).is_err());
     assert!(Engine::builder().registry(&registry).label("text", &*value).start().is_err());
-    page::parse(&render_text(&manual_engine(&registry)));
+    text_format::parse(&render_text(&manual_engine(&registry)));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     let handle = counters.handle(["another"]);
     handle.add(5);
     assert_eq!(engine.refresh().counter_with("count_total", &overflow).unwrap(), 2 * 7 * 4 + 5);
-    page::parse(&render_text(&engine));
+    text_format::parse(&render_text(&engine));
     let zero_limit: Family<Counter, 1> =
         registry.metric("none_total", "No room.").limit(0).family(["peer"]).unwrap();
     zero_limit.at(["a"]).inc();
@@ -111,7 +111,7 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     assert!(now.counter("tachometer_overflow_series_records_total").unwrap() >= 6);
     let body = render_text(&engine);
     assert!(!body.contains("zzz"), "the long value must not be exported");
-    page::parse(&body);
+    text_format::parse(&body);
 }
 
 /// Uses more series than a small arena holds (2¹⁷ counters and 2¹³ histograms). One thread gets its
@@ -119,7 +119,7 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn more_than_a_hundred_thousand_series_are_exact() {
-    own_process(|| {
+    run_isolated(|| {
         const COUNTERS: usize = (1 << 17) + 1_000;
         const HISTOGRAMS: usize = (1 << 13) + 1_000;
         let registry = Registry::new();
@@ -148,7 +148,7 @@ fn more_than_a_hundred_thousand_series_are_exact() {
 
 #[test]
 fn running_out_of_slots_loses_no_updates() {
-    own_process(|| {
+    run_isolated(|| {
         let slots = configure_small_arenas();
         let registry = Registry::new();
         let engine = manual_engine_with_own_metrics(&registry);
@@ -198,7 +198,7 @@ fn running_out_of_slots_loses_no_updates() {
         assert_eq!(now.gauge("refused_total").unwrap(), 3.0);
         fresh.add(2);
         assert_eq!(engine.refresh().counter("fresh_total").unwrap(), 2);
-        page::parse(&render_text(&engine));
+        text_format::parse(&render_text(&engine));
     });
 }
 
@@ -243,7 +243,7 @@ impl LabelEnum for OutOfRange {
 
 #[test]
 fn an_out_of_range_enum_index_records_in_no_series() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let counts: EnumFamily<Counter, OutOfRange> =
             registry.metric("count_total", "By value.").enum_family().unwrap();

@@ -79,7 +79,7 @@ impl tracing::Subscriber for Logger {
 
 /// Runs `body` in its own process, and asserts that tachometer writes nothing to standard error.
 fn without_stderr_output(body: impl FnOnce()) {
-    if let Some(stderr) = test_support::process::stderr_of(body) {
+    if let Some(stderr) = test_support::process::isolated_stderr(body) {
         assert!(!stderr.contains("tachometer: "), "{stderr}");
     }
 }
@@ -168,7 +168,7 @@ fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
 fn a_log_line_has_no_raw_control_characters() {
     use tachometer_engine::diagnostics::{Level, log_message};
     let log = || log_message(Level::Warn, "a\x1b[2J\u{202e}\nb");
-    if let Some(stderr) = test_support::process::stderr_of(log) {
+    if let Some(stderr) = test_support::process::isolated_stderr(log) {
         assert_eq!(stderr, "tachometer: a\\u001b[2J\\u202e\\nb\n");
     }
 }

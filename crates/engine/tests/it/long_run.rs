@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::{
     Counter, EnumFamily, Family, Histogram, ManualClock, Registry, UpDownCounter, labels,
 };
-use test_support::process::{configure_small_arenas, own_process};
+use test_support::process::{configure_small_arenas, run_isolated};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 labels! {
@@ -27,7 +27,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 #[test]
 #[cfg(target_os = "linux")]
 fn dropped_families_leak_nothing_in_a_long_lived_thread() {
-    own_process(|| {
+    run_isolated(|| {
         let other_engine = manual_engine(&Registry::new());
         let mut resident = Vec::new();
         for round in 0..30_000 {
@@ -73,7 +73,7 @@ fn families_with_the_same_name_in_different_registries_are_independent() {
 
 #[test]
 fn slots_are_reused_between_enum_families_and_single_series() {
-    own_process(|| {
+    run_isolated(|| {
         let register_singles = |registry: &Registry, count: usize| {
             for index in 0..count {
                 let metric =
@@ -115,7 +115,7 @@ fn slots_are_reused_between_enum_families_and_single_series() {
 fn a_static_keeps_the_series_that_it_shares() {
     static BY_NODE: EnumFamily<Counter, Node> = EnumFamily::new("shared_total", "Shared.");
     static ALONE: Counter = Counter::new("alone_total", "Alone.");
-    own_process(|| {
+    run_isolated(|| {
         BY_NODE.at(Node::Only).inc();
         ALONE.inc();
         let metric = |name: &str, help: &str| {

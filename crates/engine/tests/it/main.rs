@@ -47,7 +47,7 @@ mod summaries;
 mod typed;
 mod unregister;
 
-use test_support::counting::Counting;
+use test_support::counting::CountingAllocator;
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;

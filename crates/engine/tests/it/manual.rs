@@ -7,7 +7,7 @@ use tachometer::{
     Counter, Engine, Error, Family, Gauge, Histogram, ManualClock, Registry, Snapshot, Unit,
 };
 use test_support::random::Random;
-use test_support::{manual_engine, manual_engine_with_clock, page, render_text};
+use test_support::{manual_engine, manual_engine_with_clock, render_text, text_format};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -52,10 +52,10 @@ fn scrape_responses() -> Vec<Vec<u8>> {
 fn the_same_updates_give_the_same_scrape_responses() {
     let (first, second) = (scrape_responses(), scrape_responses());
     assert_eq!(first, second);
-    let samples = page::parse(std::str::from_utf8(first.last().unwrap()).unwrap());
+    let samples = text_format::parse(std::str::from_utf8(first.last().unwrap()).unwrap());
     assert!(samples.keys().all(|(_, labels)| labels.contains(&("node".into(), "n-1".into()))));
     let peers = |body: &[u8]| {
-        let samples = page::parse(std::str::from_utf8(body).unwrap());
+        let samples = text_format::parse(std::str::from_utf8(body).unwrap());
         samples.keys().filter(|(name, _)| name == "size_bytes_count").count()
     };
     assert!(peers(&first[19]) < 20, "idle peers have expired");
@@ -215,8 +215,8 @@ fn numbers_are_written_in_their_exported_unit() {
     let sizes = registry.metric("size_bytes", "In bytes.").unit(Unit::Bytes).histogram().unwrap();
     [1, 64, 65, u64::MAX].iter().for_each(|&bytes| sizes.record(bytes));
     registry.metric("used_ratio", "Used.").unit(Unit::Ratio).gauge().unwrap().set(0.125);
-    let samples = page::parse(&render_text(&engine));
-    let exported = |name: &str| page::value(&samples, name, &[]).unwrap();
+    let samples = text_format::parse(&render_text(&engine));
+    let exported = |name: &str| text_format::value(&samples, name, &[]).unwrap();
     assert_eq!(exported("busy_seconds_total"), "1234567890.123456789");
     assert_eq!(exported("whole_seconds_total"), "3");
     assert_eq!(exported("drift_seconds"), "-1.000000001");
@@ -226,7 +226,7 @@ fn numbers_are_written_in_their_exported_unit() {
     assert_eq!(exported("size_bytes_sum"), (u128::from(u64::MAX) + 130).to_string());
     assert_eq!(exported("used_ratio"), "0.125");
     let bucket = |name: &str, le: &str| {
-        let value = page::value(&samples, name, &[("le", le)]);
+        let value = text_format::value(&samples, name, &[("le", le)]);
         value.unwrap_or_else(|| panic!("{name} has no bound {le}"))
     };
     assert_eq!(bucket("wait_seconds_bucket", "0.000001"), "2");
@@ -249,7 +249,7 @@ fn constant_labels_never_give_two_series_the_same_labels() {
     let builder = Engine::builder().registry(&registry).label("node", "n-1").label("zone", "z");
     let engine = builder.manual(&clock).start().unwrap();
     // Adding the engine's labels would make all four series equal, but each must keep its own line.
-    let samples = page::parse(&render_text(&engine));
+    let samples = text_format::parse(&render_text(&engine));
     assert_eq!(samples.len(), 4, "{samples:?}");
     assert_eq!(engine.refresh().counter("count_total").unwrap(), 15);
 }

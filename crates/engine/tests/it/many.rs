@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Gauge, Registry, Snapshot, UpDownCounter, group};
 use tachometer_engine::columns::SnapshotExt as _;
 use test_support::manual_engine;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// The number of series that each test registers.
 const SERIES: usize = 24_000;
@@ -40,7 +40,7 @@ fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
 
 #[test]
 fn many_series_are_exact_in_every_snapshot() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, other_registry) = (Registry::new(), Registry::new());
         let metric =
             |index: usize| registry.metric("many_total", "Many.").label("at", index.to_string());
@@ -88,7 +88,7 @@ fn many_series_are_exact_in_every_snapshot() {
 
 #[test]
 fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let metric =
             |index: usize| registry.metric("level", "Many.").label("at", index.to_string());
@@ -135,7 +135,7 @@ fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
 
 #[test]
 fn series_in_high_slots_expire_and_restart_from_zero() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         // These gauges take the low slots, so that the series of `late` get high ones.
         let first: Vec<Gauge> = (0..SERIES)

@@ -7,14 +7,14 @@ use std::thread;
 use std::time::Duration;
 use tachometer::{ManualClock, Operations, Registry, Stamp};
 use test_support::counting::allocations;
-use test_support::process::stderr_of;
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::process::isolated_stderr;
+use test_support::{manual_engine_with_clock, run_isolated};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
 fn a_snapshot_has_the_count_and_the_oldest_age() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = manual_engine_with_clock(&registry, &clock);
         let count_and_age = || {
@@ -41,7 +41,7 @@ fn a_snapshot_has_the_count_and_the_oldest_age() {
 
 #[test]
 fn operations_beyond_the_capacity_are_counted_and_logged_once() {
-    let errors = stderr_of(|| {
+    let errors = isolated_stderr(|| {
         let registry = Registry::new();
         let engine = test_support::manual_engine(&registry);
         let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
@@ -59,7 +59,7 @@ fn operations_beyond_the_capacity_are_counted_and_logged_once() {
 
 #[test]
 fn an_operation_beyond_the_capacity_is_logged_even_if_the_earlier_ones_have_ended() {
-    let errors = stderr_of(|| {
+    let errors = isolated_stderr(|| {
         let registry = Registry::new();
         let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
         let [first, second, _hung] = [(); 3].map(|()| writes.start());
@@ -126,7 +126,7 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
 
 #[test]
 fn a_manual_clock_drives_only_its_thread_within_the_call() {
-    own_process(|| {
+    run_isolated(|| {
         let (outer, inner) = (ManualClock::at(Duration::ZERO), ManualClock::at(Duration::ZERO));
         let clock_advances = || {
             let start = Stamp::now();

@@ -121,8 +121,8 @@ fn a_snapshot_outlives_its_engine_and_registry() {
     assert_eq!(snapshot.elapsed(), Duration::from_secs(5));
     let mut body = Vec::new();
     TextEncoder::new().encode(&snapshot, &mut body);
-    let samples = test_support::page::parse(std::str::from_utf8(&body).unwrap());
-    assert_eq!(test_support::page::value(&samples, "count_total", &[]), Some("6"));
+    let samples = test_support::text_format::parse(std::str::from_utf8(&body).unwrap());
+    assert_eq!(test_support::text_format::value(&samples, "count_total", &[]), Some("6"));
 }
 
 #[test]

@@ -7,8 +7,8 @@ use tachometer::{
     Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, TypedFamily, Unit,
     UpDownCounter,
 };
-use test_support::own_process;
-use test_support::{manual_engine_with_own_metrics, page, render_text};
+use test_support::run_isolated;
+use test_support::{manual_engine_with_own_metrics, render_text, text_format};
 
 tachometer::labels! {
     /// A label with fixed values.
@@ -32,7 +32,7 @@ static BY_NODE: Family<Counter, 1> = Family::new("by_peer_total", "By peer.", ["
 
 #[test]
 fn a_static_handle_that_is_refused_still_counts() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::global();
         let engine = manual_engine_with_own_metrics(registry);
         GOOD.add(1);
@@ -75,7 +75,7 @@ fn a_static_handle_that_is_refused_still_counts() {
         assert!(missing.contains("refused") && missing.contains("'9' at byte 0"), "{missing}");
         assert_eq!(now.counter("by_peer_total").unwrap(), 2, "only its own");
         assert_eq!(now.gauge("tachometer_rejected_registrations").unwrap(), 8.0);
-        let samples = page::parse(&render_text(&engine));
+        let samples = text_format::parse(&render_text(&engine));
         // A counter reports the sum of its increments, and a histogram its number of values. An
         // up-down counter always reports 0.
         for (name, count) in [
@@ -87,7 +87,8 @@ fn a_static_handle_that_is_refused_still_counts() {
             ("by_peer_total", "3"),
         ] {
             let labels = [("metric", name)];
-            let reported = page::value(&samples, "tachometer_rejected_records_total", &labels);
+            let reported =
+                text_format::value(&samples, "tachometer_rejected_records_total", &labels);
             assert_eq!(reported, Some(count), "{name}");
             let reported = now.rejected_records().iter().find(|(n, _)| n == name).unwrap().1;
             assert_eq!(reported.to_string(), count, "{name}");
@@ -134,7 +135,7 @@ fn record_through_rejected_handles(count: usize) {
 
 #[test]
 fn rejections_beyond_the_listing_limit_are_still_counted() {
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine_with_own_metrics(Registry::global());
         let handles = MAX_REJECTED as u64;
         record_through_rejected_handles(MAX_REJECTED);
@@ -151,7 +152,7 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         // Updates of gauges are not counted.
         let counted: u64 = now.rejected_records().iter().map(|(_, count)| count).sum();
         assert_eq!(counted, (9 + 16 + 16 + 8) * handles);
-        page::parse(&render_text(&engine));
+        text_format::parse(&render_text(&engine));
         // Beyond the listing limit, rejected handles share their storage. A rejected gauge must not
         // store its value there, because that would corrupt the counts.
         let level: Gauge = Gauge::new("refused level", "Refused.");
@@ -172,7 +173,7 @@ fn registering_a_static_with_an_invalid_name_returns_the_error() {
     static TYPED: TypedFamily<Counter, (u64, bool)> =
         TypedFamily::new("bad-typed", "A dash.", ["peer", "ok"]);
     static BAD_LABEL: Family<Counter, 1> = Family::new("label_total", "A dash.", ["bad-label"]);
-    own_process(|| {
+    run_isolated(|| {
         for (name, result) in [
             ("bad-counter", COUNTER.register()),
             ("9-bad", BAD_NAME.register()),

@@ -6,7 +6,7 @@ use tachometer::{
     Counter, Engine, EnumFamily, Error, Family, Histogram, ManualClock, Precision, Registry,
     RegistrySettings, Snapshot,
 };
-use test_support::own_process;
+use test_support::run_isolated;
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -30,7 +30,7 @@ fn snapshot(registry: &Registry) -> std::sync::Arc<Snapshot> {
 /// Uses the global registry, whose settings are process-wide.
 #[test]
 fn statics_use_the_settings_of_the_global_registry() {
-    own_process(|| {
+    run_isolated(|| {
         let settings = RegistrySettings::new()
             .precision(Precision::One)
             .precision_of("settings_named", Precision::Two)

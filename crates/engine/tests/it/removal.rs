@@ -151,7 +151,7 @@ fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
 /// A slot is the position of a series in each thread's storage.
 #[test]
 fn removed_series_free_their_slots_without_an_engine() {
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         let registry = Registry::new();
         // Registers a series, unregisters it, and returns the slot that it had.
         let use_one_slot = |peer: usize| {

@@ -7,7 +7,7 @@ use std::sync::Barrier;
 use tachometer::{Counter, Registry};
 use tachometer_engine::resources::ShardUse;
 use test_support::loopback::wait_until;
-use test_support::process::{own_process, virtual_bytes};
+use test_support::process::{run_isolated, virtual_bytes};
 
 const KIB: u64 = 1 << 10;
 const GIB: u64 = 1 << 30;
@@ -79,7 +79,7 @@ fn assert_small_footprint(initial_bytes: u64, threads: &[u64]) {
 
 #[test]
 fn reserved_memory_is_not_writable() {
-    own_process(|| {
+    run_isolated(|| {
         let (initial_bytes, threads) = measure_ten_counters(20, writable_bytes);
         assert_small_footprint(initial_bytes, &threads);
     });
@@ -95,7 +95,7 @@ fn locked_memory_stays_small() {
         let locked = unsafe { libc::mlockall(libc::MCL_CURRENT | libc::MCL_FUTURE) };
         assert_eq!(locked, 0, "mlockall: {}", std::io::Error::last_os_error());
     };
-    own_process(|| {
+    run_isolated(|| {
         lock();
         let (initial_bytes, threads) = measure_ten_counters(20, resident_bytes);
         assert_small_footprint(initial_bytes, &threads);
@@ -109,7 +109,7 @@ fn locked_memory_stays_small() {
 
 #[test]
 fn a_small_address_space_is_enough() {
-    own_process(|| {
+    run_isolated(|| {
         let limit = libc::rlimit { rlim_cur: 8 * GIB, rlim_max: 8 * GIB };
         // A single malloc arena keeps the allocator's own reservations out of the test.
         // SAFETY: `limit` is a valid `rlimit`, and `mallopt` takes no pointers.

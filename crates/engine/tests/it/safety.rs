@@ -8,8 +8,8 @@ use tachometer::{
     Buckets, Counter, EnumFamily, Family, Gauge, Histogram, LabelEnum, ManualClock, Precision,
     Registry, Snapshot, Unit, UpDownCounter, group,
 };
-use test_support::process::stderr_of;
-use test_support::{manual_engine, manual_engine_with_clock, own_process};
+use test_support::process::isolated_stderr;
+use test_support::{manual_engine, manual_engine_with_clock, run_isolated};
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -75,7 +75,7 @@ fn precision_has_no_effect_on_a_registered_handle() {
 
 #[test]
 fn setters_have_no_effect_on_a_static_handle_after_its_first_use() {
-    own_process(|| {
+    run_isolated(|| {
         let single = Histogram::new("single", "Sizes.");
         record_in_every_way(&single);
         let single = single.precision(Precision::Three).unit(Unit::Bytes);
@@ -104,7 +104,7 @@ fn setters_have_no_effect_on_a_static_handle_after_its_first_use() {
 
 #[test]
 fn an_ignored_setter_logs_one_warning() {
-    let log = stderr_of(|| {
+    let log = isolated_stderr(|| {
         let registry = Registry::new();
         let metric = |name| registry.metric(name, "Help.");
         for _ in 0..3 {
@@ -154,7 +154,7 @@ fn an_ignored_setter_logs_one_warning() {
 fn an_enum_family_keeps_series_that_it_shares_from_expiring() {
     // An enum family can share existing series only if they have neighbouring slots, in the order
     // of its variants. In a fresh process, the two series get such slots.
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = manual_engine_with_clock(&registry, &clock);
         let expire_idle = || {
@@ -186,7 +186,7 @@ fn an_enum_family_keeps_series_that_it_shares_from_expiring() {
 /// An enum family needs its series in neighbouring slots, in the order of its variants.
 #[test]
 fn an_enum_family_over_series_in_another_order_is_refused() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let calls = || registry.metric("calls_total", "Calls.");
         for side in ["right", "left"] {
@@ -255,7 +255,7 @@ fn a_slot_makes_only_a_handle_of_its_own_kind() {
 /// orderings, so the kernel's loom model `binding` checks those.
 #[test]
 fn threads_that_race_for_the_first_update_lose_nothing() {
-    own_process(|| {
+    run_isolated(|| {
         const THREADS: u64 = 4;
         let handles: Vec<_> = (0..300)
             .map(|at| {
@@ -299,7 +299,7 @@ fn a_label_value_is_read_once_and_before_the_lookup() {
         }
     }
 
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]);

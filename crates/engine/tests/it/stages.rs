@@ -9,7 +9,7 @@ use tachometer::{
     Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Unit, labels,
 };
 use test_support::counting::allocations;
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 labels! {
     enum Stage("stage") { Queue = "queue", Disk = "disk", Reply = "reply" }
@@ -49,7 +49,7 @@ fn ids(snapshot: &Snapshot) -> Vec<u64> {
 
 #[test]
 fn an_operation_has_its_id_labels_start_and_stages() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
         let builder = Engine::builder().registry(&registry).manual(&clock).label("node", "a");
         let engine = builder.start().unwrap();
@@ -138,7 +138,7 @@ fn static_handles_have_stages() {
     static TOTAL: Histogram = Histogram::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
     static STAGES: EnumFamily<Histogram, Stage> =
         EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);
-    own_process(|| {
+    run_isolated(|| {
         finish(&Stages::new(&TOTAL, &STAGES).unwrap(), 9, 1_000);
         assert_eq!(ids(&manual_engine(Registry::global()).refresh()), [9]);
     });
@@ -166,7 +166,7 @@ fn unsuitable_metrics_are_rejected() {
 fn concurrent_operations_are_not_torn_and_their_stages_add_up() {
     // The engines of other tests would recalibrate the clock. That changes the duration of a tick,
     // and so the order of the operations.
-    own_process(check_concurrent_operations);
+    run_isolated(check_concurrent_operations);
 }
 
 fn check_concurrent_operations() {

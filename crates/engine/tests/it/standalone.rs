@@ -8,13 +8,13 @@ use tachometer_engine::standalone::{
     Description, Handle, HistogramHandle, Inclusion, Metric, Totals, Type,
 };
 use tachometer_engine::{Engine, ManualClock, Registry};
-use test_support::own_process;
+use test_support::run_isolated;
 
 const NO_LABELS: &[&str] = &[];
 
 #[test]
 fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
-    own_process(|| {
+    run_isolated(|| {
         // Use up the slots that start out dense, so that the counters below start out sparse.
         let bounds = (0..20_000).map(f64::from).collect();
         let _filler = Metric::new_series(Type::Histogram(bounds), (), NO_LABELS);

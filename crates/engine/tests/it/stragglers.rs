@@ -6,9 +6,9 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 use tachometer::{Engine, ManualClock, Registry, Snapshot, group};
-use test_support::forked::{End, in_child};
-use test_support::own_process;
-use test_support::process::stderr_of;
+use test_support::forked::{ChildExit, run_forked};
+use test_support::process::isolated_stderr;
+use test_support::run_isolated;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -61,7 +61,7 @@ fn delay(now: &Snapshot, name: &str) -> f64 {
 
 #[test]
 fn a_straggler_is_named_until_it_resumes() {
-    own_process(|| {
+    run_isolated(|| {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = engine(&clock);
         assert_eq!(engine.refresh().stragglers(), []);
@@ -102,7 +102,7 @@ fn a_straggler_is_named_until_it_resumes() {
 
 #[test]
 fn a_straggler_keeps_its_name_after_a_rename_or_exit() {
-    own_process(|| {
+    run_isolated(|| {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = engine(&clock);
         let ((resume, resumed), (done, is_done)) = (channel::<()>(), channel());
@@ -138,22 +138,22 @@ fn a_straggler_keeps_its_name_after_a_rename_or_exit() {
 
 #[test]
 fn a_forked_child_reports_its_own_thread_id() {
-    own_process(|| {
+    run_isolated(|| {
         drop(group());
-        let end = in_child(|| {
+        let end = run_forked(|| {
             let _group = group();
             let read_stragglers =
                 || engine(&ManualClock::at(SECOND)).refresh().stragglers().to_vec();
             let reported = std::thread::spawn(read_stragglers).join().unwrap();
             assert_eq!((reported.len(), reported[0].thread), (1, thread_id()));
         });
-        assert_eq!(end, End::Returned);
+        assert_eq!(end, ChildExit::Returned);
     });
 }
 
 #[test]
 fn a_lasting_delay_is_logged_when_it_starts_and_ends() {
-    let Some(log) = stderr_of(cause_a_brief_and_a_lasting_delay) else { return };
+    let Some(log) = isolated_stderr(cause_a_brief_and_a_lasting_delay) else { return };
     let lines: Vec<_> = log.lines().filter(|line| line.starts_with("tachometer: ")).collect();
     let [start_line, end_line] = lines[..] else { panic!("{log}") };
     let prefix = "tachometer: snapshots are incomplete because these threads have not finished an update or closed a group: ";

@@ -6,7 +6,7 @@ use tachometer::{
     TypedFamily, TypedLabels, Unit, bundle, group, labels,
 };
 use test_support::counting::allocations;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, render_text};
+use test_support::{manual_engine, manual_engine_with_clock, render_text, run_isolated};
 
 labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
 
@@ -49,7 +49,7 @@ fn each_type_is_exported_as_its_text() {
 
 #[test]
 fn updating_an_existing_series_does_not_allocate() {
-    own_process(|| {
+    run_isolated(|| {
         static LATENCY: TypedFamily<Histogram, (u64, Kind, &str)> =
             TypedFamily::new("latency_seconds", "Latency.", ["peer", "kind", "zone"])
                 .unit(Unit::Nanoseconds);

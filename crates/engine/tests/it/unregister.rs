@@ -11,7 +11,7 @@ use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::registered_names;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Class;
-use test_support::{manual_engine, own_process};
+use test_support::{manual_engine, run_isolated};
 
 /// Returns the scope of the consensus group `name`.
 fn group(registry: &Registry, name: &str) -> Registry {
@@ -223,7 +223,7 @@ fn a_collector_stops_with_its_handle_or_its_scope() {
 fn statics_stay_registered() {
     static JOBS: Counter = Counter::new("jobs_total", "Jobs.");
     static SENT: Family<Counter, 1> = Family::new("sent_total", "Sent.", ["peer"]);
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(Registry::global());
         JOBS.inc();
         SENT.at(["a"]).inc();
@@ -274,7 +274,7 @@ fn every_update_before_an_unregistration_is_in_some_snapshot() {
 
 #[test]
 fn unregistered_groups_leak_no_slots_or_names() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let next_slots = || {
             // A slot is the storage position of a series. Allocate 9 neighbouring slots of each
@@ -309,7 +309,7 @@ fn unregistered_groups_leak_no_slots_or_names() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn the_twenty_thousandth_group_fits_with_default_settings() {
-    own_process(|| {
+    run_isolated(|| {
         // Use up the storage of 19,999 groups of five replicas. Each group has 170 counters and
         // gauges, and 11 histograms with two significant figures.
         locks::setup().allocate(Class::Scalar, 19_999 * 170).unwrap();

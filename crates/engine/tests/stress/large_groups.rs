@@ -3,7 +3,7 @@
 use super::while_running;
 use tachometer::{Engine, Group, Registry, Snapshot, group};
 use test_support::loopback::NEVER;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// Calls `record` repeatedly on two threads, each time in a new group, and takes snapshots
 /// meanwhile. `check_and_count` must assert that a snapshot has only whole groups, and return their
@@ -25,7 +25,7 @@ fn check_groups_are_atomic(
 
 #[test]
 fn groups_with_large_batches_are_atomic() {
-    own_process(|| {
+    run_isolated(|| {
         for len in [1_000, 10_000] {
             let registry = Registry::new();
             let batches = registry.counter("batches_total", "Batches.").unwrap();
@@ -47,7 +47,7 @@ fn groups_with_large_batches_are_atomic() {
 #[test]
 fn groups_with_many_updates_of_every_kind_are_atomic() {
     const COUNTERS: u64 = 1_000;
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let counter = |n: u64| registry.metric("jobs_total", "Jobs.").label("n", n.to_string());
         let counters: Vec<_> = (0..COUNTERS).map(|n| counter(n).counter().unwrap()).collect();

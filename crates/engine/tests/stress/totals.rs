@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer::{Engine, Registry, group};
 use test_support::loopback::NEVER;
-use test_support::own_process;
+use test_support::run_isolated;
 
 #[test]
 fn handles_read_every_finished_update_once() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
         let _engine = engine.cut_timeout(NEVER).start().unwrap();
@@ -50,7 +50,7 @@ fn handles_read_every_finished_update_once() {
 /// snapshot has the sum of all its registrations. Other threads keep recording meanwhile.
 #[test]
 fn series_that_are_registered_again_lose_nothing() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).interval(NEVER).cut_timeout(NEVER);
         let engine = engine.start().unwrap();

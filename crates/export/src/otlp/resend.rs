@@ -119,7 +119,7 @@ mod tests {
         let registry = Registry::new();
         let clock = ManualClock::at(std::time::Duration::from_secs(1));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-        let settings = OtlpEncoder::new().settings;
+        let settings = OtlpEncoder::protobuf().settings;
         let mut tracker = MarkerTracker::new();
         for id in 0..MAX_PENDING_SNAPSHOTS + 10 {
             let scope = registry.scope([("id", id.to_string())]).unwrap();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tachometer::{CsvEncoder, Encoder, Engine, Registry, Snapshot, Value};
 use test_support::manual_engine;
-use test_support::servers::odd_registry;
+use test_support::servers::edge_case_registry;
 
 type Labels = Vec<(String, String)>;
 
@@ -54,7 +54,7 @@ fn refresh_and_encode(encoder: &mut CsvEncoder, engine: &Engine) -> (Arc<Snapsho
 
 #[test]
 fn a_csv_reader_finds_every_recorded_value() {
-    let engine = manual_engine(&odd_registry());
+    let engine = manual_engine(&edge_case_registry());
     let (snapshot, body) = refresh_and_encode(&mut CsvEncoder::new(), &engine);
     let rows = parse_rows(&body);
     let mut checked_keys = BTreeSet::new();
@@ -98,9 +98,9 @@ fn a_csv_reader_finds_every_recorded_value() {
 
 #[test]
 fn rows_match_the_documented_format() {
-    let engine = manual_engine(&odd_registry());
+    let engine = manual_engine(&edge_case_registry());
     let body = String::from_utf8(refresh_and_encode(&mut CsvEncoder::new(), &engine).1).unwrap();
-    // The values are those that `odd_registry` records.
+    // The values are those that `edge_case_registry` records.
     for row in [
         "huge_total,counter,,,value,18446744073709551615",
         "low,up_down_counter,,,value,-9223372036854775808",
@@ -132,7 +132,7 @@ fn quantiles_are_configurable() {
 #[test]
 fn the_hdr_row_decodes_with_hdrhistogram() {
     use hdrhistogram::serialization::Deserializer;
-    let engine = manual_engine(&odd_registry());
+    let engine = manual_engine(&edge_case_registry());
     let (snapshot, body) = refresh_and_encode(&mut CsvEncoder::new().with_hdr(true), &engine);
     let rows = parse_rows(&body);
     for (name, labels) in [

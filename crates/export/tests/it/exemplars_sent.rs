@@ -277,7 +277,7 @@ fn wait_for(address: SocketAddr, query: &str, expected: &[(Exemplar, u64)]) -> S
     // The time range ends in the year 2100.
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     loopback::wait(|| {
-        let body = Client::connect(address).get_once(&path).body;
+        let body = Client::connect(address).get_until_close(&path).body;
         match expected
             .iter()
             .find(|(exemplar, delay_ms)| !contains_exemplar(&body, exemplar, *delay_ms))
@@ -322,7 +322,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     let expected: Vec<_> = exemplars.map(|&exemplar| (exemplar, 0)).collect();
     assert_eq!(expected.len(), 4);
     let scrape_target = ScrapeTarget::start(ProtobufEncoder::new(), move || engine.snapshot());
-    let prometheus = Prometheus::with(Some(scrape_target.address), &[FEATURE_FLAG]);
+    let prometheus = Prometheus::with_arguments(Some(scrape_target.address), &[FEATURE_FLAG]);
     let body = wait_for(prometheus.address(), "wait_seconds", &expected);
     assert_eq!(body.matches("span_id").count(), 4, "{body}");
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);
@@ -345,7 +345,8 @@ fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_accepts_every_exemplar_by_remote_write() {
-    let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURE_FLAG]);
+    let prometheus =
+        Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver", FEATURE_FLAG]);
     let address = prometheus.address();
     for classic in [false, true] {
         let (registry, clock) = (Registry::new(), ManualClock::at(now() - 60 * SECOND));
@@ -389,7 +390,7 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
         assert_eq!(body.matches("span_id").count(), expected.len(), "{body}");
     }
     // No exemplar was rejected as out of order or as a duplicate: both runs stored all five.
-    let metrics = Client::connect(address).get_once("/metrics").body;
+    let metrics = Client::connect(address).get_until_close("/metrics").body;
     let no_rejections = "prometheus_tsdb_exemplar_out_of_order_exemplars_total 0\n";
     assert!(metrics.contains(no_rejections), "{metrics}");
     assert!(

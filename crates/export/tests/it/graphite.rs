@@ -8,7 +8,7 @@ use tachometer::{
     Encoder, Engine, GraphiteEncoder, ManualClock, Registry, Snapshot, Value, limits,
 };
 use test_support::servers;
-use test_support::servers::{Server, odd_registry, wait_for};
+use test_support::servers::{Server, edge_case_registry, wait_for};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 fn encode_lines(engine: &Engine) -> String {
@@ -17,8 +17,8 @@ fn encode_lines(engine: &Engine) -> String {
 
 #[test]
 fn lines_are_ascii_with_percent_encoded_labels() {
-    let body = encode_lines(&manual_engine(&odd_registry()));
-    // The values are those that `odd_registry` records.
+    let body = encode_lines(&manual_engine(&edge_case_registry()));
+    // The values are those that `edge_case_registry` records.
     for line in [
         "odd_total;odd=plain 1",
         "odd_total;odd=/api/v1/a%20b 2",
@@ -207,7 +207,8 @@ fn parse_path(path: &str) -> (String, Vec<String>) {
 #[test]
 #[ignore = "needs Graphite"]
 fn carbon_stores_what_was_recorded() {
-    let engine = manual_engine_with_clock(&odd_registry(), &ManualClock::at(servers::now()));
+    let engine =
+        manual_engine_with_clock(&edge_case_registry(), &ManualClock::at(servers::unix_time()));
     let snapshot = engine.refresh();
     let body = String::from_utf8(GraphiteEncoder::new().to_vec(&snapshot)).unwrap();
     let carbon = Server::start("carbon", 3, carbon_command);

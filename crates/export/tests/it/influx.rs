@@ -9,7 +9,7 @@ use tachometer::{
     Encoder, HistogramSnapshot, InfluxEncoder, ManualClock, Registry, Snapshot, Value, limits,
 };
 use test_support::servers;
-use test_support::servers::{Server, odd_registry, percent_encoded, wait_for};
+use test_support::servers::{Server, edge_case_registry, percent_encoded, wait_for};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 fn text(encoder: &mut InfluxEncoder, snapshot: &Snapshot) -> String {
@@ -18,10 +18,10 @@ fn text(encoder: &mut InfluxEncoder, snapshot: &Snapshot) -> String {
 
 #[test]
 fn lines_are_typed_and_escaped() {
-    let engine = manual_engine(&odd_registry());
+    let engine = manual_engine(&edge_case_registry());
     let body = text(&mut InfluxEncoder::new().with_buckets(true), &engine.refresh());
     let time = " 1700000000000000000";
-    // The values are those that `odd_registry` records.
+    // The values are those that `edge_case_registry` records.
     for line in [
         "odd_total value=201i",
         "odd_total,odd=plain value=1i",
@@ -99,7 +99,7 @@ fn a_series_added_after_the_first_encoding_is_written() {
 /// Stored fields, by measurement and tags.
 type StoredFields = BTreeMap<(String, BTreeMap<String, String>), BTreeMap<String, Json>>;
 
-/// Returns the expected tag value for a label value of [`odd_registry`].
+/// Returns the expected tag value for a label value of [`edge_case_registry`].
 fn expected_tag_value(value: &str) -> String {
     let mut out = String::new();
     let mut rest = value.chars().peekable();
@@ -249,7 +249,7 @@ fn query_stored(influx: &Server, measurement: &str) -> (StoredFields, BTreeSet<i
 #[test]
 #[ignore = "needs InfluxDB"]
 fn influxdb_stores_what_was_recorded() {
-    let registry = odd_registry();
+    let registry = edge_case_registry();
     let snapshot = manual_engine(&registry).refresh();
     let body = InfluxEncoder::new().to_vec(&snapshot);
     let influx = Server::start("influxd", 2, influxd_command);
@@ -285,8 +285,8 @@ fn influxdb_stores_what_was_recorded() {
 #[test]
 #[ignore = "needs VictoriaMetrics"]
 fn victoria_metrics_accepts_both_write_paths() {
-    let clock = ManualClock::at(servers::now());
-    let engine = manual_engine_with_clock(&odd_registry(), &clock);
+    let clock = ManualClock::at(servers::unix_time());
+    let engine = manual_engine_with_clock(&edge_case_registry(), &clock);
     let victoria = servers::victoria_metrics();
     for path in ["/write?db=v1", "/api/v2/write?bucket=b&org=o&db=v2"] {
         clock.advance(Duration::from_millis(1));

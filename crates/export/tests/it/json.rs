@@ -9,7 +9,7 @@ use tachometer::{
 };
 use test_support::manual_engine;
 use test_support::random::Random;
-use test_support::servers::odd_registry;
+use test_support::servers::edge_case_registry;
 
 fn to_json(snapshot: &Snapshot) -> Vec<u8> {
     JsonEncoder::new().to_vec(snapshot)
@@ -48,7 +48,7 @@ fn assert_same(parsed: &JsonSnapshot, snapshot: &Snapshot) {
 
 #[test]
 fn a_snapshot_round_trips() {
-    let registry = odd_registry();
+    let registry = edge_case_registry();
     registry.gauge("zero", "Minus zero.").unwrap().set(-0.0);
     let help = "Quotes \" and \\, a\nline, \t, \u{1}, \u{7f} and ünïcödé.";
     registry.counter("helped_total", help).unwrap();
@@ -72,7 +72,7 @@ fn a_snapshot_round_trips() {
 
 #[test]
 fn integers_beyond_float_precision_are_strings() {
-    let text = String::from_utf8(to_json(&manual_engine(&odd_registry()).refresh())).unwrap();
+    let text = String::from_utf8(to_json(&manual_engine(&edge_case_registry()).refresh())).unwrap();
     for value in [
         "\"value\":\"18446744073709551615\"}",
         "\"value\":\"-9223372036854775808\"}",
@@ -256,7 +256,7 @@ fn invalid_documents_are_rejected_with_a_location() {
 
 #[test]
 fn corrupt_documents_and_histograms_never_panic() {
-    let intact = to_json(&manual_engine(&odd_registry()).refresh());
+    let intact = to_json(&manual_engine(&edge_case_registry()).refresh());
     for end in (0..intact.len() - 2).step_by(31) {
         assert!(JsonSnapshot::parse(&intact[..end]).is_err(), "cut at {end}");
     }

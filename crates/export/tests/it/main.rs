@@ -22,7 +22,7 @@ mod protobuf;
 mod remote_write;
 mod statsd;
 
-use test_support::counting::Counting;
+use test_support::counting::CountingAllocator;
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;

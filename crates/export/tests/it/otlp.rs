@@ -10,8 +10,8 @@ use tachometer::{
 };
 use test_support::manual_engine_with_clock;
 use test_support::otlp::oracle::{Receiver, decode};
-use test_support::own_process;
 use test_support::random::Random;
+use test_support::run_isolated;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
@@ -415,7 +415,7 @@ fn an_engine_without_series_makes_an_empty_request() {
 
 #[test]
 fn updates_of_rejected_handles_are_a_separate_sum() {
-    own_process(|| {
+    run_isolated(|| {
         // Static handles use the global registry, hence the separate process.
         static INVALID: Counter = Counter::new("wrong name", "Not a name.");
         INVALID.add(3);

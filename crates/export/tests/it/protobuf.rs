@@ -91,7 +91,7 @@ fn text_series_key(name: &str, labels: &[(String, String)], le: Option<f64>) -> 
     let escape = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
     let rendered = labels.iter().map(|(key, value)| format!("{key}=\"{}\"", escape(value)));
     let pairs: Vec<_> =
-        rendered.chain(le.map(|le| format!("le=\"{}\"", protobuf::le(le)))).collect();
+        rendered.chain(le.map(|le| format!("le=\"{}\"", protobuf::format_bound(le)))).collect();
     if pairs.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", pairs.join(",")) }
 }
 
@@ -260,7 +260,7 @@ fn prometheus_stores_native_histograms_at_full_precision() {
     let scraped = snapshot.clone();
     let scrape_target = ScrapeTarget::start(ProtobufEncoder::new(), move || scraped.clone());
     let feature = "--enable-feature=native-histograms,exemplar-storage";
-    let prometheus = Prometheus::with(Some(scrape_target.address), &[feature]);
+    let prometheus = Prometheus::with_arguments(Some(scrape_target.address), &[feature]);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("busy_seconds_total", 1.5);
     prometheus.wait_for("lag_entries", -17.0);

@@ -186,7 +186,10 @@ fn a_classic_histogram_is_a_series_for_each_bound() {
                 values.remove(&(format!("{}{suffix}", family.name), le)).unwrap()
             };
             for &(bound, count) in &histogram.classic {
-                assert_eq!(remove_value("_bucket", Some(protobuf::le(bound))), count as f64);
+                assert_eq!(
+                    remove_value("_bucket", Some(protobuf::format_bound(bound))),
+                    count as f64
+                );
             }
             assert_eq!(remove_value("_bucket", Some("+Inf".to_owned())), histogram.count as f64);
             assert_eq!(remove_value("_count", None), histogram.count as f64);
@@ -283,10 +286,10 @@ fn a_removed_series_gets_one_staleness_marker() {
             let series = all_series(&mut encoder, &snapshot_after(SECOND));
             assert!(stale_series(&series).is_empty());
             let histograms = series.iter().filter(|s| s.name() == "idle");
-            let resets = histograms.map(|s| s.histograms[0].reset);
+            let resets = histograms.map(|s| s.histograms[0].reset_hint);
             assert_eq!(Vec::from_iter(resets), if classic { vec![] } else { vec![1] });
             let series = all_series(&mut encoder, &snapshot_after(SECOND));
-            assert!(series.iter().flat_map(|s| &s.histograms).all(|h| h.reset == 0));
+            assert!(series.iter().flat_map(|s| &s.histograms).all(|h| h.reset_hint == 0));
 
             // `end` marks every series as stale, and a second call has nothing left to mark.
             let ends: Vec<_> = encoder.end(clock_time(&engine) + SECOND).map(decompress).collect();

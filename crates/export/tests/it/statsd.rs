@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::{
     Encoder, Engine, Family, ManualClock, Registry, Snapshot, StatsdEncoder, Unit, Value, limits,
 };
-use test_support::servers::{ODD_LABEL_VALUES, odd_registry};
+use test_support::servers::{EDGE_CASE_LABEL_VALUES, edge_case_registry};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -122,9 +122,9 @@ fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -
 
 #[test]
 fn lines_match_the_documented_format() {
-    let snapshot = manual_engine(&odd_registry()).refresh();
+    let snapshot = manual_engine(&edge_case_registry()).refresh();
     let payload = String::from_utf8(StatsdEncoder::new().to_vec(&snapshot)).unwrap();
-    // The values are those that `odd_registry` records. The last line has the midpoint of the
+    // The values are those that `edge_case_registry` records. The last line has the midpoint of the
     // bucket that holds `u64::MAX`.
     for line in [
         "odd_total:1|c|#odd:plain",
@@ -166,13 +166,13 @@ fn lines_match_the_documented_format() {
 fn unusual_labels_never_merge_two_series() {
     for server in Server::ALL {
         let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
-        send(&mut encoder, &manual_engine(&odd_registry()), &mut receiver);
+        send(&mut encoder, &manual_engine(&edge_case_registry()), &mut receiver);
         let odd = receiver.counters.iter().filter(|(name, _)| name.starts_with("odd_total"));
         let mut counts: Vec<_> = odd.map(|(_, count)| *count as u64).collect();
         counts.sort();
-        // The series labelled with `ODD_LABEL_VALUES` have the counts 1, 2 and so on. The
+        // The series labelled with `EDGE_CASE_LABEL_VALUES` have the counts 1, 2 and so on. The
         // unlabelled series has the count 201.
-        let expected: Vec<_> = (1..=ODD_LABEL_VALUES.len() as u64).chain([201]).collect();
+        let expected: Vec<_> = (1..=EDGE_CASE_LABEL_VALUES.len() as u64).chain([201]).collect();
         assert_eq!(counts, expected);
         assert_eq!(receiver.gauges["negative"], -17.0);
         assert_eq!(receiver.gauges["minus"], -1.25);
@@ -370,7 +370,7 @@ fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
 
 #[test]
 fn datagrams_respect_the_limit_and_keep_lines_whole() {
-    let registry = odd_registry();
+    let registry = edge_case_registry();
     for index in 0..100 {
         let metric = registry.metric("more", "More.").label("index", format!("{index}"));
         metric.up_down_counter().unwrap().add(-index);
@@ -403,7 +403,7 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
 
 #[test]
 fn a_delta_has_only_the_changes_since_the_acknowledged_snapshot() {
-    let registry = odd_registry();
+    let registry = edge_case_registry();
     let engine = manual_engine(&registry);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
     let acknowledged = engine.refresh();

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// The number of calls of `madvise`.
 static MADVISE_CALLS: AtomicUsize = AtomicUsize::new(0);
@@ -38,7 +38,7 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
 /// also zero the next block.
 #[test]
 fn a_large_query_discards_no_heap_memory() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) =
             (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
         for queue in 0..120 {

@@ -45,7 +45,7 @@ static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 /// Runs `body` in its own process, and counts its allocations.
 fn count_allocations(body: impl FnOnce()) {
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         IS_COUNTING.store(true, Ordering::Relaxed);
         body();
     });

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use tachometer::{Engine, Listener, Pusher, Registry, Target, TextEncoder};
 use test_support::http::tools;
 use test_support::loopback::NEVER;
-use test_support::process::{run_in, this_test};
+use test_support::process::{current_test_command, run_isolated_with};
 use test_support::push::authority::{self, Authority, CURRENTLY_VALID, Identity};
 use test_support::push::fake::{FakeServer, send_text, wait_until};
 
@@ -25,7 +25,7 @@ struct RotatingServer {
 }
 
 fn server_config(identity: &Identity) -> Arc<rustls::ServerConfig> {
-    authority::server(identity, &[b"http/1.1"], &[&rustls::version::TLS13])
+    authority::server_config(identity, &[b"http/1.1"], &[&rustls::version::TLS13])
 }
 
 impl RotatingServer {
@@ -299,7 +299,7 @@ fn otlp_targets_and_proxies_follow_the_environment() {
     let address =
         std::env::var("HTTP_PROXY").ok().filter(|_| std::env::var("OTEL_SERVICE_NAME").is_ok());
     let address = address.unwrap_or_else(|| test_support::push::fake::free_address().to_string());
-    let mut child = this_test();
+    let mut child = current_test_command();
     child.env_remove("http_proxy").env_remove("no_proxy").envs([
         ("HTTP_PROXY", address.as_str()),
         ("NO_PROXY", "other.invalid"),
@@ -312,7 +312,7 @@ fn otlp_targets_and_proxies_follow_the_environment() {
         ("OTEL_RESOURCE_ATTRIBUTES", "service.name=ignored,zone=b"),
         ("OTEL_SERVICE_NAME", "orders"),
     ]);
-    let log = run_in(child, || {
+    let log = run_isolated_with(child, || {
         let (node, proxy) = (Node::new(), FakeServer::always_ok(&address));
         let pusher =
             start(&node, with_short_delays(Target::otlp_from_env()).header("x-team", "code"));

@@ -3,11 +3,11 @@
 use crate::grpc_server::{Reply, Server};
 use crate::node::{Node, start, with_short_delays};
 use tachometer::{Pusher, Target};
-use test_support::process::stderr_of;
+use test_support::process::isolated_stderr;
 use test_support::push::fake::{FakeServer, wait_until};
 
 /// Calls `create` while the variables are set, which is when a new target reads them. The test must
-/// run in its own process, as it does inside `stderr_of`.
+/// run in its own process, as it does inside `isolated_stderr`.
 fn with_variables<T>(variables: &[(&str, &str)], create: impl FnOnce() -> T) -> T {
     for (name, value) in variables {
         // SAFETY: each test has its own process, whose other threads read variables only through
@@ -31,7 +31,7 @@ const PROTOCOL: &str = "OTEL_EXPORTER_OTLP_PROTOCOL";
 
 #[test]
 fn protocols_are_case_insensitive_and_grpc_needs_no_scheme() {
-    stderr_of(|| {
+    isolated_stderr(|| {
         let (node, receiver) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
         let pusher =
             start(&node, from_env(&[(PROTOCOL, "HTTP/JSON"), (ENDPOINT, &receiver.url())]));
@@ -50,7 +50,7 @@ fn protocols_are_case_insensitive_and_grpc_needs_no_scheme() {
 
 #[test]
 fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
-    let Some(log) = stderr_of(|| {
+    let Some(log) = isolated_stderr(|| {
         for disabling_variable in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")]
         {
             // The URL of `disabled` comes from a variable, and that of `explicit` from the code.
@@ -84,7 +84,7 @@ fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
 
 #[test]
 fn errors_and_warnings_name_the_variable() {
-    let Some(log) = stderr_of(|| {
+    let Some(log) = isolated_stderr(|| {
         let (node, receiver) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
         let address = receiver.address.to_string();
         let specific = "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT";

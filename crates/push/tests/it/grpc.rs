@@ -306,7 +306,7 @@ fn tls_server_must_offer_http_2() {
         (&[b"http/1.1"], &authority, "does not offer this protocol"),
         (&[b"h2"], &other, "UnknownIssuer"),
     ] {
-        let config = authority::server(&identity, protocols, &versions);
+        let config = authority::server_config(&identity, protocols, &versions);
         let server = Server::start(Some(config), |_| accept());
         let target = Target::otlp_grpc(format!("https://{}", server.address));
         let target = with_short_delays(target).ca_file(&ca.certificate).header("X-Key", "k");

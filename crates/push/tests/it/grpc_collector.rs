@@ -12,12 +12,12 @@ use test_support::http::tools;
 use test_support::otlp::rotel;
 use test_support::push::authority::{self, Authority, CURRENTLY_VALID};
 use test_support::push::fake::{self, wait_until};
-use test_support::push::steps::accepted;
+use test_support::push::fixture::queued_or_sent;
 use test_support::servers;
 
 /// A real OpenTelemetry collector, `rotel`, that appends what it decodes to a file.
 struct Collector {
-    running: servers::Running,
+    running: servers::ServerProcess,
 }
 
 impl Collector {
@@ -33,7 +33,7 @@ impl Collector {
             .args(["--pid-file", &path_of("pid"), "--log-file", &path_of("log")])
             .stdout(output)
             .stderr(Stdio::null());
-        let running = servers::Running::start(&mut command, &[http, grpc], "");
+        let running = servers::ServerProcess::start(&mut command, &[http, grpc], "");
         Collector { running: running.expect("rotel starts") }
     }
 }
@@ -100,10 +100,10 @@ fn collector_outage_loses_and_duplicates_nothing() {
     };
     let push = |snapshots: usize| {
         for _ in 0..snapshots {
-            let before = accepted(&pusher);
+            let before = queued_or_sent(&pusher);
             simulate_one_second();
             engine.refresh();
-            wait_until("a payload", || accepted(&pusher) > before);
+            wait_until("a payload", || queued_or_sent(&pusher) > before);
         }
     };
     let mut collector = start();
@@ -151,7 +151,7 @@ fn large_requests_reach_a_collector_behind_tls() {
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "DNS:localhost", CURRENTLY_VALID);
     let versions = [&rustls::version::TLS12, &rustls::version::TLS13];
-    let config = authority::server(&identity, &[b"h2"], &versions);
+    let config = authority::server_config(&identity, &[b"h2"], &versions);
     let addresses: [SocketAddr; 2] =
         test_support::loopback::free_addresses(2).try_into().expect("two addresses");
     let _collector = Collector::start(&folder, addresses);

@@ -1,9 +1,9 @@
 //! Tests of line-based formats: InfluxDB requests, and a fake StatsD receiver that is unresolvable
 //! or down. Tests with real servers are in `receivers`.
 //!
-//! `Steps::record_and_advance` adds 1 to the counter `raft_commits_total`, records one value in a
-//! histogram, and advances the clock. `with_short_intervals` gives a target very short push and
-//! retry intervals.
+//! `PushFixture::record_and_advance` adds 1 to the counter `raft_commits_total`, records one value
+//! in a histogram, and advances the clock. `with_short_intervals` gives a target very short push
+//! and retry intervals.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -15,11 +15,11 @@ use tachometer::limits;
 use tachometer::{Counter, Family, Pusher, Target, Unit};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, free_address, send_text, wait_until};
-use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
+use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 
 #[test]
 fn requests_to_influxdb_are_as_documented() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let server = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
         send_text(stream, "HTTP/1.1 204 No Content\r\n\r\n");
     });
@@ -29,12 +29,12 @@ fn requests_to_influxdb_are_as_documented() {
     let v1 = Target::influx(&url, "db").gzip(false).basic_auth("u", "hunter2");
     let v1 = v1.grouping("instance", "n1");
     let pusher =
-        Pusher::builder(&steps.engine).target("v2", with_short_intervals(v2)).start().unwrap();
-    steps.record_and_advance();
+        Pusher::builder(&fixture.engine).target("v2", with_short_intervals(v2)).start().unwrap();
+    fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     let second =
-        Pusher::builder(&steps.engine).target("v1", with_short_intervals(v1)).start().unwrap();
-    steps.record_and_advance();
+        Pusher::builder(&fixture.engine).target("v1", with_short_intervals(v1)).start().unwrap();
+    fixture.record_and_advance();
     assert!(second.stop().is_complete());
     let requests = server.requests();
     assert_eq!(requests.len(), 2);
@@ -47,7 +47,7 @@ fn requests_to_influxdb_are_as_documented() {
     flate2::read::GzDecoder::new(&requests[0].bytes[..]).read_to_string(&mut decompressed).unwrap();
     // The six zeros convert the time from milliseconds to nanoseconds.
     let line = |tags: &str, commits: u64| {
-        let time_ms = steps.samples(commits)[commits as usize - 1].1;
+        let time_ms = fixture.samples(commits)[commits as usize - 1].1;
         format!("raft_commits_total{tags} value={commits}i {time_ms}000000\n")
     };
     assert!(decompressed.contains(&line("", 1)), "{decompressed}");
@@ -114,8 +114,8 @@ impl StatsdTotals {
 #[test]
 fn unsent_statsd_data_is_included_in_later_datagrams() {
     for plain in [false, true] {
-        let steps = Steps::new();
-        let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
+        let fixture = PushFixture::new();
+        let requests = fixture.registry.metric("requests_total", "Requests.").limit(500);
         let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
         let increment_all = || {
             for path in 0..200 {
@@ -138,15 +138,15 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         if plain {
             target = target.plain();
         }
-        let pusher = Pusher::builder(&steps.engine).target("t", target).resolver(resolve).start();
+        let pusher = Pusher::builder(&fixture.engine).target("t", target).resolver(resolve).start();
         let pusher = pusher.unwrap();
-        steps.step(&pusher);
+        fixture.step(&pusher);
         let error = || pusher.status()[0].last_error.clone();
         wait_until("a look-up", || error().is_some_and(|error| error.contains("no such host")));
         for _ in 0..10 {
             increment_all();
-            steps.record_and_advance();
-            steps.engine.refresh();
+            fixture.record_and_advance();
+            fixture.engine.refresh();
         }
         resolves.store(true, Ordering::SeqCst);
         let mut totals = StatsdTotals::default();
@@ -156,12 +156,12 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         });
         for _ in 0..10 {
             increment_all();
-            steps.record_and_advance();
-            steps.engine.refresh();
+            fixture.record_and_advance();
+            fixture.engine.refresh();
             totals.drain(&socket);
         }
         increment_all();
-        steps.record_and_advance();
+        fixture.record_and_advance();
         assert!(pusher.stop().is_complete());
         totals.receive_until(&socket, |totals| {
             totals.counters.get("raft_commits_total") == Some(&22)
@@ -186,8 +186,8 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
 
 #[test]
 fn accepted_datagrams_are_not_sent_again() {
-    let steps = Steps::new();
-    let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
+    let fixture = PushFixture::new();
+    let requests = fixture.registry.metric("requests_total", "Requests.").limit(500);
     let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
     let increment_all = || {
         for path in 0..400 {
@@ -197,18 +197,18 @@ fn accepted_datagrams_are_not_sent_again() {
     increment_all();
     // With no listener, the operating system accepts one datagram and refuses the next.
     let address: SocketAddr = free_address();
-    let pusher = steps.start_pusher(with_short_intervals(
+    let pusher = fixture.start_pusher(with_short_intervals(
         Target::statsd(address.to_string()).datagram_bytes(600),
     ));
-    steps.record_and_advance();
-    steps.engine.refresh();
+    fixture.record_and_advance();
+    fixture.engine.refresh();
     let error = || pusher.status()[0].last_error.clone();
     wait_until("a refused datagram", || error().is_some_and(|error| error.contains("refused")));
     let socket = UdpSocket::bind(address).unwrap();
     wait_until_delivered(&pusher);
     assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
     increment_all();
-    steps.record_and_advance();
+    fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     let mut totals = StatsdTotals::default();
     // Label values are sorted as text, so `99` is sent last.
@@ -225,12 +225,12 @@ fn accepted_datagrams_are_not_sent_again() {
 
 #[test]
 fn telegraf_gets_time_counters_in_whole_seconds() {
-    let steps = Steps::new();
-    let busy = steps.registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
+    let fixture = PushFixture::new();
+    let busy = fixture.registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
     busy.counter().unwrap().add(2_600_000_000);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let pusher = steps.start_pusher(Target::telegraf(socket.local_addr().unwrap().to_string()));
-    steps.record_and_advance();
+    let pusher = fixture.start_pusher(Target::telegraf(socket.local_addr().unwrap().to_string()));
+    fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     let mut totals = StatsdTotals::default();
     totals.receive_until(&socket, |totals| totals.counters.contains_key("raft_commits_total"));
@@ -241,8 +241,8 @@ fn telegraf_gets_time_counters_in_whole_seconds() {
 #[test]
 fn many_datagrams_are_sent_in_bursts_with_pauses() {
     const LINES: usize = 3_000;
-    let steps = Steps::new();
-    let many = steps.registry.metric("many_total", "Many.").limit(LINES);
+    let fixture = PushFixture::new();
+    let many = fixture.registry.metric("many_total", "Many.").limit(LINES);
     let many: Family<Counter, 1> = many.family(["key"]).unwrap();
     for key in 0..LINES {
         many.at([&key.to_string()]).inc();
@@ -251,8 +251,8 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(test_support::loopback::WAIT_TIMEOUT)).unwrap();
     let started = Instant::now();
-    let pusher = steps.start_pusher(Target::statsd(socket.local_addr().unwrap().to_string()));
-    steps.record_and_advance();
+    let pusher = fixture.start_pusher(Target::statsd(socket.local_addr().unwrap().to_string()));
+    fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     let elapsed = started.elapsed();
     let mut totals = StatsdTotals::default();

@@ -1,9 +1,9 @@
 //! Tests of OTLP over HTTP: rejected points, and deltas that stay correct when requests fail. Tests
 //! with a real collector are in `receivers`.
 //!
-//! `Steps::record_and_advance` adds 1 to the counter `raft_commits_total` and advances the clock.
-//! `Steps::step` also takes a snapshot and waits for its payloads. `with_short_intervals` gives a
-//! target very short push and retry intervals.
+//! `PushFixture::record_and_advance` adds 1 to the counter `raft_commits_total` and advances the
+//! clock. `PushFixture::step` also takes a snapshot and waits for its payloads.
+//! `with_short_intervals` gives a target very short push and retry intervals.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value};
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, Target, Temporality};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, Request, send_text, wait_until};
-use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
+use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 /// A protobuf response: `{partial_success: {rejected_data_points: 3, error_message: "too old"}}`
@@ -80,7 +80,7 @@ fn sum(points: &[Point]) -> u64 {
 
 #[test]
 fn rejected_points_are_counted_and_not_resent() {
-    let steps = Steps::with_own_metrics();
+    let fixture = PushFixture::with_own_metrics();
     let partial = |json: bool| {
         let json_body = r#"{"partialSuccess":{"rejectedDataPoints":"3","errorMessage":"too old"}}"#;
         let body = if json { json_body.as_bytes() } else { PARTIAL }.to_vec();
@@ -99,10 +99,10 @@ fn rejected_points_are_counted_and_not_resent() {
     let target = |index: usize| {
         with_short_intervals(Target::otlp(url(servers[index].address)).json(index == 1))
     };
-    let pusher = Pusher::builder(&steps.engine);
+    let pusher = Pusher::builder(&fixture.engine);
     let pusher = pusher.target("protobuf", target(0)).target("json", target(1)).start().unwrap();
     for _ in 1..=3 {
-        steps.step(&pusher);
+        fixture.step(&pusher);
     }
     wait_until_delivered(&pusher);
     for (status, server) in pusher.status().iter().zip(&servers) {
@@ -111,11 +111,11 @@ fn rejected_points_are_counted_and_not_resent() {
         assert_eq!(status.last_error, None);
         let times: Vec<u64> =
             server.requests().iter().flat_map(points).map(|point| point.end_ns).collect();
-        let expected = steps.samples(3).into_iter().map(|(_, time)| time * 1_000_000);
+        let expected = fixture.samples(3).into_iter().map(|(_, time)| time * 1_000_000);
         assert!(times.into_iter().eq(expected), "each snapshot once");
     }
     // Read the metrics only after the checks above, because this snapshot is pushed too.
-    let now = steps.engine.refresh();
+    let now = fixture.engine.refresh();
     for target in ["protobuf", "json"] {
         let rejected = "tachometer_push_rejected_points_total";
         assert_eq!(now.counter_with(rejected, &[("target", target)]).unwrap(), 3);
@@ -129,7 +129,7 @@ fn rejected_points_are_counted_and_not_resent() {
 
 #[test]
 fn deltas_sum_to_the_total_despite_failed_requests() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => send_text(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
@@ -140,15 +140,15 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
         _ => send_text(stream, OK),
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).gzip(true);
-    let pusher = steps.start_pusher(with_short_intervals(target));
+    let pusher = fixture.start_pusher(with_short_intervals(target));
     let mut recorded = 0;
     wait_until("six requests", || {
-        steps.record_and_advance();
-        steps.engine.refresh();
+        fixture.record_and_advance();
+        fixture.engine.refresh();
         recorded += 1;
         server.requests().len() >= 6
     });
-    steps.record_and_advance();
+    fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     // Request 0 was rejected, so request 1 includes its data and has the same start time. Requests
@@ -170,7 +170,7 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
 
 #[test]
 fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\nno such tenant"),
         1 => send_text(stream, "HTTP/1.1 502 Bad Gateway\r\n\r\n"),
@@ -179,13 +179,13 @@ fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
         _ => send_text(stream, OK),
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta);
-    let pusher = steps.start_pusher(with_short_intervals(target));
-    steps.step(&pusher);
+    let pusher = fixture.start_pusher(with_short_intervals(target));
+    fixture.step(&pusher);
     wait_until("a refusal", || pusher.status()[0].dropped == 1);
     let error = pusher.status()[0].last_error.clone().unwrap();
     assert!(error.starts_with("the server answered 500: no such tenant; "), "{error}");
     for _ in 1..=4 {
-        steps.step(&pusher);
+        fixture.step(&pusher);
     }
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
@@ -198,8 +198,8 @@ fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
 #[test]
 fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
     for json in [false, true] {
-        let steps = Steps::new();
-        let many = steps.registry.metric("many_total", "Many.").limit(40_000);
+        let fixture = PushFixture::new();
+        let many = fixture.registry.metric("many_total", "Many.").limit(40_000);
         let many: Family<Counter, 1> = many.family(["key"]).unwrap();
         let long = "x".repeat(100);
         let increment_all = || {
@@ -212,13 +212,13 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
             _ => send_text(stream, OK),
         });
         let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).json(json);
-        let pusher = steps
+        let pusher = fixture
             .start_pusher(target.every(Duration::from_millis(10)).time_limit(fake::WAIT_TIMEOUT));
         increment_all();
-        steps.step(&pusher);
+        fixture.step(&pusher);
         wait_until_delivered(&pusher);
         increment_all();
-        steps.record_and_advance();
+        fixture.record_and_advance();
         assert!(pusher.stop().is_complete());
         let requests = server.requests();
         assert!(requests.len() >= 4);
@@ -232,9 +232,9 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
 #[test]
 fn final_values_of_expired_series_arrive_once() {
     for temporality in [Temporality::Delta, Temporality::Cumulative] {
-        let steps = Steps::new();
+        let fixture = PushFixture::new();
         let peers =
-            steps.registry.metric("peers_total", "P.").expire_after(Duration::from_secs(10));
+            fixture.registry.metric("peers_total", "P.").expire_after(Duration::from_secs(10));
         let peers: Family<Counter, 1> = peers.family(["peer"]).unwrap();
         let released = Arc::new(AtomicBool::new(false));
         let is_released = released.clone();
@@ -248,10 +248,10 @@ fn final_values_of_expired_series_arrive_once() {
         // pushes only when it stops, so that no value is counted twice in the sum below.
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
-        let pusher = steps.start_pusher(target.time_limit(fake::WAIT_TIMEOUT).every(every));
+        let pusher = fixture.start_pusher(target.time_limit(fake::WAIT_TIMEOUT).every(every));
         peers.at(["a"]).add(5);
-        steps.record_and_advance();
-        steps.engine.refresh();
+        fixture.record_and_advance();
+        fixture.engine.refresh();
         if is_delta {
             server.wait_for(1);
         }
@@ -260,14 +260,14 @@ fn final_values_of_expired_series_arrive_once() {
             peers.at([&lifetime.to_string()]).add(7);
             // Let both series expire.
             for seconds in [1, 10, 1] {
-                steps.clock.advance(Duration::from_secs(seconds));
-                steps.engine.refresh();
+                fixture.clock.advance(Duration::from_secs(seconds));
+                fixture.engine.refresh();
             }
-            assert_eq!(steps.engine.refresh().select("peers_total", &[]).count(), 0);
+            assert_eq!(fixture.engine.refresh().select("peers_total", &[]).count(), 0);
         }
         released.store(true, Ordering::SeqCst);
         peers.at(["a"]).add(3);
-        steps.record_and_advance();
+        fixture.record_and_advance();
         assert!(pusher.stop().is_complete());
         let points: Vec<_> =
             server.requests().iter().map(|request| points_of(request, "peers_total")).collect();
@@ -279,9 +279,9 @@ fn final_values_of_expired_series_arrive_once() {
 
 #[test]
 fn options_of_other_formats_are_refused() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let error_for = |target: Target| {
-        let error = Pusher::builder(&steps.engine).target("t", target).start().unwrap_err();
+        let error = Pusher::builder(&fixture.engine).target("t", target).start().unwrap_err();
         error.to_string()
     };
     let otlp = || Target::otlp("http://127.0.0.1:4318");

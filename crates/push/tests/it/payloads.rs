@@ -12,20 +12,20 @@ use tachometer::push::{Page, Protocol as _};
 use tachometer::{
     Buckets, Encoder, Engine, GraphiteEncoder, InfluxEncoder, Pusher, Registry, Target, Unit,
 };
-use test_support::process::{run_in, this_test};
+use test_support::process::{current_test_command, run_isolated_with};
 use test_support::push::fake::{FakeServer, Request, send_text, wait_until};
 
 #[test]
 fn the_environment_sets_or_removes_the_instance_label() {
-    // `run_in` reruns this test in a child process, which must skip the other cases.
+    // `run_isolated_with` reruns this test in a child process, which must skip the other cases.
     let selected = std::env::var("TACHOMETER_INSTANCE").ok();
     for (instance, line) in [("pod-7", "n_total{instance=\"pod-7\"} 1"), ("", "n_total 1")] {
         if selected.as_ref().is_some_and(|selected| selected != instance) {
             continue;
         }
-        let mut child = this_test();
+        let mut child = current_test_command();
         child.env("TACHOMETER_INSTANCE", instance);
-        run_in(child, || {
+        run_isolated_with(child, || {
             let registry = Registry::new();
             registry.counter("n_total", "Counted.").unwrap().inc();
             let engine = Engine::builder().registry(&registry).start().unwrap();

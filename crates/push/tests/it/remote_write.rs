@@ -1,9 +1,9 @@
 //! Tests of remote write: falling back to 1.0, and resending after dropped requests. Tests with
 //! real receivers are in `receivers`.
 //!
-//! `Steps::record_and_advance` adds 1 to the counter `raft_commits_total`, records one value in a
-//! histogram, and advances the clock. `Steps::step` also takes a snapshot and waits for its
-//! payloads. `with_short_intervals` gives a target very short push and retry intervals.
+//! `PushFixture::record_and_advance` adds 1 to the counter `raft_commits_total`, records one value
+//! in a histogram, and advances the clock. `PushFixture::step` also takes a snapshot and waits for
+//! its payloads. `with_short_intervals` gives a target very short push and retry intervals.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, RemoteWriteVersion, Target};
 use test_support::protobuf;
 use test_support::push::fake::{FakeServer, Request, free_address, send_text};
-use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
+use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 
 /// The bits of the NaN with which Prometheus marks the end of a series.
 const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
@@ -78,7 +78,7 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
     // A receiver either rejects 2.0, or reads it as an empty 1.0 request and reports no written
     // count.
     for v2_response in ["HTTP/1.1 415 Unsupported Media Type\r\n\r\n", RESPONSE_WITHOUT_COUNTS] {
-        let steps = Steps::new();
+        let fixture = PushFixture::new();
         let address = free_address();
         let url = format!("http://{address}/api/v1/write");
         let spool =
@@ -90,17 +90,17 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         };
         // Some of the queued payloads come from an earlier pusher.
         let flush_timeout = Duration::from_millis(20);
-        let earlier = Pusher::builder(&steps.engine).target("t", target().end_series(false));
+        let earlier = Pusher::builder(&fixture.engine).target("t", target().end_series(false));
         let earlier = earlier.flush_within(flush_timeout).start().unwrap();
         for _ in 1..=3 {
-            steps.step(&earlier);
+            fixture.step(&earlier);
         }
         // Stopping takes a fourth snapshot. With three from the next pusher, seven are queued.
-        steps.record_and_advance();
+        fixture.record_and_advance();
         assert!(!earlier.stop().is_complete());
-        let pusher = steps.start_pusher(target());
+        let pusher = fixture.start_pusher(target());
         for _ in 1..=3 {
-            steps.step(&pusher);
+            fixture.step(&pusher);
         }
         // The first 14 requests are seven payloads, each as 2.0 and then as 1.0. This is checked
         // below.
@@ -112,9 +112,9 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         });
         wait_until_delivered(&pusher);
         for _ in 1..=2 {
-            steps.step(&pusher);
+            fixture.step(&pusher);
         }
-        steps.record_and_advance();
+        fixture.record_and_advance();
         assert!(pusher.stop().is_complete());
         let requests: Vec<_> = server.requests().iter().map(decode).collect();
         let versions: Vec<_> = requests.iter().map(|request| request.0).collect();
@@ -132,7 +132,8 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         let v1_requests = requests.iter().filter(|request| request.0 == V1);
         let mut accepted: Vec<_> = v1_requests.flat_map(|request| commits(&request.1)).collect();
         let end = accepted.pop().unwrap();
-        let expected: Vec<_> = steps.samples(10).into_iter().map(|(n, ms)| (Some(n), ms)).collect();
+        let expected: Vec<_> =
+            fixture.samples(10).into_iter().map(|(n, ms)| (Some(n), ms)).collect();
         assert_eq!(accepted, expected);
         assert_eq!(end, (None, expected[9].1 + 1), "stopping ends all series");
         let _ = std::fs::remove_file(&spool);
@@ -141,18 +142,18 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
 
 #[test]
 fn receiver_that_reports_written_counts_keeps_getting_version_2() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         1 => send_text(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => send_text(stream, "no answer"),
         _ => send_text(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher =
-        steps.start_pusher(target(&server).version(RemoteWriteVersion::V2).end_series(false));
+        fixture.start_pusher(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
-        steps.step(&pusher);
+        fixture.step(&pusher);
     }
-    steps.record_and_advance();
+    fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     // The server records a request's time after reading it, so the measured delay can be less than
@@ -204,7 +205,7 @@ fn instance_label_is_added_unless_overridden() {
 
 #[test]
 fn partial_write_counts_the_rejected_points() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| match number {
         0 => {
             let head = "HTTP/1.1 400 Bad\r\nX-Prometheus-Remote-Write-Samples-Written: 0\r\n\
@@ -219,11 +220,11 @@ fn partial_write_counts_the_rejected_points() {
         _ => send_text(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher =
-        steps.start_pusher(target(&server).version(RemoteWriteVersion::V2).end_series(false));
+        fixture.start_pusher(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
-        steps.step(&pusher);
+        fixture.step(&pusher);
     }
-    steps.record_and_advance();
+    fixture.record_and_advance();
     let flush = pusher.stop();
     assert_eq!(server.requests().len(), 3);
     let status = &flush.targets[0];
@@ -233,8 +234,8 @@ fn partial_write_counts_the_rejected_points() {
 
 #[test]
 fn markers_and_metadata_of_dropped_requests_are_resent() {
-    let steps = Steps::new();
-    let idle = steps.registry.metric("idle_total", "Idle.");
+    let fixture = PushFixture::new();
+    let idle = fixture.registry.metric("idle_total", "Idle.");
     let idle = idle.expire_after(Duration::from_secs(10));
     let idle: Family<Counter, 1> = idle.family(["key"]).unwrap();
     for key in ["gone", "back", "stays"] {
@@ -244,11 +245,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let server = FakeServer::with_handler(&address.to_string(), |_, stream| {
         send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
-    let pusher = steps.start_pusher(target(&server).spool(2, 1 << 20));
-    steps.step(&pusher);
+    let pusher = fixture.start_pusher(target(&server).spool(2, 1 << 20));
+    fixture.step(&pusher);
     wait_until_delivered(&pusher);
     let first = decode(&server.requests()[0]).1;
-    // `idle_total` and the two metrics of `Steps`.
+    // `idle_total` and the two metrics of `PushFixture`.
     assert_eq!(first.metadata.len(), 3);
     drop(server);
 
@@ -258,15 +259,15 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
         for key in keys {
             idle.at([key]).inc();
         }
-        steps.clock.advance(Duration::from_secs(seconds));
-        steps.step(&pusher);
+        fixture.clock.advance(Duration::from_secs(seconds));
+        fixture.step(&pusher);
     };
     for seconds in [1, 10, 1, 1] {
         advance(&["stays"], seconds);
     }
     let keys = |snapshot: &tachometer::Snapshot| snapshot.select("idle_total", &[]).count();
-    assert_eq!(keys(&steps.engine.snapshot()), 1, "both are gone");
-    steps.registry.gauge("another", "New, so that families are described.").unwrap().set(1.0);
+    assert_eq!(keys(&fixture.engine.snapshot()), 1, "both are gone");
+    fixture.registry.gauge("another", "New, so that families are described.").unwrap().set(1.0);
     advance(&["stays"], 1);
     // Queue enough payloads to evict the one with the markers.
     for _ in 0..6 {
@@ -306,9 +307,9 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
 
 #[test]
 fn requests_of_one_snapshot_come_in_order_and_each_once() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let many: Family<Counter, 1> =
-        steps.registry.metric("many_total", "Many.").limit(5_000).family(["key"]).unwrap();
+        fixture.registry.metric("many_total", "Many.").limit(5_000).family(["key"]).unwrap();
     for key in 0..4_500 {
         many.at([&key.to_string()]).add(key);
     }
@@ -316,12 +317,12 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
         0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         _ => send_text(stream, RESPONSE_WITHOUT_COUNTS),
     });
-    let pusher = steps.start_pusher(target(&server).end_series(false));
+    let pusher = fixture.start_pusher(target(&server).end_series(false));
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     let accepted = requests.iter().enumerate().filter(|(number, _)| number % 3 != 0);
     let accepted: Vec<_> = accepted.map(|(_, request)| decode(request).1).collect();
-    // The 4,500 series and the two of `Steps` need three requests of at most 2,000 series.
+    // The 4,500 series and the two of `PushFixture` need three requests of at most 2,000 series.
     assert_eq!(accepted.len(), 3);
     let series = || accepted.iter().flat_map(|request| &request.series);
     assert_eq!(series().count(), 4_502);
@@ -332,7 +333,7 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
 
 #[test]
 fn invalid_remote_write_settings_are_rejected() {
-    let steps = Steps::new();
+    let fixture = PushFixture::new();
     let target = || Target::remote_write("http://127.0.0.1:9090/api/v1/write");
     for (target, expected) in [
         (target().gzip(true), "Snappy"),
@@ -341,7 +342,7 @@ fn invalid_remote_write_settings_are_rejected() {
         (Target::otlp("http://h").end_series(false), "only remote write"),
         (Target::pushgateway("http://h", "j").classic_histograms(true), "remote write"),
     ] {
-        let error = Pusher::builder(&steps.engine).target("t", target).start().unwrap_err();
+        let error = Pusher::builder(&fixture.engine).target("t", target).start().unwrap_err();
         assert!(error.to_string().contains(expected), "{expected}: {error}");
     }
 }

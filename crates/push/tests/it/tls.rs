@@ -11,11 +11,11 @@ use tachometer::push::{Payload, Protocol};
 use tachometer::{Engine, Listener, Pusher, Registry, Snapshot, Target, TextEncoder};
 use test_support::http::tools;
 use test_support::push::authority;
-use test_support::push::authority::{Authority, CURRENTLY_VALID, Identity, LONG_AGO};
+use test_support::push::authority::{Authority, CURRENTLY_VALID, EXPIRED, Identity};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, free_address, wait_until};
+use test_support::push::fixture::queued_or_sent;
 use test_support::push::real::RealServer;
-use test_support::push::steps::accepted;
 
 /// Returns the error of the first attempt, and asserts that it was counted under `reason`.
 fn error_of(node: &Node, target: Target, reason: &str) -> String {
@@ -70,10 +70,10 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     };
     let push = |payloads: u64| {
         for _ in 0..payloads {
-            let before = accepted(&pusher);
+            let before = queued_or_sent(&pusher);
             simulate_one_second();
             engine.refresh();
-            wait_until("a payload", || accepted(&pusher) > before);
+            wait_until("a payload", || queued_or_sent(&pusher) > before);
         }
     };
     push(10);
@@ -201,7 +201,7 @@ fn certificate_errors_describe_the_problem() {
     let target = text_target(format!("https://{address}/")).ca_file(&self_signed.certificate);
     assert!(error_of(&node, target, "refused").contains("405"));
     let named = authority.issue("named", "DNS:store.example.com", CURRENTLY_VALID);
-    let old = authority.issue("old", "IP:127.0.0.1", LONG_AGO);
+    let old = authority.issue("old", "IP:127.0.0.1", EXPIRED);
     for (identity, ca, expected) in [
         (&good, &other, ["UnknownIssuer", "ca_file"]),
         (&named, &authority, ["store.example.com", "name"]),
@@ -236,7 +236,7 @@ fn system_roots_are_trusted_unless_a_ca_file_is_set() {
     authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     Authority::new(&folder, "other");
     let run = |authorities: &std::path::Path| {
-        let mut test = test_support::process::this_test();
+        let mut test = test_support::process::current_test_command();
         test.env(FOLDER, &folder);
         test.env("SSL_CERT_FILE", authorities).env_remove("SSL_CERT_DIR").output().unwrap()
     };
@@ -334,7 +334,7 @@ fn tls_server(
     version: &'static rustls::SupportedProtocolVersion,
     reads_slowly: bool,
 ) -> (SocketAddr, Bodies, Arc<AtomicUsize>) {
-    let config = authority::server(identity, &[b"h2", b"http/1.1"], &[version]);
+    let config = authority::server_config(identity, &[b"h2", b"http/1.1"], &[version]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let bodies = Bodies::default();

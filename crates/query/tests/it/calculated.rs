@@ -6,7 +6,7 @@ use tachometer::query::{
     Answer, Bucket, Distribution, InstantSample, Labels, Query, STALE, Sample, Settings,
     Source as _,
 };
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// Builds a histogram from `(lower, upper, count)` buckets and the sum of its observations.
 fn distribution(buckets: &[(f64, f64, f64)], sum: f64) -> Distribution {
@@ -22,13 +22,13 @@ fn distribution(buckets: &[(f64, f64, f64)], sum: f64) -> Distribution {
 /// - `other` is a second histogram.
 /// - `g` is a gauge.
 /// - `c_bucket` is a classic histogram of 10 observations.
-fn memory() -> Memory {
+fn memory() -> MemorySource {
     let scaled = |n: f64| distribution(&[(0.0, 1.0, n), (1.0, 4.0, 2.0 * n)], 5.0 * n);
     let samples =
         [(10_000, 1.0), (20_000, 2.0), (30_000, 4.0), (40_000, 6.0), (50_000, 1.0), (60_000, 3.0)];
     let histograms = samples.map(|(time, n)| (time, scaled(n)));
     let le = |bound| [("__name__", "c_bucket"), ("le", bound)];
-    Memory::default()
+    MemorySource::default()
         .with_histograms(&[("__name__", "h"), ("job", "a")], &histograms)
         .with_histograms(
             &[("__name__", "other"), ("job", "b")],
@@ -215,7 +215,7 @@ fn first_timestamp_and_mad_over_time_follow_prometheus_3() {
 #[test]
 fn series_are_sorted_by_labels_and_limited() {
     let hosts = [("n10", "b"), ("n2", "b"), ("n1", "a"), ("n02", "a"), ("m", "c"), ("", "d")];
-    let memory = hosts.iter().fold(Memory::default(), |memory, (host, zone)| {
+    let memory = hosts.iter().fold(MemorySource::default(), |memory, (host, zone)| {
         memory.with(&[("__name__", "up"), ("host", host), ("zone", zone)], &[(60_000, 1.0)])
     });
     let memory = memory.with_histograms(

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use std::collections::BTreeMap;
 use tachometer::query::{Answer, Distribution, Query, Sample, Settings};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 use test_support::promql::remote::Connection;
 
 /// The time or time range of a query, in milliseconds.
@@ -210,7 +210,7 @@ pub enum Agreement {
 /// Runs a query on the evaluator and on Prometheus, and compares the results.
 pub fn compare(
     connection: &mut Connection,
-    memory: &Memory,
+    memory: &MemorySource,
     text: &str,
     when: QueryTime,
 ) -> Result<Agreement, String> {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use tachometer::query::{
     Answer, Context, Language, Matcher, Notes, Query, QueryError, Series, Settings, Source, noted,
 };
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
-fn source() -> Memory {
-    Memory(Vec::new()).with(&[("__name__", "up")], &[(0, 1.0), (1_000, 1.0), (2_000, 1.0)])
+fn source() -> MemorySource {
+    MemorySource(Vec::new()).with(&[("__name__", "up")], &[(0, 1.0), (1_000, 1.0), (2_000, 1.0)])
 }
 
 fn context() -> Context {

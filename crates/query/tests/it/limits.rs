@@ -10,12 +10,14 @@ use tachometer::limits::{
 use tachometer::query::{Answer, Context, Query, QueryError, Settings};
 use tachometer::{Clock, Moment};
 use test_support::loopback::NEVER;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// Returns the series `a` and `b`, each with one sample per second for 1,000 seconds.
-fn memory() -> Memory {
+fn memory() -> MemorySource {
     let samples: Vec<_> = (0..1_000i64).map(|i| (i * 1_000, i as f64)).collect();
-    Memory::default().with(&[("__name__", "a")], &samples).with(&[("__name__", "b")], &samples)
+    MemorySource::default()
+        .with(&[("__name__", "a")], &samples)
+        .with(&[("__name__", "b")], &samples)
 }
 
 fn evaluate(text: &str, settings: &Settings) -> Result<Answer, QueryError> {
@@ -142,7 +144,7 @@ fn samples_points_steps_and_labels_are_limited() {
 fn an_estimated_query_is_refused_only_if_it_exceeds_a_limit() {
     const SERIES: usize = 150;
     const STEPS: i64 = 10_000;
-    let mut memory = Memory::default();
+    let mut memory = MemorySource::default();
     for index in 0..SERIES {
         memory = memory.with(&[("__name__", "a"), ("x", &index.to_string())], &[(0, 1.0)]);
     }

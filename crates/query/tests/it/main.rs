@@ -27,7 +27,7 @@ const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
 
 fn prometheus() -> Prometheus {
-    Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURES])
+    Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver", FEATURES])
 }
 
 /// The times and ranges at which each query is evaluated.
@@ -39,12 +39,12 @@ const QUERY_TIMES: [QueryTime; 4] = [
 ];
 
 /// Loads the same series into an in-memory source and into a new Prometheus.
-fn set_up() -> (memory::Memory, Prometheus, Connection) {
+fn set_up() -> (memory::MemorySource, Prometheus, Connection) {
     let sent = data::series();
     let prometheus = prometheus();
     let mut connection = Connection::new(prometheus.address());
     connection.write(&sent);
-    (data::memory(&sent), prometheus, connection)
+    (data::memory_source(&sent), prometheus, connection)
 }
 
 /// Runs all queries on the evaluator and on Prometheus. If any results differ, fails and lists the

@@ -1,7 +1,7 @@
 //! Parse errors give the position of the mistake and suggest a correction.
 
 use tachometer::query::{Language, Query};
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// Each line of `misspelt.promql` is an invalid query, in which this character precedes the
 /// position that the error must report.
@@ -46,7 +46,7 @@ fn errors_suggest_similar_names() {
 /// The manual lists exactly the functions that exist.
 #[test]
 fn the_manual_lists_all_functions() {
-    own_process(|| {
+    run_isolated(|| {
         Language { experimental: true, ..Language::default() }.apply();
         let manual = include_str!("../../../../docs/promql.md");
         let (table, _) =

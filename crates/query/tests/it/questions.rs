@@ -8,8 +8,8 @@ use std::sync::Arc;
 use tachometer::query::{
     Answer, Distribution, Labels, Language, METRIC_NAME, Query, QueryError, Sample, Settings, noted,
 };
-use test_support::own_process;
-use test_support::promql::memory::{Memory, Stored};
+use test_support::promql::memory::{MemorySeries, MemorySource};
+use test_support::run_isolated;
 
 /// The samples of a series, keyed by time in milliseconds.
 type Points = BTreeMap<i64, Sample>;
@@ -80,9 +80,9 @@ fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Optio
     converted.collect()
 }
 
-fn memory_source(series: &BTreeMap<Labels, Points>) -> Memory {
+fn memory_source(series: &BTreeMap<Labels, Points>) -> MemorySource {
     let all = series.iter().map(|(labels, points)| {
-        let mut stored = Stored { labels: labels.clone(), ..Stored::default() };
+        let mut stored = MemorySeries { labels: labels.clone(), ..MemorySeries::default() };
         for (time, value) in points {
             match value {
                 Sample::Float(value) => stored.floats.push((*time, *value)),
@@ -91,7 +91,7 @@ fn memory_source(series: &BTreeMap<Labels, Points>) -> Memory {
         }
         Arc::new(stored)
     });
-    Memory(all.collect())
+    MemorySource(all.collect())
 }
 
 /// Like [`is_near`], but also accepts the relative error of 1e-6 that Prometheus's tests allow.
@@ -119,7 +119,11 @@ fn is_same_sample(a: &Sample, b: &Sample) -> bool {
     }
 }
 
-fn evaluate(case: &TestCase, memory: &Memory, settings: &Settings) -> Result<Answer, QueryError> {
+fn evaluate(
+    case: &TestCase,
+    memory: &MemorySource,
+    settings: &Settings,
+) -> Result<Answer, QueryError> {
     let query = Query::parse(&case.text)?;
     match case.times {
         Times::At(time) => query.instant(memory, time, settings),
@@ -151,7 +155,7 @@ fn series(result: Answer) -> Vec<(Labels, Points)> {
 }
 
 /// Evaluates a case, and describes how the result differs from the expected one.
-fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
+fn check(case: &TestCase, memory: &MemorySource) -> Result<(), String> {
     let settings = Settings { lookback: LOOKBACK, ..Settings::default() };
     let (actual, annotations) = noted(|| evaluate(case, memory, &settings));
     let actual = match actual {
@@ -250,7 +254,7 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
 /// with the case's line number and a colon.
 fn run_file(text: &str) -> (usize, Vec<String>) {
     let (mut series, mut memory, mut count, mut failures) =
-        (BTreeMap::new(), Memory::default(), 0, Vec::new());
+        (BTreeMap::new(), MemorySource::default(), 0, Vec::new());
     for command in read(text) {
         match command {
             Command::Clear => series.clear(),
@@ -277,7 +281,7 @@ fn run_file(text: &str) -> (usize, Vec<String>) {
 
 #[test]
 fn test_files_give_the_results_of_prometheus_3() {
-    own_process(|| {
+    run_isolated(|| {
         Language { experimental: true, ..Language::default() }.apply();
         let own_files = [
             ("values", include_str!("questions/values.test")),
@@ -313,7 +317,7 @@ fn a_wrong_expectation_is_reported() {
 #[test]
 #[ignore = "needs the test files of Prometheus v3.14.0"]
 fn the_prometheus_suite_passes_except_for_known_failures() {
-    own_process(|| {
+    run_isolated(|| {
         let dir = std::env::var_os("PROMQL_SUITE");
         let dir = dir.expect("set PROMQL_SUITE to the directory with Prometheus's test files");
         Language { experimental: true, ..Language::default() }.apply();

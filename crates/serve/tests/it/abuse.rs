@@ -42,7 +42,7 @@ fn connect_nonblocking(address: SocketAddr) -> Option<TcpStream> {
 
 #[test]
 fn withstands_a_thousand_slow_clients() {
-    process::own_process(|| {
+    process::run_isolated(|| {
         let (_events, _engine, listener) = fixture();
         let address = listener.local_addr();
         let mut scraper = Client::connect(address);
@@ -80,7 +80,7 @@ fn withstands_a_thousand_slow_clients() {
 
 #[test]
 fn ten_thousand_scrapes_do_not_leak_memory() {
-    process::own_process(|| {
+    process::run_isolated(|| {
         let (events, _engine, listener) = fixture();
         let address = listener.local_addr();
         let mut client = Client::connect(address);
@@ -117,7 +117,7 @@ fn ten_thousand_scrapes_do_not_leak_memory() {
 
 #[test]
 fn withstands_garbage_oversized_headers_and_truncated_requests() {
-    process::own_process(|| {
+    process::run_isolated(|| {
         let (_events, _engine, listener) = fixture();
         let address = listener.local_addr();
         let mut scraper = Client::connect(address);

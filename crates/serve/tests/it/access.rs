@@ -109,7 +109,7 @@ fn allow_list_rejects_other_networks() {
     for _ in 0..3 {
         let mut client = Client::connect(rejecting);
         client.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
-        assert!(client.has_ended(), "expected a close without a response");
+        assert!(client.is_closed(), "expected a close without a response");
     }
     let closed = "tachometer_http_connections_closed_total{limit=\"network\"}";
     assert_eq!(get(allowing, "/metrics").value(closed), Some("3"));

@@ -30,13 +30,14 @@ struct ServerPair {
 impl ServerPair {
     fn new() -> ServerPair {
         let series = data::series();
-        let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURES]);
+        let prometheus =
+            Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver", FEATURES]);
         remote::Connection::new(prometheus.address()).write(&series);
         let clock = ManualClock::at(Duration::from_millis(NOW_MS as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         // Match the range semantics of the installed Prometheus, which is version 2.
         let settings = Settings { clock: Arc::new(clock), left_open: false, ..Settings::default() };
-        let source = Arc::new(data::memory(&series));
+        let source = Arc::new(data::memory_source(&series));
         let listener =
             Listener::builder().query(source, settings).bind(&engine, "127.0.0.1:0").unwrap();
         ServerPair { _engine: engine, listener, prometheus }

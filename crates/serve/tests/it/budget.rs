@@ -12,7 +12,7 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Budget, Counter, Engine, Family, Histogram, History, Listener, Registry};
 use test_support::http::client::get;
 use test_support::loopback::wait_for;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// A memory budget, in bytes, that is enough for the recorded data, but not for a large query.
 const MEMORY: usize = 6 << 20;
@@ -48,7 +48,7 @@ fn assert_within(stats: &Value, budget: usize) {
 
 #[test]
 fn engine_stays_within_its_budgets_and_recovers() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(50));
         let engine = engine.start().unwrap();

@@ -14,7 +14,7 @@ use tachometer_engine::resources::Reservation;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::Client;
 use test_support::loopback::wait_until;
-use test_support::{manual_engine, manual_engine_with_clock, own_process};
+use test_support::{manual_engine, manual_engine_with_clock, run_isolated};
 
 fn json(responder: &Responder, path: &str) -> Value {
     let response = responder.respond("GET", path, []);
@@ -137,7 +137,7 @@ fn a_panic_in_the_listener_thread_is_reported() {
     assert_eq!(json(&responder, "/health")["status"], "ok");
 
     client.send("GET /metrics HTTP/1.1\r\nHost: test\r\nAccept: text/x-broken\r\n\r\n");
-    assert!(client.has_ended());
+    assert!(client.is_closed());
     assert_eq!(
         reason_for_stopping(&responder, listener),
         "its thread panicked; see the panic message on standard error; bind a new listener"
@@ -151,7 +151,7 @@ fn a_failed_poll_is_reported() {
     use std::os::fd::{AsRawFd as _, RawFd};
 
     // In a separate process, the only epoll descriptor is the listener's.
-    own_process(|| {
+    run_isolated(|| {
         let engine = manual_engine(&Registry::new());
         let responder = Responder::new(&engine).unwrap();
         let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
@@ -187,7 +187,7 @@ fn a_failed_poll_is_reported() {
 
 #[test]
 fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
-    own_process(|| {
+    run_isolated(|| {
         // Requests get 4 MiB, which two cached responses fill.
         Budget::new().memory(8 << 20).apply().unwrap();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
@@ -222,7 +222,7 @@ fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
 
 #[test]
 fn scrapes_in_flight_leave_memory_for_rules() {
-    own_process(|| {
+    run_isolated(|| {
         Budget::new().memory(4 << 20).apply().unwrap();
         // A `Reservation` reserves memory for a request. The second argument of `grow_to` is the
         // priority: 4 for scrapes, 3 for rules and 2 for other queries. Its error is the limit in
@@ -247,7 +247,7 @@ fn scrapes_in_flight_leave_memory_for_rules() {
 
 #[test]
 fn a_scrape_that_does_not_fit_fails_in_any_coding_and_is_reported() {
-    own_process(|| {
+    run_isolated(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
         let engine = manual_engine(&registry(1_100));
         let responder = Responder::new(&engine).unwrap();

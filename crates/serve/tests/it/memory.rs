@@ -9,7 +9,7 @@ use tachometer::query::Settings;
 use tachometer::{Counter, Engine, Histogram, History, Listener, ManualClock, Registry};
 use test_support::http::client::get;
 use test_support::loopback::NEVER;
-use test_support::own_process;
+use test_support::run_isolated;
 
 /// The number of bytes that are currently allocated.
 static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
@@ -86,7 +86,7 @@ fn history() -> (Engine, History) {
 
 #[test]
 fn calls_stay_within_their_memory_limit_and_free_it() {
-    own_process(|| {
+    run_isolated(|| {
         let (engine, history) = history();
         let history = Arc::new(history);
         let builder = Listener::builder().query(history.clone(), no_timeout());
@@ -145,7 +145,7 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
 /// Uses the default limits, which allow 256 MiB per query.
 #[test]
 fn an_oversized_query_is_refused_before_it_allocates() {
-    own_process(|| {
+    run_isolated(|| {
         let (engine, history) = history();
         let builder = Listener::builder().query(Arc::new(history), no_timeout());
         let responder = builder.responder(&engine).unwrap();

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::time::Duration;
 use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::{Client, get};
-use test_support::own_process;
 use test_support::process::cpu_time;
+use test_support::run_isolated;
 
 /// Sets the file descriptor limit, and returns the previous one.
 fn limit_descriptors(max: libc::rlim_t) -> libc::rlim_t {
@@ -28,7 +28,7 @@ fn serve() -> (Engine, Listener) {
 
 #[test]
 fn dropping_in_a_forked_child_does_not_stop_the_listener() {
-    own_process(|| {
+    run_isolated(|| {
         let (_engine, listener) = serve();
         let mut client = Client::connect(listener.local_addr());
         assert_eq!(client.get("/metrics").status, 200);
@@ -58,7 +58,7 @@ fn cpu_time_during(sleep: Duration) -> Duration {
 
 #[test]
 fn descriptor_exhaustion_delays_only_new_connections() {
-    own_process(|| {
+    run_isolated(|| {
         let (_engine, listener) = serve();
         let mut established = Client::connect(listener.local_addr());
         assert_eq!(established.get("/metrics").status, 200);
@@ -86,7 +86,7 @@ fn descriptor_exhaustion_delays_only_new_connections() {
 
 #[test]
 fn an_idle_listener_sleeps() {
-    own_process(|| {
+    run_isolated(|| {
         let (_engine, listener) = serve();
         let mut clients: Vec<_> = (0..50).map(|_| Client::connect(listener.local_addr())).collect();
         for client in &mut clients[..20] {

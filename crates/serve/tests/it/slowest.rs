@@ -7,7 +7,7 @@ use tachometer::{
     Counter, EnumFamily, History, Listener, ManualClock, Registry, StageTimer, Stages, Unit, labels,
 };
 use test_support::http::client::get;
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::{manual_engine_with_clock, run_isolated};
 
 labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
 
@@ -16,7 +16,7 @@ const START: u64 = 1_700_000_000;
 
 #[test]
 fn operations_are_selected_by_time_metric_and_labels() {
-    own_process(|| {
+    run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();

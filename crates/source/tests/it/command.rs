@@ -74,7 +74,7 @@ fn errors_describe_the_failure() {
 
 #[test]
 fn ignoring_sigchld_is_not_reported_as_a_timeout() {
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         // SAFETY: no handler is installed.
         unsafe { libc::signal(libc::SIGCHLD, libc::SIG_IGN) };
         let error = poll("echo 'a 1'", LONG_TIMEOUT).unwrap_err();

@@ -10,7 +10,7 @@ use tachometer::{
     Unit, Value,
 };
 use test_support::manual_engine;
-use test_support::servers::{ODD_LABEL_VALUES, odd_registry};
+use test_support::servers::{EDGE_CASE_LABEL_VALUES, edge_case_registry};
 
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf, PageFormat::Json];
@@ -99,7 +99,7 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
 
 #[test]
 fn encoder_output_round_trips() {
-    let registry = odd_registry();
+    let registry = edge_case_registry();
     registry.info("build_info", "Built.", [("version", "1.2 \"beta\"\n")]).unwrap();
     let engine = manual_engine(&registry);
     let snapshot = engine.refresh();
@@ -114,13 +114,13 @@ proptest! {
     #[test]
     fn arbitrary_values_round_trip(
         counts in prop::collection::vec((any::<u64>(), any::<i64>(), any::<f64>()), 1..6),
-        labels in prop::collection::vec((0..ODD_LABEL_VALUES.len(), "[^\\x00]{0,6}"), 1..6),
+        labels in prop::collection::vec((0..EDGE_CASE_LABEL_VALUES.len(), "[^\\x00]{0,6}"), 1..6),
         values in prop::collection::vec(any::<u64>(), 0..60),
     ) {
         let registry = Registry::new();
         for (index, (odd, text)) in labels.iter().enumerate() {
             let metric = |name: &str, help: &str| {
-                let metric = registry.metric(name, help).label("odd", ODD_LABEL_VALUES[*odd]);
+                let metric = registry.metric(name, help).label("odd", EDGE_CASE_LABEL_VALUES[*odd]);
                 metric.label("at", index.to_string()).label("text", format!("x{text}"))
             };
             let (count, updown, gauge) = counts[index % counts.len()];

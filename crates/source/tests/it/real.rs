@@ -9,7 +9,7 @@ use test_support::prometheus::server::Prometheus;
 #[test]
 #[ignore = "needs Prometheus"]
 fn scrapes_real_prometheus_in_every_format() {
-    let prometheus = Prometheus::with(None, &[]);
+    let prometheus = Prometheus::with_arguments(None, &[]);
     let url = format!("http://{}/metrics", prometheus.address());
     let mut names_by_format: Vec<Vec<String>> = Vec::new();
     for format in [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf] {

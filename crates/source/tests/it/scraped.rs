@@ -324,7 +324,7 @@ fn histograms_keep_the_bounds_of_all_targets() {
 
 #[test]
 fn a_peer_cannot_send_unlimited_lists_of_bounds() {
-    let warnings = test_support::process::stderr_of(|| {
+    let warnings = test_support::process::isolated_stderr(|| {
         let peer = Fixture::new();
         peer.registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.5])).histogram().unwrap();
         let exposition =

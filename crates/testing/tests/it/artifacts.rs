@@ -7,10 +7,10 @@ use std::time::Duration;
 use tachometer::testing::artifact::{Artifact, Fact, Run, Status};
 use tachometer::testing::{Collector, ProcessMemory};
 use tachometer::{JsonValue, ManualClock};
-use test_support::disks::with_disks;
-use test_support::forked::{End, in_child};
+use test_support::forked::{ChildExit, run_forked};
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
-use test_support::process::{limit_file_size, own_process};
+use test_support::mounts::with_mount_namespace;
+use test_support::process::{limit_file_size, run_isolated};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -107,7 +107,7 @@ fn status_reflects_how_the_run_ended() {
 
 #[test]
 fn panics_are_written_before_unwinding() {
-    own_process(|| {
+    run_isolated(|| {
         let dir = TempDir::new();
         let file = dir.file();
         // Calls `body` and then `pass`. Returns whether `body` panicked, and the report.
@@ -189,7 +189,7 @@ fn create_fails_for_an_unusable_path() {
 
 #[test]
 fn failed_write_is_reported_and_keeps_the_previous_file() {
-    own_process(|| {
+    run_isolated(|| {
         let dir = TempDir::new();
         // `limit_file_size` sets the process's maximum file size, in bytes.
         limit_file_size(100);
@@ -225,7 +225,7 @@ fn failed_write_is_reported_and_keeps_the_previous_file() {
 #[test]
 #[ignore = "needs permission to create user namespaces"]
 fn artifact_is_written_once_a_read_only_disk_becomes_writable() {
-    let log = with_disks(|mount| {
+    let log = with_mount_namespace(|mount| {
         let dir = TempDir::new();
         let disk = dir.0.to_str().unwrap();
         mount(&["-t", "tmpfs", "-o", "size=1m,ro", "none", disk]);
@@ -290,13 +290,13 @@ fn only_float_metrics_need_version_2() {
 
 #[test]
 fn a_forked_child_does_not_overwrite_the_file_of_its_parent() {
-    own_process(|| {
+    run_isolated(|| {
         let dir = TempDir::new();
         let mut artifact = Some(Artifact::builder("parent").create(dir.file()).unwrap());
         let status = || Run::read(dir.file()).unwrap().status;
-        assert_eq!(in_child(|| drop(artifact.take())), End::Returned);
+        assert_eq!(run_forked(|| drop(artifact.take())), ChildExit::Returned);
         assert_eq!(status(), Status::Running, "after a drop in the child");
-        assert_eq!(in_child(|| panic!("only the child fails")), End::Panicked);
+        assert_eq!(run_forked(|| panic!("only the child fails")), ChildExit::Panicked);
         assert_eq!(status(), Status::Running, "after a panic in the child");
         artifact.unwrap().pass().unwrap();
         assert_eq!(status(), Status::Passed);

@@ -235,7 +235,7 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
 fn failed_assertions_report_the_caller_location() {
     use std::sync::Mutex;
     static LOCATION: Mutex<Option<String>> = Mutex::new(None);
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         std::panic::set_hook(Box::new(|info| {
             *LOCATION.lock().unwrap() = info.location().map(|location| location.file().to_owned());
         }));

@@ -51,7 +51,7 @@ fn artifact_parses_after_a_kill_at_any_moment() {
     let file = dir.file();
     let mut random = Random::new(17);
     for round in 0..ROUNDS {
-        let mut child = test_support::process::this_test()
+        let mut child = test_support::process::current_test_command()
             .env(PATH_VARIABLE, &file)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

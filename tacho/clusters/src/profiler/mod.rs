@@ -229,7 +229,7 @@ pub(crate) mod tests {
         use crate::cpu_time::thread_time;
 
         const SAMPLES: u64 = 400;
-        test_support::own_process(|| {
+        test_support::run_isolated(|| {
             let profiler = Profiler::start().unwrap();
             let start = thread_time();
             let mut hook_time = Duration::ZERO;

@@ -4,7 +4,7 @@
 
 use std::fs;
 use test_support::loopback::wait_until;
-use test_support::own_process;
+use test_support::run_isolated;
 
 use tacho_clusters::raft::cluster::Cluster;
 use tacho_clusters::raft::config::{ClusterConfig, LogKind, NODES};
@@ -20,7 +20,7 @@ fn log_threads() -> usize {
 
 #[test]
 fn shutdown_leaves_no_threads_or_files() {
-    own_process(start_and_shut_down);
+    run_isolated(start_and_shut_down);
 }
 
 #[tokio::main(worker_threads = 2)]

@@ -25,7 +25,7 @@ scrape_configs:
 
 /// Starts a Prometheus that scrapes the targets listed in `targets.json` in its directory.
 fn prometheus() -> Server {
-    Server::start_with("browser-backend", 1, "/-/ready", |folder, ports| {
+    Server::start_with_ready_path("browser-backend", 1, "/-/ready", |folder, ports| {
         let write = |name: &str, text: &str| {
             std::fs::write(folder.join(name), text).expect("the file is written");
         };

@@ -33,7 +33,7 @@ fn prometheus(nodes: &[Node], native: bool) -> Server {
         command.args(native.then_some("--enable-feature=native-histograms"));
         command
     };
-    Server::start_with("fleet-backend", 1, "/-/ready", command)
+    Server::start_with_ready_path("fleet-backend", 1, "/-/ready", command)
 }
 
 /// Checks the totals of the dashboard endpoints against the values that the test records. `context`

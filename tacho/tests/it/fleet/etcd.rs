@@ -14,7 +14,7 @@ use std::time::SystemTime;
 use serde_json::Value;
 use tacho::fleet::Fleet;
 use test_support::loopback::{free_addresses, wait, wait_for};
-use test_support::servers::{Running, Server, http_request, percent_encoded};
+use test_support::servers::{Server, ServerProcess, http_request, percent_encoded};
 
 use super::fixtures::{Listening, args, wait_for_number};
 
@@ -49,7 +49,7 @@ struct Member {
     peer: SocketAddr,
     client: SocketAddr,
     metrics: SocketAddr,
-    process: Option<Running>,
+    process: Option<ServerProcess>,
 }
 
 impl Member {
@@ -71,7 +71,8 @@ impl Member {
             .args(["--heartbeat-interval=100", "--election-timeout=2000"])
             .stdout(Stdio::null())
             .stderr(Stdio::null());
-        self.process = Some(Running::start(&mut command, &[self.peer], "").expect("etcd starts"));
+        self.process =
+            Some(ServerProcess::start(&mut command, &[self.peer], "").expect("etcd starts"));
     }
 }
 
@@ -249,7 +250,7 @@ fn start_prometheus(folder: &Path, members: &[Member]) -> Server {
         config += &format!("  - {{targets: ['{metrics}'], labels: {{instance: {name}}}}}\n");
     }
     fs::write(folder.join("prometheus.yml"), config).expect("the file is written");
-    Server::start_with("prometheus", 1, "/-/ready", |data_dir, ports| {
+    Server::start_with_ready_path("prometheus", 1, "/-/ready", |data_dir, ports| {
         let mut command = Command::new("prometheus");
         command
             .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Dashboard};
-use test_support::prometheus::panels::{PendingQueries, results};
+use test_support::prometheus::panels::{PendingQueries, instant_query};
 
 /// The timeout for waiting on a condition, long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -38,7 +38,7 @@ async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {
 /// The alerts that have fired since the server started.
 fn fired(server: SocketAddr) -> BTreeSet<String> {
     let query = "count by (alertname) (max_over_time(ALERTS{alertstate=\"firing\"}[15m]))";
-    let found = results(server, query).unwrap_or_default();
+    let found = instant_query(server, query).unwrap_or_default();
     found
         .iter()
         .filter_map(|series| Some(series["metric"]["alertname"].as_str()?.to_owned()))
@@ -65,7 +65,7 @@ async fn wait_for_alerts(server: SocketAddr, alerts: &[&str]) {
 /// because such an alert may also fire before the first scrape.
 async fn wait_for_absence_alert(server: SocketAddr, alert: &str) {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}");
-    until(&format!("{alert} fires"), async || match results(server, &query) {
+    until(&format!("{alert} fires"), async || match instant_query(server, &query) {
         Ok(found) if !found.is_empty() => Ok(()),
         other => Err(format!("{other:?}")),
     })

@@ -125,26 +125,26 @@ impl Receiver {
         if !is_delivered {
             return;
         }
-        let is_extreme = |name: &SampleId| ["size_min", "size_max"].contains(&name.0.as_str());
+        let is_extreme = |id: &SampleId| ["size_min", "size_max"].contains(&id.0.as_str());
         // A scrape replaces all samples. Extremes always come from the latest request only.
-        self.samples.retain(|name, _| storage != Storage::Scrape && !is_extreme(name));
-        let mut received_names = std::collections::BTreeSet::new();
-        for (name, point) in points {
-            assert!(received_names.insert(name.clone()), "{format} has {name:?} twice");
+        self.samples.retain(|id, _| storage != Storage::Scrape && !is_extreme(id));
+        let mut received_ids = std::collections::BTreeSet::new();
+        for (id, point) in points {
+            assert!(received_ids.insert(id.clone()), "{format} has {id:?} twice");
             match point {
-                _ if storage == Storage::Deltas && name.0.starts_with("wait") => {}
+                _ if storage == Storage::Deltas && id.0.starts_with("wait") => {}
                 Point::Value(value) if storage == Storage::Deltas => {
-                    *self.samples.entry(name).or_default() += value;
+                    *self.samples.entry(id).or_default() += value;
                 }
-                Point::Value(value) => _ = self.samples.insert(name, value),
+                Point::Value(value) => _ = self.samples.insert(id, value),
                 Point::Ended => {
-                    assert!(self.samples.remove(&name).is_some(), "{format} ends {name:?}");
+                    assert!(self.samples.remove(&id).is_some(), "{format} ends {id:?}");
                 }
             }
         }
         let comparable = |all: &Samples, has_extremes: bool| {
             let mut all = all.clone();
-            all.retain(|name, _| has_extremes || !is_extreme(name));
+            all.retain(|id, _| has_extremes || !is_extreme(id));
             // A delta of zero need not be sent.
             all.retain(|_, value| storage != Storage::Deltas || *value != 0.0);
             all

@@ -63,7 +63,7 @@ impl Client {
     }
 
     /// Sends a GET request and reads until the connection closes, for servers that send no length.
-    pub fn get_once(&mut self, path: &str) -> Response {
+    pub fn get_until_close(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.0\r\nHost: test\r\n\r\n"));
         let mut response = self.read_head();
         while self.read_more() {}
@@ -125,7 +125,7 @@ impl Client {
     }
 
     /// Returns whether the server has closed the connection and no unread bytes remain.
-    pub fn has_ended(&mut self) -> bool {
+    pub fn is_closed(&mut self) -> bool {
         self.unread.is_empty() && !self.read_more()
     }
 

@@ -75,7 +75,7 @@ impl Point<'_> {
         }
     }
 
-    fn is_end(&self) -> bool {
+    fn is_end_marker(&self) -> bool {
         match self {
             Point::Number(point, _) => point.flags == NO_RECORDED_VALUE,
             Point::Histogram(point, _) => point.flags == NO_RECORDED_VALUE,
@@ -171,7 +171,7 @@ impl Receiver {
     pub fn receive(&mut self, request: &ExportMetricsServiceRequest, snapshot: &Snapshot) {
         let time = nanoseconds(snapshot.unix_time());
         let (end_markers, points): (Vec<_>, Vec<_>) =
-            self.points(request).into_iter().partition(|(_, point)| point.is_end());
+            self.points(request).into_iter().partition(|(_, point)| point.is_end_marker());
         assert_eq!(points.len(), snapshot.len(), "points");
         for (series, (metric, point)) in snapshot.series().zip(points) {
             self.apply_point(&series, metric, &point, time);
@@ -179,7 +179,7 @@ impl Receiver {
         for (metric, point) in &end_markers {
             self.apply_end_marker(metric, point, time);
         }
-        self.check_ends(snapshot);
+        self.check_end_markers(snapshot);
         self.ended = end_markers.len();
         self.last_time = Some(time);
     }
@@ -213,7 +213,7 @@ impl Receiver {
 
     /// Checks that every series missing from the snapshot has received an end marker. A series of
     /// deltas needs no marker, so it is removed here instead.
-    fn check_ends(&mut self, snapshot: &Snapshot) {
+    fn check_end_markers(&mut self, snapshot: &Snapshot) {
         let live: BTreeSet<(&str, &[(String, String)])> =
             snapshot.series().map(|view| (view.definition.name.as_str(), view.labels)).collect();
         let is_delta = self.temporality == Temporality::Delta;
@@ -353,7 +353,7 @@ impl StoredValue {
                 StoredValue::Double(a + b as f64)
             }
             (Some(StoredValue::Histogram(a)), StoredValue::Histogram(b)) => {
-                StoredValue::Histogram(a.plus(b))
+                StoredValue::Histogram(a.merge(b))
             }
             (base, value) => panic!("{value:?} after {base:?}"),
         }

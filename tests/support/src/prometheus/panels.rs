@@ -30,7 +30,7 @@ pub fn get_json(address: SocketAddr, path: &str) -> Option<Value> {
 }
 
 /// Returns the series of an instant query.
-pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
+pub fn instant_query(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     let encoded = crate::servers::percent_encoded(query);
     let mut response =
         get_json(address, &format!("/api/v1/query?query={encoded}")).ok_or("no response")?;
@@ -68,7 +68,7 @@ impl PendingQueries {
     /// Runs the remaining queries, removes each query that returns data, and returns the rest.
     /// Panics if Prometheus rejects a query.
     pub fn poll(&mut self, address: SocketAddr) -> &BTreeSet<String> {
-        self.0.retain(|query| match results(address, query) {
+        self.0.retain(|query| match instant_query(address, query) {
             Ok(series) => series.is_empty(),
             Err(error) if error == "no response" => true,
             Err(error) => panic!("{query}: {error}"),

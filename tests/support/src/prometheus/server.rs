@@ -29,18 +29,18 @@ impl Prometheus {
     /// Like [`Prometheus::scraping`], with extra scrape settings. They are appended to a YAML
     /// flow mapping, so they start with a comma, as in `, scheme: https`.
     pub fn scraping_with(target: SocketAddr, settings: &str) -> Prometheus {
-        Prometheus::configured(Some((target, settings)), None, &[])
+        Prometheus::start(Some((target, settings)), None, &[])
     }
 
     /// Like [`Prometheus::scraping_with`], with a rule file. Rules run five times a second by
     /// default.
     pub fn with_rules(target: SocketAddr, settings: &str, rules: &str) -> Prometheus {
-        Prometheus::configured(Some((target, settings)), Some(rules), &[])
+        Prometheus::start(Some((target, settings)), Some(rules), &[])
     }
 
     /// Starts a server that evaluates `rules`, accepts remote write and scrapes nothing.
     pub fn receiving(rules: &str) -> Prometheus {
-        Prometheus::configured(None, Some(rules), &["--web.enable-remote-write-receiver"])
+        Prometheus::start(None, Some(rules), &["--web.enable-remote-write-receiver"])
     }
 
     /// Returns the path of the rule file, as Prometheus reports it.
@@ -49,13 +49,13 @@ impl Prometheus {
     }
 
     /// Starts a server with extra arguments, which scrapes `target` if given.
-    pub fn with(target: Option<SocketAddr>, arguments: &[&str]) -> Prometheus {
-        Prometheus::configured(target.map(|target| (target, "")), None, arguments)
+    pub fn with_arguments(target: Option<SocketAddr>, arguments: &[&str]) -> Prometheus {
+        Prometheus::start(target.map(|target| (target, "")), None, arguments)
     }
 
     /// Starts a server. `target` is the address to scrape with its extra scrape settings, and
     /// `rules` is the text of a rule file.
-    fn configured(
+    fn start(
         target: Option<(SocketAddr, &str)>,
         rules: Option<&str>,
         arguments: &[&str],
@@ -73,7 +73,7 @@ impl Prometheus {
                  - {{job_name: tachometer, static_configs: [{{targets: ['{target}']}}]{settings}}}\n"
             );
         }
-        Prometheus(Server::start_with("prometheus", 1, "/-/ready", |folder, ports| {
+        Prometheus(Server::start_with_ready_path("prometheus", 1, "/-/ready", |folder, ports| {
             let file = folder.join("prometheus.yml");
             std::fs::write(&file, &config).unwrap();
             if let Some(rules) = rules {

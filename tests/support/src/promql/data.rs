@@ -1,7 +1,7 @@
 //! Test series that are given to both a real Prometheus and tachometer's PromQL evaluator. The
 //! series cover the edge cases in which the two could differ. All times are in Unix milliseconds.
 
-use crate::promql::memory::{Memory, Stored};
+use crate::promql::memory::{MemorySeries, MemorySource};
 use crate::random::Random;
 use std::sync::Arc;
 use tachometer::query::{Bucket, Distribution, Labels, STALE};
@@ -52,15 +52,15 @@ impl NativeHistogram {
 
 /// A series as it is sent to Prometheus. A `None` in `natives` is a staleness marker, which
 /// ends the series.
-pub struct SentSeries {
+pub struct TestSeries {
     pub labels: Labels,
     pub floats: Vec<(i64, f64)>,
     pub natives: Vec<(i64, Option<NativeHistogram>)>,
 }
 
 /// Converts the series to a source for the evaluator.
-pub fn memory(sent: &[SentSeries]) -> Memory {
-    let stored = sent.iter().map(|series| {
+pub fn memory_source(all_series: &[TestSeries]) -> MemorySource {
+    let stored = all_series.iter().map(|series| {
         let mut floats = series.floats.clone();
         let mut histograms = Vec::new();
         for (time, native) in &series.natives {
@@ -69,9 +69,9 @@ pub fn memory(sent: &[SentSeries]) -> Memory {
                 None => floats.push((*time, STALE)),
             }
         }
-        Arc::new(Stored { labels: series.labels.clone(), floats, histograms })
+        Arc::new(MemorySeries { labels: series.labels.clone(), floats, histograms })
     });
-    Memory(stored.collect())
+    MemorySource(stored.collect())
 }
 
 /// The times of regular scrapes.
@@ -81,13 +81,13 @@ fn times() -> impl Iterator<Item = i64> {
 
 struct Builder {
     random: Random,
-    sent: Vec<SentSeries>,
+    series: Vec<TestSeries>,
 }
 
 impl Builder {
     fn add_floats(&mut self, labels: &[(&str, &str)], floats: Vec<(i64, f64)>) {
         let labels = Labels::new(labels.iter().copied());
-        self.sent.push(SentSeries { labels, floats, natives: Vec::new() });
+        self.series.push(TestSeries { labels, floats, natives: Vec::new() });
     }
 
     fn random_fraction(&mut self) -> f64 {
@@ -284,18 +284,18 @@ impl Builder {
                 natives.push((time, Some(native.clone())));
             }
             let labels = Labels::new([("__name__", "native_seconds"), ("job", job)]);
-            self.sent.push(SentSeries { labels, floats: Vec::new(), natives });
+            self.series.push(TestSeries { labels, floats: Vec::new(), natives });
         }
     }
 }
 
 /// Generates the series deterministically.
-pub fn series() -> Vec<SentSeries> {
-    let mut builder = Builder { random: Random::new(4), sent: Vec::new() };
+pub fn series() -> Vec<TestSeries> {
+    let mut builder = Builder { random: Random::new(4), series: Vec::new() };
     builder.add_counters();
     builder.add_gauges();
     builder.add_irregular_series();
     builder.add_classic_histograms();
     builder.add_native_histograms();
-    builder.sent
+    builder.series
 }

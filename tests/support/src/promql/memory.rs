@@ -5,13 +5,13 @@ use tachometer::query::{Content, Distribution, Labels, Matcher, QueryError, Seri
 
 /// A series with all of its samples, which are `(time in milliseconds, value)`, oldest first.
 #[derive(Clone, Debug, Default)]
-pub struct Stored {
+pub struct MemorySeries {
     pub labels: Labels,
     pub floats: Vec<(i64, f64)>,
     pub histograms: Vec<(i64, Arc<Distribution>)>,
 }
 
-impl Stored {
+impl MemorySeries {
     /// Returns the samples from `from` to `to`, inclusive.
     fn within<T>(samples: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
         let first = samples.partition_point(|(time, _)| *time < from);
@@ -20,7 +20,7 @@ impl Stored {
     }
 }
 
-impl Series for Stored {
+impl Series for MemorySeries {
     fn labels(&self) -> &Labels {
         &self.labels
     }
@@ -30,23 +30,27 @@ impl Series for Stored {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        out.extend_from_slice(Stored::within(&self.floats, from_ms, to_ms));
+        out.extend_from_slice(MemorySeries::within(&self.floats, from_ms, to_ms));
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        out.extend_from_slice(Stored::within(&self.histograms, from_ms, to_ms));
+        out.extend_from_slice(MemorySeries::within(&self.histograms, from_ms, to_ms));
     }
 }
 
 /// A query source that holds its series in memory.
 #[derive(Clone, Debug, Default)]
-pub struct Memory(pub Vec<Arc<Stored>>);
+pub struct MemorySource(pub Vec<Arc<MemorySeries>>);
 
-impl Memory {
+impl MemorySource {
     /// Adds a series of floats.
-    pub fn with(mut self, labels: &[(&str, &str)], floats: &[(i64, f64)]) -> Memory {
+    pub fn with(mut self, labels: &[(&str, &str)], floats: &[(i64, f64)]) -> MemorySource {
         let labels = Labels::new(labels.iter().copied());
-        self.0.push(Arc::new(Stored { labels, floats: floats.to_vec(), histograms: Vec::new() }));
+        self.0.push(Arc::new(MemorySeries {
+            labels,
+            floats: floats.to_vec(),
+            histograms: Vec::new(),
+        }));
         self
     }
 
@@ -55,17 +59,17 @@ impl Memory {
         mut self,
         labels: &[(&str, &str)],
         histograms: &[(i64, Distribution)],
-    ) -> Memory {
+    ) -> MemorySource {
         let labels = Labels::new(labels.iter().copied());
         let histograms =
             histograms.iter().map(|(time, histogram)| (*time, Arc::new(histogram.clone())));
         let histograms = histograms.collect();
-        self.0.push(Arc::new(Stored { labels, floats: Vec::new(), histograms }));
+        self.0.push(Arc::new(MemorySeries { labels, floats: Vec::new(), histograms }));
         self
     }
 }
 
-impl Source for Memory {
+impl Source for MemorySource {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -73,7 +77,7 @@ impl Source for Memory {
         _to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let is_selected =
-            |series: &&Arc<Stored>| matchers.iter().all(|m| m.matches(&series.labels));
+            |series: &&Arc<MemorySeries>| matchers.iter().all(|m| m.matches(&series.labels));
         Ok(self
             .0
             .iter()

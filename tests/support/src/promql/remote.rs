@@ -1,6 +1,6 @@
 //! A persistent connection to Prometheus, for sending samples by remote write and running queries.
 
-use crate::promql::data::{NativeHistogram, SentSeries};
+use crate::promql::data::{NativeHistogram, TestSeries};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -81,18 +81,18 @@ impl Connection {
 
     /// Writes all series in ten-minute batches, because Prometheus rejects samples much older than
     /// the latest sample that it has received.
-    pub fn write(&mut self, series: &[SentSeries]) {
-        let times_of = |sent: &SentSeries| {
-            let floats = sent.floats.iter().map(|sample| sample.0);
-            let natives = sent.natives.iter().map(|sample| sample.0);
+    pub fn write(&mut self, all_series: &[TestSeries]) {
+        let times_of = |series: &TestSeries| {
+            let floats = series.floats.iter().map(|sample| sample.0);
+            let natives = series.natives.iter().map(|sample| sample.0);
             floats.chain(natives).collect::<Vec<_>>()
         };
-        let times: Vec<_> = series.iter().flat_map(times_of).collect();
+        let times: Vec<_> = all_series.iter().flat_map(times_of).collect();
         let (first, last) = (times.iter().min().unwrap(), times.iter().max().unwrap());
         let mut from = *first;
         while from <= *last {
             let to = from + 600_000;
-            let message = encode_write_request(series, from, to);
+            let message = encode_write_request(all_series, from, to);
             let compressed = snap::raw::Encoder::new().compress_vec(&message).unwrap();
             let headers = "Content-Encoding: snappy\r\nContent-Type: application/x-protobuf\r\n\
                            X-Prometheus-Remote-Write-Version: 0.1.0\r\n";
@@ -136,24 +136,24 @@ fn put_bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
 
 /// Encodes a `WriteRequest` with the samples whose times are in `from..to`. The field numbers here
 /// and below are from Prometheus's `remote.proto` and `types.proto`.
-fn encode_write_request(series: &[SentSeries], from: i64, to: i64) -> Vec<u8> {
+fn encode_write_request(all_series: &[TestSeries], from: i64, to: i64) -> Vec<u8> {
     let mut message = Vec::new();
-    for sent in series {
+    for series in all_series {
         let mut time_series = Vec::new();
-        for (name, value) in sent.labels.iter() {
+        for (name, value) in series.labels.iter() {
             let mut label = Vec::new();
             put_bytes(&mut label, 1, name.as_bytes());
             put_bytes(&mut label, 2, value.as_bytes());
             put_bytes(&mut time_series, 1, &label);
         }
         let labels_len = time_series.len();
-        for (time, value) in sent.floats.iter().filter(|(time, _)| (from..to).contains(time)) {
+        for (time, value) in series.floats.iter().filter(|(time, _)| (from..to).contains(time)) {
             let mut sample = Vec::new();
             put_double(&mut sample, 1, *value);
             put_number(&mut sample, 2, *time as u64);
             put_bytes(&mut time_series, 2, &sample);
         }
-        for (time, native) in sent.natives.iter().filter(|(time, _)| (from..to).contains(time)) {
+        for (time, native) in series.natives.iter().filter(|(time, _)| (from..to).contains(time)) {
             put_bytes(&mut time_series, 4, &encode_histogram(*time, native.as_ref()));
         }
         if time_series.len() > labels_len {

@@ -40,7 +40,7 @@ pub struct Histogram {
     /// The index and count of each non-empty native bucket.
     pub native: Vec<(i64, u64)>,
     /// The counter reset hint of remote write.
-    pub reset: u64,
+    pub reset_hint: u64,
     /// The time of the sample in Unix milliseconds. Only set in remote write.
     pub time: u64,
     /// The start time of the series in Unix milliseconds. Only set in remote write.
@@ -102,7 +102,7 @@ fn read_native_buckets(
 
 /// Formats a bucket bound for the label `le`, as the encoders do. The format is Go's, but always
 /// has a decimal point or an exponent: `1.0`, `1e-05`, `1e+06`.
-pub fn le(bound: f64) -> String {
+pub fn format_bound(bound: f64) -> String {
     let text = format!("{bound:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or(("+Inf", "0"));
     match exponent.parse::<i32>() {

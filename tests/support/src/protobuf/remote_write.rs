@@ -143,7 +143,7 @@ fn series(message: &mut Message<'_>, labels: Labels, histograms_field: u64) -> R
         let mut histogram = Histogram {
             count: message.uint(1)?.ok_or("a histogram without a count")?,
             sum: message.double(3)?.unwrap_or_default(),
-            reset: message.uint(14)?.unwrap_or_default(),
+            reset_hint: message.uint(14)?.unwrap_or_default(),
             time: message.uint(15)?.unwrap_or_default(),
             created: message.uint(17)?.unwrap_or_default(),
             ..Histogram::default()

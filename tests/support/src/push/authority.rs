@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// The start and end of a validity period, in the format of `openssl ca`.
 pub const CURRENTLY_VALID: [&str; 2] = ["20200101000000Z", "20900101000000Z"];
 /// A validity period that has expired.
-pub const LONG_AGO: [&str; 2] = ["20200101000000Z", "20200102000000Z"];
+pub const EXPIRED: [&str; 2] = ["20200101000000Z", "20200102000000Z"];
 
 /// A certificate authority, whose files are in `folder` and start with `name`.
 pub struct Authority {
@@ -52,8 +52,8 @@ impl Authority {
     }
 
     /// Issues a certificate for `subject`, such as `IP:127.0.0.1` or `DNS:localhost`. `name` names
-    /// its files, and `valid` is a validity period such as [`CURRENTLY_VALID`].
-    pub fn issue(&self, name: &str, subject: &str, valid: [&str; 2]) -> Identity {
+    /// its files, and `validity` is a validity period such as [`CURRENTLY_VALID`].
+    pub fn issue(&self, name: &str, subject: &str, validity: [&str; 2]) -> Identity {
         let ca_file = |suffix: &str| self.folder.join(format!("{}{suffix}", self.name));
         let file = |suffix: &str| self.folder.join(format!("{name}{suffix}"));
         let (certificate, key, request) = (file(".crt"), file(".key"), file(".csr"));
@@ -75,8 +75,14 @@ impl Authority {
             path_text(&ca_key),
         ];
         let file_args = ["-in", path_text(&request), "-out", path_text(&certificate), "-notext"];
-        let validity_args =
-            ["-startdate", valid[0], "-enddate", valid[1], "-extfile", path_text(&extensions)];
+        let validity_args = [
+            "-startdate",
+            validity[0],
+            "-enddate",
+            validity[1],
+            "-extfile",
+            path_text(&extensions),
+        ];
         openssl(&[&["ca", "-batch"][..], &signer_args, &file_args, &validity_args].concat());
         Identity { certificate, key }
     }
@@ -92,7 +98,7 @@ fn openssl(arguments: &[&str]) {
 }
 
 /// Builds a server configuration that offers the given ALPN protocols and TLS versions.
-pub fn server(
+pub fn server_config(
     identity: &Identity,
     protocols: &[&[u8]],
     versions: &[&'static rustls::SupportedProtocolVersion],

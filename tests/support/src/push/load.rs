@@ -2,8 +2,8 @@
 //! must end up with exactly the recorded samples, at their original times.
 
 use crate::loopback::wait;
+use crate::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 use crate::push::real::RealServer;
-use crate::push::steps::{Steps, wait_until_delivered, with_short_intervals};
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Pusher, Target};
 
@@ -21,35 +21,36 @@ pub type Samples = Vec<(f64, u64)>;
 type ExpectedValue = fn(u64) -> f64;
 
 /// The metrics of the load: a counter, a histogram of 1 ms to 100 ms, a gauge that falls below
-/// zero, and a counter for each peer. The first two metrics are fields of [`Steps`].
+/// zero, and a counter for each peer. The first two metrics are fields of [`PushFixture`].
 pub struct Load {
-    pub steps: Steps,
+    pub fixture: PushFixture,
     balance: Gauge,
     peers: Family<Counter, 1>,
 }
 
 impl Load {
     pub fn new() -> Load {
-        Load::from_steps(Steps::new())
+        Load::from_fixture(PushFixture::new())
     }
 
     /// Creates a load with one snapshot per `interval`.
-    pub fn every(interval: Duration) -> Load {
-        Load::from_steps(Steps::every(interval))
+    pub fn with_interval(interval: Duration) -> Load {
+        Load::from_fixture(PushFixture::with_interval(interval))
     }
 
-    fn from_steps(steps: Steps) -> Load {
-        let balance = steps.registry.gauge("raft_balance", "Falls below zero.").unwrap();
-        let peers = steps.registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
-        Load { steps, balance, peers }
+    fn from_fixture(fixture: PushFixture) -> Load {
+        let balance = fixture.registry.gauge("raft_balance", "Falls below zero.").unwrap();
+        let peers = fixture.registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
+        Load { fixture, balance, peers }
     }
 
-    /// Records the values for snapshot `number`, which counts from 1. [`Steps::record_and_advance`]
-    /// records the rest: the counter's increment and the latency of 1 ms.
+    /// Records the values for snapshot `number`, which counts from 1.
+    /// [`PushFixture::record_and_advance`] records the rest: the counter's increment and the
+    /// latency of 1 ms.
     pub fn record(&self, number: u64) {
-        self.balance.set(balance(number));
+        self.balance.set(expected_balance(number));
         for ms in 2..=100 {
-            self.steps.latency.record(ms * 1_000_000);
+            self.fixture.latency.record(ms * 1_000_000);
         }
         // The handle is dropped at once, so that the series is removed.
         self.peers.member([&(number % PEERS).to_string()]).add(number);
@@ -59,7 +60,7 @@ impl Load {
     pub fn step(&self, pusher: &Pusher, snapshots: std::ops::RangeInclusive<u64>) {
         for number in snapshots {
             self.record(number);
-            self.steps.step(pusher);
+            self.fixture.step(pusher);
         }
     }
 
@@ -75,7 +76,7 @@ impl Load {
         samples: impl Fn(&str, &str) -> Samples,
     ) -> RealServer {
         let server = start();
-        let pusher = self.steps.start_pusher(with_short_intervals(target));
+        let pusher = self.fixture.start_pusher(with_short_intervals(target));
         let third = SNAPSHOTS / 3;
         self.step(&pusher, 1..=third);
         wait_until_delivered(&pusher);
@@ -89,7 +90,7 @@ impl Load {
         self.step(&pusher, 2 * third + 1..=SNAPSHOTS - 1);
         // Stopping the pusher takes and sends the last snapshot.
         self.record(SNAPSHOTS);
-        self.steps.record_and_advance();
+        self.fixture.record_and_advance();
         let flush = pusher.stop();
         assert!(flush.is_complete(), "{flush:?}");
         assert_eq!((flush.targets[0].dropped, flush.targets[0].rejected), (0, 0), "{flush:?}");
@@ -105,14 +106,14 @@ impl Load {
     fn compare(&self, count: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
         let expected_series: [(&str, ExpectedValue); 4] = [
             ("raft_commits_total", |number| number as f64),
-            ("raft_balance", balance),
+            ("raft_balance", expected_balance),
             ("raft_commit_latency_seconds_count", |number| (100 * number) as f64),
-            ("raft_commit_latency_seconds_sum", sum),
+            ("raft_commit_latency_seconds_sum", expected_sum),
         ];
         for (name, value) in expected_series {
             let actual = samples(name, "");
             let is_same = |(&(actual, time), number): (&(f64, u64), u64)| {
-                is_near(actual, value(number)) && time == self.steps.time(number)
+                is_near(actual, value(number)) && time == self.fixture.time(number)
             };
             if actual.len() as u64 != count || !actual.iter().zip(1..).all(is_same) {
                 return Err(format!("{name} after {count} snapshots is {actual:?}"));
@@ -125,8 +126,8 @@ impl Load {
             // addition, and skip repeats of that sample until the series has been removed.
             let additions = (1..=count).filter(|number| number % PEERS == peer);
             let is_same = additions.into_iter().all(|number| {
-                let was_added = rest.next() == Some((number as f64, self.steps.time(number)));
-                let removed_by = self.steps.time(number + REMOVAL_DELAY_SNAPSHOTS);
+                let was_added = rest.next() == Some((number as f64, self.fixture.time(number)));
+                let removed_by = self.fixture.time(number + REMOVAL_DELAY_SNAPSHOTS);
                 let is_repeat = |next: &(f64, u64)| next.0 == number as f64 && next.1 <= removed_by;
                 while rest.next_if(is_repeat).is_some() {}
                 was_added
@@ -140,12 +141,12 @@ impl Load {
 }
 
 /// The expected value of the gauge in snapshot `number`.
-pub fn balance(number: u64) -> f64 {
+pub fn expected_balance(number: u64) -> f64 {
     1.5 - number as f64
 }
 
 /// The expected sum of the histogram in snapshot `number`, in seconds.
-pub fn sum(number: u64) -> f64 {
+pub fn expected_sum(number: u64) -> f64 {
     // Each snapshot adds 1 + 2 + … + 100 ms.
     5.05 * number as f64
 }

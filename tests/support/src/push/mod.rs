@@ -3,6 +3,6 @@
 pub mod authority;
 pub mod carbon;
 pub mod fake;
+pub mod fixture;
 pub mod load;
 pub mod real;
-pub mod steps;

@@ -1,11 +1,11 @@
 //! Real server processes, which a test can stop and start again at the same address.
 
-use crate::servers::{self, Running};
+use crate::servers::{self, ServerProcess};
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
 /// A running server, which is stopped on drop.
-pub struct RealServer(Running);
+pub struct RealServer(ServerProcess);
 
 impl RealServer {
     /// Starts a server on `address`. If `path` is not empty, waits until a GET request for `path`
@@ -13,8 +13,8 @@ impl RealServer {
     pub fn start(program: &str, arguments: &[&str], address: SocketAddr, path: &str) -> RealServer {
         let mut command = Command::new(program);
         command.args(arguments).stdout(Stdio::null()).stderr(Stdio::null());
-        let running = Running::start(&mut command, &[address], path);
-        RealServer(running.unwrap_or_else(|| panic!("{program} does not start")))
+        let process = ServerProcess::start(&mut command, &[address], path);
+        RealServer(process.unwrap_or_else(|| panic!("{program} does not start")))
     }
 }
 

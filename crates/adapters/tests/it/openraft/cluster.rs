@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::NodeState;
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
-use test_support::page::{Samples, parse, value};
+use test_support::text_format::{Samples, parse, value};
 use test_support::{manual_engine, render_text};
 
 /// The parts of a node that are kept when the node restarts.

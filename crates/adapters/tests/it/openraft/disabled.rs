@@ -12,7 +12,7 @@ use std::time::Duration;
 use tachometer::Registry;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::facade::openraft::Probe;
-use test_support::page::Samples;
+use test_support::text_format::Samples;
 use test_support::{manual_engine, render_text};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, at_least, equals, is_state, wait_for_matching_gaug
 use super::network::Node;
 use std::collections::BTreeSet;
 use tachometer::catalogue::raft::NodeState;
-use test_support::page::Samples;
+use test_support::text_format::Samples;
 
 /// A fourth node joins as a learner, becomes a voter, and leaves again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

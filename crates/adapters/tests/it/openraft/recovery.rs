@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, SnapshotTrigger};
 use tachometer::facade::openraft::Probe;
-use test_support::page::Samples;
+use test_support::text_format::Samples;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use tachometer::Registry;
 use tachometer::facade::openraft::Probe;
-use test_support::page::{parse, value};
+use test_support::text_format::{parse, value};
 use test_support::{manual_engine, render_text};
 
 /// A log wrapper. The second field counts the entries that are read.

@@ -9,7 +9,7 @@ use tachometer::{Histogram, Kind};
 use tachometer_alerting::generate::add_matchers;
 use test_support::prometheus::panels::queries;
 use test_support::prometheus::server::Prometheus;
-use test_support::promql::data::{NativeHistogram, START_MS, SentSeries};
+use test_support::promql::data::{NativeHistogram, START_MS, TestSeries};
 use test_support::promql::remote::Connection;
 
 tachometer::bundle! {
@@ -85,7 +85,7 @@ fn every_expression_over_a_histogram_names_both_forms() {
 const SAMPLES: u64 = 25;
 
 /// Returns a histogram that gains 150 observations between 1 and 2 with each sample.
-fn series(name: &str, instance: &str, is_native: bool) -> Vec<SentSeries> {
+fn series(name: &str, instance: &str, is_native: bool) -> Vec<TestSeries> {
     let counts = || (0..SAMPLES).map(|n| (START_MS + n as i64 * 15_000, (n + 1) * 150));
     let labels = |suffix: &str, le: Option<&str>| {
         let name = format!("{name}{suffix}");
@@ -105,13 +105,13 @@ fn series(name: &str, instance: &str, is_native: bool) -> Vec<SentSeries> {
             };
             (time, Some(native))
         });
-        return vec![SentSeries {
+        return vec![TestSeries {
             labels: labels("", None),
             floats: Vec::new(),
             natives: natives.collect(),
         }];
     }
-    let part = |(suffix, le, factor): (&str, Option<&str>, f64)| SentSeries {
+    let part = |(suffix, le, factor): (&str, Option<&str>, f64)| TestSeries {
         labels: labels(suffix, le),
         floats: counts().map(|(time, count)| (time, count as f64 * factor)).collect(),
         natives: Vec::new(),
@@ -133,7 +133,7 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
     let bundles = bundles();
     let histograms = histograms(&bundles);
     let flags = ["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"];
-    let server = Prometheus::with(None, &flags);
+    let server = Prometheus::with_arguments(None, &flags);
     let mut connection = Connection::new(server.address());
     // Instance `classic` and instance `native` each have one form, and instance `both` has both.
     let mut sent = Vec::new();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::health::HealthState::{Critical, Failing, Healthy, Warning};
 use tachometer::health::{CheckOutcome, HealthReport};
 use tachometer::{Engine, Health, ManualClock, Registry};
-use test_support::forked::{End, in_child};
+use test_support::forked::{ChildExit, run_forked};
 use test_support::loopback::{wait, wait_until};
 use test_support::{manual_engine_with_clock, manual_engine_with_own_metrics};
 
@@ -289,7 +289,7 @@ fn timeout_is_counted_in_a_later_snapshot() {
 #[test]
 fn forked_child_reports_failing_and_does_not_block() {
     // The child would otherwise keep the sockets and file locks of other tests open.
-    test_support::own_process(|| {
+    test_support::run_isolated(|| {
         let (_registry, engine) = running_engine();
         let (_sender, hanging_check) = blocking_check();
         let health = Health::builder()
@@ -301,7 +301,7 @@ fn forked_child_reports_failing_and_does_not_block() {
             component_of(report, "a").checks[1].state == Some(Healthy)
         });
         let mut inherited = Some((health, engine));
-        let child = in_child(|| {
+        let child = run_forked(|| {
             let (health, engine) = inherited.take().unwrap();
             let report = health.report();
             assert_eq!((report.status, report.engine, report.ready), (Failing, "stopped", false));
@@ -309,7 +309,7 @@ fn forked_child_reports_failing_and_does_not_block() {
             // Dropping must not wait for the parent's threads.
             drop((health, engine));
         });
-        assert_eq!(child, End::Returned);
+        assert_eq!(child, ChildExit::Returned);
         let (health, _engine) = inherited.take().unwrap();
         assert_eq!(component_of(&health.report(), "a").checks[1].state, Some(Healthy));
     });

@@ -14,7 +14,7 @@ use tachometer_engine::resources::CpuUsage;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::loopback::{wait_for, wait_until};
-use test_support::own_process;
+use test_support::run_isolated;
 
 const UP_RULES: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
 
@@ -66,7 +66,7 @@ fn a_firing_alert_makes_the_node_unready() {
 
 #[test]
 fn rules_throttled_by_the_cpu_budget_are_a_warning() {
-    own_process(|| {
+    run_isolated(|| {
         let registry = Registry::new();
         let interval = Duration::from_millis(20);
         let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();

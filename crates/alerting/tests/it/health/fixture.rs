@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::health::{ComponentReport, HealthBuilder, HealthReport, HealthState};
 use tachometer::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
 use tachometer::{Clock, Engine, Health, ManualClock, Registry};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// The start time of each test, in Unix seconds.
 pub const START: i64 = 1_700_000_000;
@@ -16,7 +16,7 @@ pub struct Fixture {
     pub health: Health,
     pub rules: Rules,
     /// The series that the rules read.
-    pub source: Memory,
+    pub source: MemorySource,
 }
 
 impl Fixture {
@@ -33,7 +33,7 @@ impl Fixture {
         let health = builder.start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", rules).unwrap();
         let rules = Rules::new([file], RuleSettings::default());
-        Fixture { clock, engine, health, rules, source: Memory::default() }
+        Fixture { clock, engine, health, rules, source: MemorySource::default() }
     }
 
     /// Adds a series with one value per second, starting at `START`.

@@ -7,12 +7,12 @@ use std::thread::Builder;
 use std::time::Duration;
 use tachometer::health::HealthState::{Healthy, Warning};
 use tachometer::{Engine, Health, ManualClock, Registry, group};
-use test_support::own_process;
+use test_support::run_isolated;
 
 #[test]
 fn thread_that_delays_snapshots_is_named_in_a_warning() {
     // Use a separate process, because the blocked thread would delay the engines of other tests.
-    own_process(|| {
+    run_isolated(|| {
         let clock = ManualClock::at(Duration::from_secs(START as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         let health = Health::builder().start(&engine).unwrap();

@@ -21,7 +21,7 @@ const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}
 
 /// Reruns this test in a child process with the given server and directory. Returns its exit code.
 fn run_child(server: &FakeServer, folder: &Path) -> Option<i32> {
-    let mut process = test_support::process::this_test();
+    let mut process = test_support::process::current_test_command();
     process.env("TACHOMETER_TEST_URL", server.url());
     process.env("TACHOMETER_TEST_FOLDER", folder).status().unwrap().code()
 }

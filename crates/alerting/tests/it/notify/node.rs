@@ -118,7 +118,7 @@ impl Node {
 
     /// Returns the value of one of the notifier's own metrics.
     pub fn metric(&self, name: &str, handler: &str, reason: Option<&str>) -> f64 {
-        let samples = test_support::page::parse(&render_text(&self.engine));
+        let samples = test_support::text_format::parse(&render_text(&self.engine));
         let has_label = |labels: &[(String, String)], name: &str, value: &str| {
             labels.iter().any(|(n, v)| n == name && v == value)
         };

@@ -74,7 +74,7 @@ fn sample_alerts(server: &FakeServer) -> Result<[Map<String, Value>; 4], String>
 
 /// Starts a Prometheus that evaluates `rules(end)` and sends its alerts to `target`.
 fn prometheus(target: SocketAddr, end: i64) -> Server {
-    Server::start_with("prometheus", 1, "/-/ready", |folder, ports| {
+    Server::start_with_ready_path("prometheus", 1, "/-/ready", |folder, ports| {
         let file = folder.join("prometheus.yml");
         let config = format!(
             "global: {{external_labels: {{zone: east, node: n1}}}}\n\

@@ -8,9 +8,9 @@ use tachometer::{Budget, Clock as _, Counter, Engine, Gauge, History, ManualCloc
 use tachometer_engine::resources::{MemoryPart, MemoryUsage};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::wait_until;
-use test_support::process::stderr_of;
+use test_support::process::isolated_stderr;
 use test_support::random::Random;
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::{manual_engine_with_clock, run_isolated};
 
 struct Fixture {
     registry: Registry,
@@ -154,7 +154,7 @@ fn a_full_history_keeps_the_range_that_rules_read() {
 
 #[test]
 fn refusals_are_logged_when_they_start_and_end() {
-    let stderr = stderr_of(|| {
+    let stderr = isolated_stderr(|| {
         let fixture = Fixture::new(64 << 10);
         let brief =
             fixture.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
@@ -190,7 +190,7 @@ fn alerts_of_ended_series_resolve_and_new_series_fit() {
 
 #[test]
 fn recorded_samples_stay_within_the_budget() {
-    own_process(|| {
+    run_isolated(|| {
         let budget = 32 << 20;
         Budget::new().memory(budget).apply().unwrap();
         let fixture = Fixture::new(256 << 20);

@@ -4,17 +4,17 @@
 use std::time::Duration;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, STALE_BITS, Sample, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules, Silence};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 fn rules(text: &str) -> Rules {
     Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
 }
 
 /// `up` for two instances, once per second. The first is down from second 10 to 40.
-fn history() -> Memory {
+fn history() -> MemorySource {
     let seconds =
         |value: fn(i64) -> f64| -> Vec<_> { (0..100).map(|t| (t * 1_000, value(t))).collect() };
-    Memory::default()
+    MemorySource::default()
         .with(
             &[("__name__", "up"), ("i", "1")],
             &seconds(|t| if (10..40).contains(&t) { 0.0 } else { 1.0 }),
@@ -254,7 +254,7 @@ fn a_resolved_alert_is_retained_for_fifteen_minutes() {
     run(&mut rules, 0..60);
     assert_eq!(rules.count(AlertState::Resolved), 1);
     // The alert resolved at second 40, and 15 minutes are 900 seconds.
-    let nothing = Memory::default();
+    let nothing = MemorySource::default();
     rules.evaluate(40_000 + 900_000, &nothing);
     assert_eq!(rules.count(AlertState::Resolved), 1);
     rules.evaluate(40_000 + 901_000, &nothing);

@@ -15,7 +15,7 @@ use test_support::loopback::wait;
 use test_support::manual_engine;
 use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
-use test_support::promql::memory::{Memory, Stored};
+use test_support::promql::memory::{MemorySeries, MemorySource};
 use test_support::servers::percent_encoded;
 
 const RULES: &str = r#"
@@ -96,10 +96,10 @@ fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64
 
 /// The scraped series with their staleness markers. The API omits the markers, so this function
 /// adds one at the first scrape that lacks a series. `up` provides the times of all scrapes.
-fn scraped_series(prometheus: &Prometheus) -> Memory {
+fn scraped_series(prometheus: &Prometheus) -> MemorySource {
     let up = samples(prometheus, "up");
     let scrapes: Vec<i64> = up.values().flatten().map(|(time, _)| *time).collect();
-    let mut memory = Memory::default();
+    let mut memory = MemorySource::default();
     for (labels, values) in samples(prometheus, "level") {
         let values: BTreeMap<i64, f64> = values.into_iter().collect();
         let (mut floats, mut was_present) = (Vec::new(), false);
@@ -111,7 +111,7 @@ fn scraped_series(prometheus: &Prometheus) -> Memory {
             }
             was_present = values.contains_key(time);
         }
-        memory.0.push(Arc::new(Stored { labels, floats, histograms: Vec::new() }));
+        memory.0.push(Arc::new(MemorySeries { labels, floats, histograms: Vec::new() }));
     }
     memory
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 use tachometer::rules::{RuleFile, RuleManager, RuleSettings, Rules};
 use tachometer::{Counter, History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// Builds a file from names and expressions. A name with a colon makes a recording rule.
 fn file(rules: &[(&str, &str)]) -> RuleFile {
@@ -25,9 +25,11 @@ fn notes(rules: &Rules) -> Vec<(&str, &str)> {
 }
 
 /// Series with these names and a constant value of 1.
-fn constant_series(names: &[&str]) -> Memory {
+fn constant_series(names: &[&str]) -> MemorySource {
     let ones: Vec<_> = (0..600).map(|second| (second * 1_000, 1.0)).collect();
-    names.iter().fold(Memory::default(), |memory, name| memory.with(&[("__name__", name)], &ones))
+    names
+        .iter()
+        .fold(MemorySource::default(), |memory, name| memory.with(&[("__name__", name)], &ones))
 }
 
 #[test]

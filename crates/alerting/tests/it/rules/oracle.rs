@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tachometer::query::{Answer, Labels, Query, STALE, Sample, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules, Transition};
-use test_support::promql::memory::{Memory, Stored};
+use test_support::promql::memory::{MemorySeries, MemorySource};
 
 /// The interval between samples, and between evaluations.
 pub const STEP_MS: i64 = 60_000;
@@ -63,7 +63,7 @@ pub fn input(labels: &[(&str, &str)], values: &str) -> Input {
     Input { labels: Labels::new(labels.iter().copied()), values }
 }
 
-fn memory(inputs: &[Input]) -> Memory {
+fn memory(inputs: &[Input]) -> MemorySource {
     let stored = inputs.iter().map(|input| {
         let values = input.values.iter().enumerate().filter(|(_, value)| *value != "_");
         let floats = values.map(|(step, value)| {
@@ -71,9 +71,9 @@ fn memory(inputs: &[Input]) -> Memory {
             (step as i64 * STEP_MS, value)
         });
         let labels = input.labels.clone();
-        Arc::new(Stored { labels, floats: floats.collect(), histograms: Vec::new() })
+        Arc::new(MemorySeries { labels, floats: floats.collect(), histograms: Vec::new() })
     });
-    Memory(stored.collect())
+    MemorySource(stored.collect())
 }
 
 /// Formats labels as a selector.

@@ -6,7 +6,7 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::query::{Bucket, Distribution};
 use tachometer::rules::{AlertState, RAFT_RULES, RuleFile, RuleSettings, Rules};
 use test_support::manual_engine;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// The length of a run, in seconds.
 const RUN_SECONDS: i64 = 600;
@@ -39,7 +39,7 @@ const HEALTHY: Node = Node {
     is_sampled: |_| true,
 };
 
-fn series(node: &Node) -> Memory {
+fn series(node: &Node) -> MemorySource {
     let times = || (0..RUN_SECONDS).filter(|t| (node.is_sampled)(*t));
     let points =
         |value: fn(i64) -> f64| -> Vec<_> { times().map(|t| (t * 1_000, value(t))).collect() };
@@ -58,7 +58,7 @@ fn series(node: &Node) -> Memory {
     let peer = |name, key, result| {
         [("__name__", name), ("group", "orders"), (key, "2"), ("result", result)]
     };
-    Memory::default()
+    MemorySource::default()
         .with(&name("raft_running"), &points(|_| 1.0))
         .with(&name("raft_current_leader"), &points(node.leader))
         .with(&name("raft_leader_changes_total"), &points(node.leader_changes))
@@ -193,7 +193,7 @@ fn a_node_without_series_is_detected() {
     let mut rules =
         Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
     for second in 0..=10 {
-        rules.evaluate(second * 1_000, &Memory::default());
+        rules.evaluate(second * 1_000, &MemorySource::default());
     }
     let firing: Vec<_> = rules.alerts().map(|(_, rule, alert)| (rule, alert.state)).collect();
     assert_eq!(firing, [("RaftDataAbsent", AlertState::Firing)]);

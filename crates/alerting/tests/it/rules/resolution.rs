@@ -9,7 +9,7 @@ use tachometer::rules::AlertState::{self, Firing, Pending, Resolved};
 use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
 use tachometer::{Engine, History, Registry};
 use test_support::loopback::wait_until;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 use test_support::{manual_engine_with_own_metrics, render_text};
 
 fn rules(text: &str) -> Rules {
@@ -23,8 +23,8 @@ fn transition_counts(evaluation: &Evaluation) -> [usize; 3] {
 }
 
 /// `count` series of the gauge `down`, of which the first `healthy` are 0.
-fn members(count: usize, healthy: usize) -> Memory {
-    (0..count).fold(Memory::default(), |memory, i| {
+fn members(count: usize, healthy: usize) -> MemorySource {
+    (0..count).fold(MemorySource::default(), |memory, i| {
         let value = f64::from(i >= healthy);
         memory.with(&[("__name__", "down"), ("i", &i.to_string())], &[(0, value)])
     })
@@ -106,7 +106,8 @@ groups:
         let constant_points =
             |value| (0..1_000).map(|second| (second * 1_000, value)).collect::<Vec<_>>();
         let labels_of = |i| [("__name__", "b"), ("i", i)];
-        let source = Memory::default().with(&[("__name__", "a"), ("j", "1")], &constant_points(a));
+        let source =
+            MemorySource::default().with(&[("__name__", "a"), ("j", "1")], &constant_points(a));
         let source = source.with(&labels_of("1"), &constant_points(1.0));
         if has_duplicate { source.with(&labels_of("2"), &constant_points(1.0)) } else { source }
     };
@@ -114,7 +115,7 @@ groups:
         let all = rules.alerts().filter(|(_, _, alert)| alert.state == Firing);
         all.map(|(_, rule, _)| rule.to_owned()).collect::<Vec<_>>()
     };
-    let mut run = |seconds: std::ops::Range<i64>, source: &Memory| {
+    let mut run = |seconds: std::ops::Range<i64>, source: &MemorySource| {
         for second in seconds {
             rules.evaluate(second * 1_000, source);
         }
@@ -129,8 +130,8 @@ groups:
 }
 
 /// Two series of `errors_total` that start at second `start` and increase by `rate` per second.
-fn errors(start: i64, rate: f64) -> Memory {
-    ["a", "b"].into_iter().fold(Memory::default(), |memory, i| {
+fn errors(start: i64, rate: f64) -> MemorySource {
+    ["a", "b"].into_iter().fold(MemorySource::default(), |memory, i| {
         let samples = (start..2_000).map(|s| (s * 1_000, (s - start) as f64 * rate));
         memory.with(&[("__name__", "errors_total"), ("i", i)], &samples.collect::<Vec<_>>())
     })
@@ -146,7 +147,7 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     assert_eq!(before.count(Firing), 4);
     let state = before.state(300_000);
     // Restarts at second 300, and returns the rule and the second of each alert that resolves.
-    let resolved = |source: &Memory| {
+    let resolved = |source: &MemorySource| {
         let mut after = rules(text);
         assert_eq!(after.restore(state.clone(), 300_000).alerts, 4);
         let mut ends = Vec::new();
@@ -170,7 +171,7 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     assert_eq!(after_recovery, ends(360, 300));
     // If a series never returns, its alert resolves after the rule's range (120 s or none) plus the
     // lookback period of 300 s.
-    let mut after_removal = resolved(&Memory::default());
+    let mut after_removal = resolved(&MemorySource::default());
     after_removal.sort();
     assert_eq!(after_removal, ends(300 + 120 + 300, 300 + 300));
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 use tachometer::catalogue::{self, raft::RaftMetrics};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// Adapts a rule to an interval of `seconds`. Returns its expression, and its `for` and
 /// `keep_firing_for` in seconds.
@@ -56,7 +56,7 @@ fn fired_alerts(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
     let series = |value: &dyn Fn(i64) -> f64| -> Vec<_> {
         (0..=end / interval).map(|nth| (nth * interval * 1_000, value(nth))).collect()
     };
-    let source = Memory::default()
+    let source = MemorySource::default()
         .with(&[("__name__", "raft_commit_index")], &series(&|nth| 100.0 * nth as f64))
         .with(&[("__name__", "raft_last_log_index")], &series(&|nth| 100.0 * nth as f64 + 1.0))
         .with(&[("__name__", "raft_running")], &series(&|_| 1.0))
@@ -100,7 +100,7 @@ fn fired_by_fault(interval: i64, fault: Range<i64>) -> BTreeSet<String> {
     let bucket = |le| [("__name__", "raft_commit_latency_seconds_bucket"), ("le", le)];
     let requests =
         |result| [("__name__", "raft_rpc_requests_total"), ("peer", "2"), ("result", result)];
-    let source = Memory::default()
+    let source = MemorySource::default()
         .with(&[("__name__", "raft_commit_index")], &all)
         .with(&bucket("0.01"), &good)
         .with(&bucket("5"), &all)

@@ -3,7 +3,7 @@
 use super::oracle::{evaluate_and_verify, input};
 use tachometer::query::Distribution;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// Templates that are expanded over the series `v{i="a.b.c:80", job="x y"} 1234567`, `w{n="2"}
 /// 0.00125` and `w{n="1"} -4000`.
@@ -103,7 +103,7 @@ const PROMETHEUS_3_CASES: &[(&str, &str)] = &[
 ];
 
 /// Expands `text` as an annotation of an alert for the series `v` of `memory`.
-fn expand(memory: &Memory, text: &str) -> String {
+fn expand(memory: &MemorySource, text: &str) -> String {
     let rule = serde_json::json!({"alert": "A", "expr": "v", "annotations": {"a": text}});
     let file = serde_json::json!({"groups": [{"name": "g", "rules": [rule]}]}).to_string();
     let mut rules = Rules::new([RuleFile::parse("f", &file).unwrap()], RuleSettings::default());
@@ -111,8 +111,8 @@ fn expand(memory: &Memory, text: &str) -> String {
     alert.annotations.get("a").unwrap().to_owned()
 }
 
-fn one_series() -> Memory {
-    Memory::default().with(&[("__name__", "v"), ("job", "x y")], &[(60_000, 1.0)])
+fn one_series() -> MemorySource {
+    MemorySource::default().with(&[("__name__", "v"), ("job", "x y")], &[(60_000, 1.0)])
 }
 
 #[test]
@@ -149,7 +149,8 @@ fn invalid_arguments_of_slice_and_of_time_methods_are_errors() {
 #[test]
 fn a_histogram_shows_which_bounds_its_buckets_include() {
     let histogram = Distribution::exponential(3.0, 0.0, 0, (0.5, 1.0), [(1, 1.0)], [(1, 1.0)]);
-    let memory = Memory::default().with_histograms(&[("__name__", "v")], &[(60_000, histogram)]);
+    let memory =
+        MemorySource::default().with_histograms(&[("__name__", "v")], &[(60_000, histogram)]);
     let expected = "{count:3, sum:0, [-2,-1):1, [-0.5,0.5]:1, (1,2]:1}";
     assert_eq!(expand(&memory, "{{ $value }}"), expected);
 }

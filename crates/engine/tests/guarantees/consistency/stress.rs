@@ -15,7 +15,7 @@ use tachometer_engine::runtime::Subscriber;
 use test_support::causality::SetOnDrop;
 use test_support::loopback::NEVER;
 use test_support::random::Random;
-use test_support::{own_process, stress_duration};
+use test_support::{run_isolated, stress_duration};
 
 /// The test runs until it has checked at least this many snapshots.
 const MIN_SNAPSHOTS: u64 = 15;
@@ -149,7 +149,7 @@ impl Subscriber for Checker {
 
 #[test]
 fn every_snapshot_is_consistent_under_churn() {
-    own_process(|| {
+    run_isolated(|| {
         let seed = std::env::var("STRESS_SEED").map_or(1, |seed| seed.parse::<u64>().unwrap());
         eprintln!("STRESS_SEED={seed}");
         let registry = Registry::new();

@@ -4,7 +4,7 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use test_support::counting::Counting;
+use test_support::counting::CountingAllocator;
 
 static BYTES: AtomicUsize = AtomicUsize::new(0);
 
@@ -14,7 +14,7 @@ thread_local! {
 
 pub struct TrackingAllocator;
 
-// SAFETY: `Counting` does the allocating, and no hook unwinds.
+// SAFETY: `CountingAllocator` does the allocating, and no hook unwinds.
 unsafe impl GlobalAlloc for TrackingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // Remove the hook while it runs, so that its own allocations do not call it again.
@@ -24,13 +24,13 @@ unsafe impl GlobalAlloc for TrackingAllocator {
         }
         BYTES.fetch_add(layout.size(), Ordering::Relaxed);
         // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { Counting.alloc(layout) }
+        unsafe { CountingAllocator.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         BYTES.fetch_sub(layout.size(), Ordering::Relaxed);
         // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { Counting.dealloc(pointer, layout) }
+        unsafe { CountingAllocator.dealloc(pointer, layout) }
     }
 }
 

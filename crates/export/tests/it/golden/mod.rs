@@ -14,8 +14,8 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{Engine, ManualClock, Registry, Snapshot};
-use test_support::generated::assert_current;
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::generated::assert_up_to_date;
+use test_support::{manual_engine_with_clock, run_isolated};
 
 /// A small Unix time keeps the timestamps in the files short.
 const START: Duration = Duration::from_secs(1_000);
@@ -69,7 +69,7 @@ impl Timeline {
 
 /// Checks every format against the files in `directory`.
 fn check(directory: &str, scenario: fn(&mut Timeline)) {
-    own_process(|| {
+    run_isolated(|| {
         let mut timeline = Timeline::new();
         scenario(&mut timeline);
         compare(
@@ -82,7 +82,7 @@ fn check(directory: &str, scenario: fn(&mut Timeline)) {
 
 /// Like [`check`], but the snapshots come from a pusher, and only the push formats are checked.
 fn check_pushed(directory: &str, scenario: fn(&mut Timeline)) {
-    own_process(|| {
+    run_isolated(|| {
         let mut timeline = Timeline::new();
         timeline.pusher = Some(pushed::SteppedPusher::start(&timeline.engine));
         scenario(&mut timeline);
@@ -108,7 +108,7 @@ fn compare(
         if let Some(last) = format.stop(steps.last().unwrap().snapshot.unix_time() + INTERVAL) {
             write!(text, "=== the sender stops\n{last}").unwrap();
         }
-        assert_current(&format!("crates/export/tests/golden/{directory}/{name}.txt"), &text);
+        assert_up_to_date(&format!("crates/export/tests/golden/{directory}/{name}.txt"), &text);
     }
 }
 

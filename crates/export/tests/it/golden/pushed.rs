@@ -10,7 +10,7 @@ use std::sync::{Arc, mpsc};
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Engine, Pusher, Snapshot, Target};
 use test_support::push::fake::{FakeServer, WAIT_TIMEOUT, send_text};
-use test_support::push::steps::with_short_intervals;
+use test_support::push::fixture::with_short_intervals;
 
 /// A protocol that sends each snapshot to the [`SteppedPusher`], and then waits to be resumed.
 #[derive(Debug)]

@@ -64,7 +64,7 @@ fn escaped(text: &str) -> String {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_accepts_native_histograms_and_staleness_markers() {
-    let prometheus = Prometheus::with(
+    let prometheus = Prometheus::with_arguments(
         None,
         &["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"],
     );
@@ -149,7 +149,7 @@ fn victoria_metrics_accepts_classic_histograms_and_staleness_markers() {
         wait_for(address, &format!("{name}_count"), Some(histogram.count as f64));
         wait_for(address, &format!("{name}_sum"), Some(histogram.sum));
         for (bound, count) in &histogram.classic {
-            let promql = format!("{name}_bucket{{le=\"{}\"}}", protobuf::le(*bound));
+            let promql = format!("{name}_bucket{{le=\"{}\"}}", protobuf::format_bound(*bound));
             wait_for(address, &promql, Some(*count as f64));
         }
     }

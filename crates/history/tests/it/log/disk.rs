@@ -5,7 +5,7 @@ use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
-use test_support::process::{limit_file_size, own_process};
+use test_support::process::{limit_file_size, run_isolated};
 use test_support::random::Random;
 
 #[test]
@@ -87,7 +87,7 @@ fn a_row_larger_than_the_size_limit_is_reported() {
 
 #[test]
 fn the_history_survives_write_errors() {
-    own_process(|| {
+    run_isolated(|| {
         let dir = TempDir::new();
         let mut run = Run::begin(0);
         let history = builder(&dir.log()).start(&run.engine).unwrap();

@@ -64,7 +64,7 @@ fn append_forever(directory: &Path, run: u64) {
 /// Starts a child process, and kills it after it has flushed at least `min_flushed` snapshots.
 /// Returns the last generation that the child reported as flushed.
 fn run_and_kill(directory: &Path, run: u64, min_flushed: u64, random: &mut Random) -> u64 {
-    let mut child = test_support::process::this_test()
+    let mut child = test_support::process::current_test_command()
         .env(DIRECTORY, directory)
         .env(RUN_NUMBER, run.to_string())
         .stdin(Stdio::null())

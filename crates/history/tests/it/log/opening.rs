@@ -7,8 +7,8 @@ use std::time::Duration;
 use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
 use tachometer::{Counter, History};
-use test_support::disks::with_disks;
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
+use test_support::mounts::with_mount_namespace;
 
 /// Writes a log (a history on disk) that is so large that a new run takes its first snapshots
 /// while the log is still loading.
@@ -176,7 +176,7 @@ const WARNING: &str = "the history continues in memory, and is written to disk a
 #[test]
 #[ignore = "needs permission to create user namespaces"]
 fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
-    let output = with_disks(|mount| {
+    let output = with_mount_namespace(|mount| {
         let dir = TempDir::new();
         mount(&["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "none", dir.0.to_str().unwrap()]);
         // Fill the disk by using up its inodes.
@@ -209,7 +209,7 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
 #[test]
 #[ignore = "needs permission to create user namespaces"]
 fn a_read_only_disk_is_loaded_and_written_to_once_writable() {
-    let output = with_disks(|mount| {
+    let output = with_mount_namespace(|mount| {
         let dir = TempDir::new();
         let disk = dir.0.to_str().unwrap();
         mount(&["-t", "tmpfs", "-o", "size=1m", "none", disk]);

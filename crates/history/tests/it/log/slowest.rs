@@ -7,7 +7,7 @@ use tachometer::{
     Unit, labels,
 };
 use test_support::loopback::WAIT_TIMEOUT;
-use test_support::{manual_engine_with_clock, own_process};
+use test_support::{manual_engine_with_clock, run_isolated};
 
 labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
 
@@ -64,7 +64,7 @@ fn ids(operations: &[SlowOperation]) -> Vec<u64> {
 
 #[test]
 fn operations_are_read_back_by_another_process_and_after_a_restart() {
-    own_process(|| {
+    run_isolated(|| {
         let (dir, mut writer) = (TempDir::new(), Writer::at(START));
         let history = builder(&dir.log()).start(&writer.engine).unwrap();
         for id in 0..12 {
@@ -100,7 +100,7 @@ fn operations_are_read_back_by_another_process_and_after_a_restart() {
 
 #[test]
 fn a_coarse_tier_keeps_the_slowest_of_each_step() {
-    own_process(|| {
+    run_isolated(|| {
         let (dir, mut writer) = (TempDir::new(), Writer::at(START));
         let history = builder(&dir.log()).start(&writer.engine).unwrap();
         for id in 0..200 {
@@ -120,7 +120,7 @@ fn a_coarse_tier_keeps_the_slowest_of_each_step() {
 
 #[test]
 fn a_small_history_keeps_the_latest_operations() {
-    own_process(|| {
+    run_isolated(|| {
         let mut writer = Writer::at(START);
         let builder = History::builder().tier(seconds(1), seconds(3_600)).max_bytes(256 << 10);
         let history = builder.start(&writer.engine).unwrap();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _};
 use tachometer::{Buckets, Histogram, History, ManualClock, Registry, Unit};
-use test_support::{manual_engine_with_clock, page, render_text};
+use test_support::{manual_engine_with_clock, render_text, text_format};
 
 /// The Unix time, in seconds, at which the clock starts.
 const START: u64 = 1_700_000_000;
@@ -37,7 +37,7 @@ fn classic_histogram_series_match_the_scrape_response() {
         for n in 0..second {
             sizes.record(n * n * n);
         }
-        let samples = page::parse(&render_text(&engine));
+        let samples = text_format::parse(&render_text(&engine));
         if second % 20 > 0 {
             continue;
         }

@@ -11,9 +11,9 @@ use test_support::push::load::{Load, SNAPSHOTS, Samples};
 fn graphite_stores_the_recorded_values() {
     let carbon = Carbon::with_default_retention("receivers-graphite");
     // Take one snapshot per minute, because by default Carbon keeps only one value per minute.
-    let load = Load::every(Duration::from_secs(60));
+    let load = Load::with_interval(Duration::from_secs(60));
     let stored = |file: PathBuf| -> Samples {
-        let samples = carbon.stored(file, load.steps.began.as_secs());
+        let samples = carbon.stored(file, load.fixture.start_time.as_secs());
         samples.into_iter().map(|(value, time)| (value, time * 1_000)).collect()
     };
     let histogram = "raft_commit_latency_seconds";

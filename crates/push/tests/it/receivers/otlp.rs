@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 use tachometer::{Target, Temporality};
 use test_support::loopback::{free_addresses, wait, wait_until};
 use test_support::otlp::rotel;
+use test_support::push::fixture::{wait_until_delivered, with_short_intervals};
 use test_support::push::load::{self, Load, PEERS, SNAPSHOTS, Samples};
 use test_support::push::real::RealServer;
-use test_support::push::steps::{wait_until_delivered, with_short_intervals};
 
 const HISTOGRAM: &str = "raft_commit_latency_seconds";
 
@@ -63,7 +63,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     let load = Load::new();
     let target = Target::otlp(format!("http://{}", collector.http));
     let pusher = load
-        .steps
+        .fixture
         .start_pusher(with_short_intervals(target.temporality(Temporality::Delta).gzip(true)));
     load.step(&pusher, 1..=10);
     wait_until_delivered(&pusher);
@@ -74,15 +74,15 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     // request after it.
     for snapshot in 12..=20 {
         load.record(snapshot);
-        load.steps.record_and_advance();
-        load.steps.engine.refresh();
+        load.fixture.record_and_advance();
+        load.fixture.engine.refresh();
     }
     assert_eq!(pusher.status()[0].waiting, 1);
     let _running = collector.start();
     wait_until_delivered(&pusher);
     load.step(&pusher, 21..=SNAPSHOTS - 1);
     load.record(SNAPSHOTS);
-    load.steps.record_and_advance();
+    load.fixture.record_and_advance();
     let flush = pusher.stop();
     assert!(flush.is_complete(), "{flush:?}");
 
@@ -97,7 +97,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     };
     wait_for_sum("raft_commits_total", "", "Value", SNAPSHOTS as f64);
     wait_for_sum(HISTOGRAM, "", "Count", (100 * SNAPSHOTS) as f64);
-    wait_for_sum(HISTOGRAM, "", "Sum", load::sum(SNAPSHOTS));
+    wait_for_sum(HISTOGRAM, "", "Sum", load::expected_sum(SNAPSHOTS));
     for peer in 0..PEERS {
         let total = (1..=SNAPSHOTS).filter(|n| n % PEERS == peer).sum::<u64>();
         wait_for_sum("peers_total", &peer.to_string(), "Value", total as f64);
@@ -105,7 +105,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     assert_median(&collector.points(HISTOGRAM, ""));
     // A gauge is not sent as deltas, so its last point has the final value.
     let last = collector.points("raft_balance", "").last().and_then(|point| point.number("Value"));
-    assert_eq!(last, Some(load::balance(SNAPSHOTS)));
+    assert_eq!(last, Some(load::expected_balance(SNAPSHOTS)));
 }
 
 /// Asserts that the median is in the bucket that contains or starts at 50 ms.

@@ -68,7 +68,7 @@ fn assert_prometheus_stores_all(features: &[&str]) {
         samples,
     );
 
-    let last_ms = load.steps.time(SNAPSHOTS);
+    let last_ms = load.fixture.time(SNAPSHOTS);
     // The bounds of a native bucket differ by a factor of at most 1.1, and those of a classic
     // bucket by at most 2.5.
     let (series, factor) =

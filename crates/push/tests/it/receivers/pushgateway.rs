@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 use tachometer::Target;
 use test_support::loopback::{free_address, wait, wait_until};
 use test_support::push::fake::FakeServer;
+use test_support::push::fixture::with_short_intervals;
 use test_support::push::load::{self, Load, PEERS, REMOVAL_DELAY_SNAPSHOTS, SNAPSHOTS};
 use test_support::push::real::{RealServer, get};
-use test_support::push::steps::with_short_intervals;
 
 /// A label value that must be encoded in a path.
 const INSTANCE: &str = "a/b c \u{e9}";
@@ -27,7 +27,7 @@ fn pushgateway_holds_the_latest_snapshot() {
     let load = Load::new();
     let target = Target::pushgateway(format!("http://{address}/"), "batch");
     let pusher =
-        load.steps.start_pusher(with_short_intervals(target.grouping("instance", INSTANCE)));
+        load.fixture.start_pusher(with_short_intervals(target.grouping("instance", INSTANCE)));
     let step = |snapshot: u64| {
         load.step(&pusher, snapshot..=snapshot);
         wait(|| check_gateway(address, snapshot, snapshot));
@@ -42,8 +42,8 @@ fn pushgateway_holds_the_latest_snapshot() {
     wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
     for snapshot in 12..=16 {
         load.record(snapshot);
-        load.steps.record_and_advance();
-        load.steps.engine.refresh();
+        load.fixture.record_and_advance();
+        load.fixture.engine.refresh();
     }
     // Only the payload in flight and the latest are kept, because the latest supersedes the others.
     assert!(pusher.status()[0].waiting <= 2, "{:?}", pusher.status());
@@ -53,7 +53,7 @@ fn pushgateway_holds_the_latest_snapshot() {
         step(snapshot);
     }
     load.record(SNAPSHOTS);
-    load.steps.record_and_advance();
+    load.fixture.record_and_advance();
     assert!(pusher.stop().is_complete());
     check_gateway(address, SNAPSHOTS, SNAPSHOTS).unwrap();
 }
@@ -62,11 +62,11 @@ fn pushgateway_holds_the_latest_snapshot() {
 fn series_that_end_during_an_outage_reach_the_pushgateway() {
     let (load, address) = (Load::new(), free_address());
     let target = Target::pushgateway(format!("http://{address}"), "batch");
-    let pusher = load.steps.start_pusher(with_short_intervals(target));
+    let pusher = load.fixture.start_pusher(with_short_intervals(target));
     for snapshot in 1..PEERS {
         load.record(snapshot);
-        load.steps.record_and_advance();
-        load.steps.engine.refresh();
+        load.fixture.record_and_advance();
+        load.fixture.engine.refresh();
         // Wait, so that each peer's series gets its own payload, which the next payload supersedes.
         wait_until("a payload", || {
             let status = pusher.status().remove(0);
@@ -95,9 +95,9 @@ fn check_gateway(address: SocketAddr, snapshot: u64, first_new: u64) -> Result<(
     for (name, expected) in [
         ("push_failure_time_seconds", 0.0),
         ("raft_commits_total", snapshot as f64),
-        ("raft_balance", load::balance(snapshot)),
+        ("raft_balance", load::expected_balance(snapshot)),
         ("raft_commit_latency_seconds_count", count),
-        ("raft_commit_latency_seconds_sum", load::sum(snapshot)),
+        ("raft_commit_latency_seconds_sum", load::expected_sum(snapshot)),
     ] {
         let found = value(name, "");
         if !found.is_some_and(|found| load::is_near(found, expected)) {

@@ -70,7 +70,7 @@ fn assert_victoria_metrics_stores_all(
         samples(address, &stored_name(name), peer)
     });
     let (query, factor) = median;
-    let found = promql(address, query, load.steps.time(SNAPSHOTS)).unwrap();
+    let found = promql(address, query, load.fixture.time(SNAPSHOTS)).unwrap();
     // The load's values are spread evenly from 1 ms to 100 ms, so the median is 50 ms.
     assert!((0.05 / factor..0.05 * factor).contains(&found), "{found}");
 }

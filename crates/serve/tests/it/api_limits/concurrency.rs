@@ -93,7 +93,7 @@ fn a_listener_stops_while_a_query_hangs() {
     client.send("GET /api/v1/series?match[]=a HTTP/1.1\r\nHost: test\r\n\r\n");
     wait_until("the query", || gate.waiting() == 1);
     listener.stop();
-    assert!(client.has_ended());
+    assert!(client.is_closed());
     gate.open();
     wait_until("the query threads exit", || Arc::strong_count(&gate.0) == 1);
 }

@@ -11,15 +11,15 @@ use std::time::Duration;
 use tachometer::query::{Settings, Source};
 use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::Response;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 /// The time of the engine's clock and of the last sample, in seconds since the Unix epoch.
 const END: i64 = 1_700_000_600;
 
 /// Returns a source with one series, `a{x="1"}`, that has a sample every second for ten minutes.
-fn memory_source() -> Memory {
+fn memory_source() -> MemorySource {
     let samples: Vec<_> = (0..=600).map(|i| ((END - 600 + i) * 1_000, i as f64)).collect();
-    Memory::default().with(&[("__name__", "a"), ("x", "1")], &samples)
+    MemorySource::default().with(&[("__name__", "a"), ("x", "1")], &samples)
 }
 
 /// Starts an engine whose clock stands at [`END`], with the counter `events_total` at 7.

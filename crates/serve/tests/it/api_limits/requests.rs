@@ -45,7 +45,7 @@ fn forms_can_be_fragmented_and_pipelined() {
     assert_eq!(value(&client.read_response()).as_deref(), Some("7"));
     client.send(post_request("", &(long + "y")));
     assert_eq!(client.read_response().status, 413);
-    assert!(client.has_ended());
+    assert!(client.is_closed());
     for (request, expected) in [
         (post_request("Transfer-Encoding: chunked\r\n", ""), 411),
         (post_request("Content-Length: 3\r\n", "query=1"), 400),

@@ -12,7 +12,7 @@ use tachometer::query::Settings;
 use tachometer::serve::{EndpointAnswer, EndpointError, EndpointRequest};
 use tachometer::{Error, Listener, ListenerBuilder};
 use test_support::http::client::{Client, get};
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
 
 #[test]
 fn time_samples_and_points_are_bounded() {
@@ -54,7 +54,7 @@ fn time_samples_and_points_are_bounded() {
 
 #[test]
 fn response_size_is_bounded() {
-    let mut memory = Memory::default();
+    let mut memory = MemorySource::default();
     for x in 0..300 {
         memory = memory.with(&[("__name__", "a"), ("x", &x.to_string())], &[(0, 0.123456789)]);
     }

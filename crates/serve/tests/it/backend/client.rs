@@ -8,8 +8,8 @@ use tachometer::backend::BackendError;
 use tachometer::query::{Answer, Settings};
 use tachometer::{Backend, Engine, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::tools;
-use test_support::own_process;
-use test_support::promql::memory::Memory;
+use test_support::promql::memory::MemorySource;
+use test_support::run_isolated;
 
 /// The time of the engine's clock and of the last sample, in seconds since the Unix epoch.
 const END: i64 = 1_700_000_600;
@@ -22,7 +22,7 @@ fn engine() -> Engine {
 /// Returns a builder for a listener with one series, `a`, that rises from 0 to 600 at [`END`].
 fn backend_listener() -> ListenerBuilder {
     let samples: Vec<_> = (0..=600).map(|i| ((END - 600 + i) * 1_000, i as f64)).collect();
-    let memory = Memory::default().with(&[("__name__", "a"), ("x", "ü \"1\"")], &samples);
+    let memory = MemorySource::default().with(&[("__name__", "a"), ("x", "ü \"1\"")], &samples);
     Listener::builder().query(Arc::new(memory), Settings::default())
 }
 
@@ -71,7 +71,7 @@ fn connects_with_a_prefix_and_credentials() {
 fn reconnects_after_the_backend_closes_the_connection() {
     // Run in a separate process: a child that another test spawns would inherit the listener's
     // socket, and keep it open until the child calls `exec`.
-    own_process(|| {
+    run_isolated(|| {
         let engine = engine();
         let listener = backend_listener().bind(&engine, "127.0.0.1:0").unwrap();
         let address = listener.local_addr();

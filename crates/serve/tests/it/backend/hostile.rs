@@ -181,7 +181,7 @@ fn slow_backend_times_out_without_blocking_other_requests() {
     client.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
     fake.wait_for(earlier_requests + 1);
     proxy.listener.stop();
-    assert!(client.has_ended());
+    assert!(client.is_closed());
 }
 
 #[test]

@@ -13,7 +13,7 @@ use tachometer::{Backend, Engine, Listener, ManualClock, Registry, Target};
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
 use test_support::promql::remote;
-use test_support::push::steps::{Steps, wait_until_delivered, with_short_intervals};
+use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 use test_support::servers::{self, http_request};
 
 /// The flags with which Prometheus accepts remote writes, including native histograms.
@@ -23,18 +23,18 @@ pub const RECEIVER_FLAGS: [&str; 2] =
 /// Sends forty snapshots, one second apart, to `address` by remote write. Each snapshot records one
 /// more commit. Histograms are sent as classic buckets if `classic` is set, and otherwise as native
 /// histograms.
-pub fn push_snapshots(address: SocketAddr, classic: bool) -> Steps {
-    let steps = Steps::new();
+pub fn push_snapshots(address: SocketAddr, classic: bool) -> PushFixture {
+    let fixture = PushFixture::new();
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
     let target = target.grouping("instance", "");
-    let pusher = steps
+    let pusher = fixture
         .start_pusher(with_short_intervals(target).classic_histograms(classic).end_series(false));
     for _ in 1..=40 {
-        steps.step(&pusher);
+        fixture.step(&pusher);
     }
     wait_until_delivered(&pusher);
     assert!(pusher.stop().is_complete());
-    steps
+    fixture
 }
 
 /// Formats a Unix time as a query parameter.
@@ -45,12 +45,13 @@ fn seconds(time: Duration) -> String {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_responses_pass_through_unchanged() {
-    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
-    let steps = push_snapshots(prometheus.address(), false);
+    let prometheus = Prometheus::with_arguments(None, &RECEIVER_FLAGS);
+    let fixture = push_snapshots(prometheus.address(), false);
     let proxy = Proxy::for_address(prometheus.address());
     let assert_same =
         |path: &str, form: &[(&str, &str)]| assert_same(&proxy, prometheus.address(), path, form);
-    let (start, now) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
+    let (start, now) =
+        (seconds(fixture.start_time), seconds(fixture.start_time + Duration::from_secs(40)));
     let mut result_count = 0;
     for query in [
         "raft_commits_total",
@@ -122,9 +123,9 @@ fn prometheus_responses_pass_through_unchanged() {
 #[ignore = "needs VictoriaMetrics"]
 fn victoria_metrics_responses_pass_through_unchanged() {
     let victoria = servers::victoria_metrics();
-    let steps = push_snapshots(victoria.address, true);
+    let fixture = push_snapshots(victoria.address, true);
     let proxy = Proxy::for_address(victoria.address);
-    let now = seconds(steps.began + Duration::from_secs(40));
+    let now = seconds(fixture.start_time + Duration::from_secs(40));
     let count = |address| {
         let form = crate::backend::form(&[
             ("query", "count_over_time(raft_commits_total[1m])"),
@@ -156,7 +157,7 @@ fn victoria_metrics_responses_pass_through_unchanged() {
         assert_eq!(status, 200, "{response}");
     }
     let selector = ("match[]", "{__name__=~\"raft_commits.*\"}");
-    let start = seconds(steps.began);
+    let start = seconds(fixture.start_time);
     let range_parameters = [selector, ("start", &*start), ("end", &*now)];
     assert_eq!(assert_same("series", &range_parameters).1["data"].as_array().unwrap().len(), 1);
     assert_same("labels", &range_parameters);
@@ -173,10 +174,11 @@ fn victoria_metrics_responses_pass_through_unchanged() {
 #[test]
 #[ignore = "needs Prometheus"]
 fn promtool_output_is_the_same_through_the_listener() {
-    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
-    let steps = push_snapshots(prometheus.address(), false);
+    let prometheus = Prometheus::with_arguments(None, &RECEIVER_FLAGS);
+    let fixture = push_snapshots(prometheus.address(), false);
     let proxy = Proxy::for_address(prometheus.address());
-    let (start, end) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
+    let (start, end) =
+        (seconds(fixture.start_time), seconds(fixture.start_time + Duration::from_secs(40)));
     let (time, from, to) =
         (format!("--time={end}"), format!("--start={start}"), format!("--end={end}"));
     // The arguments before the URL, the arguments after it, and whether promtool should succeed.
@@ -203,9 +205,9 @@ fn promtool_output_is_the_same_through_the_listener() {
 #[ignore = "needs Prometheus"]
 fn fetched_samples_match_a_local_source() {
     let sent = data::series();
-    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
+    let prometheus = Prometheus::with_arguments(None, &RECEIVER_FLAGS);
     remote::Connection::new(prometheus.address()).write(&sent);
-    let memory = Arc::new(data::memory(&sent));
+    let memory = Arc::new(data::memory_source(&sent));
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
     // `/metrics/aggregated` gives the same response over the backend as over a local source with
     // the same samples.

@@ -9,7 +9,7 @@ use tachometer::Backend;
 use tachometer::query::{Labels, STALE};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::prometheus::server::Prometheus;
-use test_support::promql::data::SentSeries;
+use test_support::promql::data::TestSeries;
 use test_support::promql::remote::Connection;
 use test_support::push::fake::{FakeServer, send_text};
 use test_support::servers;
@@ -45,13 +45,13 @@ fn failures(rules: &Rules) -> u64 {
 #[test]
 #[ignore = "needs Prometheus"]
 fn rules_fire_over_series_of_the_backend() {
-    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
-    let steps = push_snapshots(prometheus.address(), false);
+    let prometheus = Prometheus::with_arguments(None, &RECEIVER_FLAGS);
+    let fixture = push_snapshots(prometheus.address(), false);
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
     let text = "groups:\n- name: g\n  rules:\n  - alert: Busy\n    expr: rate(raft_commits_total[20s]) > 0.5\n";
     let file = RuleFile::parse("rules.yml", text).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
-    let now = steps.began + Duration::from_secs(40);
+    let now = fixture.start_time + Duration::from_secs(40);
     rules.evaluate(now.as_millis() as i64, &backend);
     assert_eq!(rules.count(AlertState::Firing), 1);
     assert_eq!(failures(&rules), 0);
@@ -125,7 +125,7 @@ fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
     let mut write = |value: f64| {
         let labels = Labels::new([("__name__", "thing"), ("name", name)]);
         let time = now_ms();
-        connection.write(&[SentSeries {
+        connection.write(&[TestSeries {
             labels,
             floats: vec![(time, value)],
             natives: Vec::new(),

@@ -6,7 +6,7 @@ use std::sync::{Arc, Barrier};
 use std::thread;
 use tachometer::{Engine, Error, Listener};
 use test_support::http::client::{Client, get};
-use test_support::own_process;
+use test_support::run_isolated;
 
 #[test]
 fn port_in_use_error_gives_advice() {
@@ -40,7 +40,7 @@ fn invalid_address_error_suggests_a_valid_one() {
 fn stopping_closes_everything_at_once_and_frees_the_port() {
     // Run in a separate process: a child that another test spawns would inherit the listener's
     // socket, and keep it open until the child calls `exec`.
-    own_process(|| {
+    run_isolated(|| {
         let fixture = Fixture::with_long_timeout();
         let address = fixture.address();
         let mut idle = fixture.connect();
@@ -50,7 +50,7 @@ fn stopping_closes_everything_at_once_and_frees_the_port() {
         let mut silent = fixture.connect();
         fixture.listener.stop();
         fixture.listener.stop();
-        assert!(idle.has_ended() && partial.has_ended() && silent.has_ended());
+        assert!(idle.is_closed() && partial.is_closed() && silent.is_closed());
         assert!(TcpStream::connect(address).is_err());
         // The engine keeps running, and the port can be bound again.
         assert!(fixture.engine.is_running());
@@ -65,7 +65,7 @@ fn stopping_closes_everything_at_once_and_frees_the_port() {
 fn stop_is_safe_from_many_threads_and_from_a_callback() {
     // Run in a separate process: a child that another test spawns would inherit the listener's
     // socket, and keep it open until the child calls `exec`.
-    own_process(|| {
+    run_isolated(|| {
         let fixture = Fixture::new();
         let address = fixture.address();
         thread::scope(|scope| {
@@ -84,7 +84,7 @@ fn stop_is_safe_from_many_threads_and_from_a_callback() {
         fixture.registry.metric("stops", "Stops the listener.").gauge_from(stop).unwrap();
         let mut client = Client::connect(address);
         assert_eq!(client.get("/metrics").value("stops"), Some("1"));
-        assert!(client.has_ended());
+        assert!(client.is_closed());
     });
 }
 

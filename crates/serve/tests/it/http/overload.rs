@@ -153,7 +153,7 @@ fn connections_over_the_limit_are_rejected_and_counted() {
         client.send(SCRAPE);
         let response = client.read_response();
         assert_eq!((response.status, response.header("Retry-After")), (503, Some("1")));
-        assert!(client.has_ended());
+        assert!(client.is_closed());
     }
     let refused = "tachometer_http_connections_refused_total";
     assert_eq!(clients[0].get("/metrics").value(refused), Some(&*excess.to_string()));
@@ -167,7 +167,7 @@ fn connections_over_the_limit_are_rejected_and_counted() {
     for path in ["/health/live", "/health/ready", "/health"] {
         let mut probe = fixture.connect();
         assert_eq!(probe.get(path).status, 200, "{path}");
-        assert!(probe.has_ended());
+        assert!(probe.is_closed());
     }
     // Closing connections makes room for new ones.
     clients.truncate(clients.len() / 2);
@@ -193,6 +193,6 @@ fn a_scrape_replaces_the_connection_that_has_been_idle_longest() {
         client.try_read_response().filter(|response| response.status == 200)
     });
     assert_eq!(scrape.value("tachometer_http_connections_closed_total{limit=\"idle\"}"), Some("1"));
-    assert!(oldest.has_ended());
+    assert!(oldest.is_closed());
     assert_eq!(newer.get("/").status, 200);
 }

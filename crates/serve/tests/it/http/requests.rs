@@ -15,7 +15,7 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
     }
     client.send("GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n");
     assert_eq!(client.read_response().header("Connection"), Some("close"));
-    assert!(client.has_ended());
+    assert!(client.is_closed());
 
     // HTTP/1.0 closes by default.
     let mut http_1_0 = fixture.connect();
@@ -23,7 +23,7 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
     assert_eq!(http_1_0.read_response().header("Connection"), Some("keep-alive"));
     http_1_0.send("GET /metrics HTTP/1.0\r\n\r\n");
     assert_eq!(http_1_0.read_response().header("Connection"), Some("close"));
-    assert!(http_1_0.has_ended());
+    assert!(http_1_0.is_closed());
     // `close` overrides other tokens, and an unread body also closes the connection.
     for rest in [
         "Connection: TE, Close\r\n\r\n",
@@ -33,7 +33,7 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
         let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.1\r\nHost: test\r\n{rest}"));
         assert_eq!(client.read_response().header("Connection"), Some("close"), "{rest}");
-        assert!(client.has_ended());
+        assert!(client.is_closed());
     }
 }
 
@@ -54,11 +54,11 @@ fn pipelined_requests_are_answered_in_order() {
     assert_eq!(client.read_head().status, 200);
     assert!(client.read_response().body.contains("href=\"/metrics\""));
     assert!(client.read_response().generation() > first.generation());
-    assert!(client.has_ended());
+    assert!(client.is_closed());
     let mut truncated = fixture.connect();
     truncated.send("GET /metr");
     truncated.shutdown_write();
-    assert!(truncated.has_ended(), "expected a close without a response");
+    assert!(truncated.is_closed(), "expected a close without a response");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn unknown_paths_and_methods_get_helpful_errors() {
     let len = body.len();
     client.send(format!("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {len}\r\n\r\n{body}"));
     assert_eq!(client.read_response().status, 405);
-    assert!(client.has_ended());
+    assert!(client.is_closed());
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn malformed_request_gets_400_and_closes() {
             (400, Some("close")),
             "{text}"
         );
-        assert!(client.has_ended(), "{text}");
+        assert!(client.is_closed(), "{text}");
     }
 }
 
@@ -164,7 +164,7 @@ fn an_oversized_request_line_or_header_section_gets_431() {
         let mut client = fixture.connect();
         client.send(&request);
         assert_eq!(client.read_response().status, 431);
-        assert!(client.has_ended());
+        assert!(client.is_closed());
     }
     // The request line and headers may fill the buffer exactly, but not exceed it. The request
     // below has 23 bytes besides the header's value.
@@ -191,8 +191,8 @@ fn incomplete_request_gets_408() {
     let response = slow.read_response();
     assert!(start.elapsed() >= timeout);
     assert_eq!(response.status, 408);
-    assert!(slow.has_ended());
-    assert!(silent.has_ended(), "an idle connection must close without a response");
+    assert!(slow.is_closed());
+    assert!(silent.is_closed(), "an idle connection must close without a response");
     let scrape = fixture.scrape();
     let requests = "tachometer_http_requests_total{code=\"408\",path=\"other\"}";
     assert_eq!(scrape.value(requests), Some("1"), "{}", scrape.body);

@@ -9,7 +9,7 @@ use tachometer::{Pusher, Target, TextEncoder, Worst};
 use test_support::loopback::wait_until;
 use test_support::prometheus::server::Prometheus;
 use test_support::push::fake::FakeServer;
-use test_support::push::steps::with_short_intervals;
+use test_support::push::fixture::with_short_intervals;
 use test_support::servers::{http_request, percent_encoded};
 
 /// The time between steps, in seconds.
@@ -28,7 +28,7 @@ fn start(time: Duration) -> Process {
 fn push(
     process: &Process,
     targets: impl IntoIterator<Item = Target>,
-    steps: u64,
+    fixture: u64,
     mut receive: impl FnMut(),
 ) {
     let mut pusher = Pusher::builder(&process.engine);
@@ -36,7 +36,7 @@ fn push(
         pusher = pusher.target(at.to_string(), with_short_intervals(target));
     }
     let pusher = pusher.start().unwrap();
-    for step in 1..=steps {
+    for step in 1..=fixture {
         for group in 1..=GROUPS {
             let scope = process.group(if group == GROUPS { 100 + step } else { group });
             scope.counter("jobs_total", "Jobs.").unwrap().add(group);
@@ -102,7 +102,7 @@ fn targets_of_totals_and_of_increases_get_every_update_once() {
 #[ignore = "needs Prometheus"]
 fn prometheus_computes_the_true_totals_and_rates() {
     const STEPS: u64 = 120;
-    let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver"]);
+    let prometheus = Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver"]);
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let start_seconds = now - (STEPS + 4) * INTERVAL;
     let process = start(Duration::from_secs(start_seconds));

@@ -63,7 +63,7 @@ impl Histogram {
     }
 
     /// Merges adjacent buckets to reduce the histogram's scale to `scale`.
-    pub fn coarsened(self, scale: i32) -> Histogram {
+    pub fn downscale(self, scale: i32) -> Histogram {
         let mut buckets = BTreeMap::new();
         for (index, count) in &self.buckets {
             *buckets.entry(index >> (self.scale - scale)).or_insert(0) += count;
@@ -72,9 +72,9 @@ impl Histogram {
     }
 
     /// Adds two histograms, at the coarser of their scales.
-    pub fn plus(self, other: Histogram) -> Histogram {
+    pub fn merge(self, other: Histogram) -> Histogram {
         let scale = self.scale.min(other.scale);
-        let (mut total, other) = (self.coarsened(scale), other.coarsened(scale));
+        let (mut total, other) = (self.downscale(scale), other.downscale(scale));
         for (index, count) in other.buckets {
             *total.buckets.entry(index).or_insert(0) += count;
         }

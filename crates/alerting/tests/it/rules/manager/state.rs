@@ -158,8 +158,10 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
     let first = fixture.start(builder());
     first.silence(silence("Held", START + 100)).unwrap();
     fixture.step(6.0);
-    let other =
-        test_support::process::this_test().env("TACHOMETER_TEST_STATE", &path).output().unwrap();
+    let other = test_support::process::current_test_command()
+        .env("TACHOMETER_TEST_STATE", &path)
+        .output()
+        .unwrap();
     let output = String::from_utf8_lossy(&other.stdout);
     let owner = format!("state error: process {} is writing to the file", std::process::id());
     assert!(other.status.success() && output.contains(&owner), "{other:?}");

@@ -7,34 +7,34 @@ use tachometer::push::TargetStatus;
 use tachometer::{Counter, Engine, Histogram, ManualClock, Pusher, Registry, Target, Unit};
 
 /// An engine with a counter of commits and a histogram of their latencies.
-pub struct Steps {
+pub struct PushFixture {
     pub registry: Registry,
     pub clock: ManualClock,
     pub engine: Engine,
     pub commits: Counter,
     pub latency: Histogram,
     /// The Unix time at which the engine started.
-    pub began: Duration,
+    pub start_time: Duration,
     /// The interval between snapshots.
     interval: Duration,
 }
 
-impl Steps {
-    pub fn new() -> Steps {
-        Steps::start_with(false, Duration::from_secs(1))
+impl PushFixture {
+    pub fn new() -> PushFixture {
+        PushFixture::start_with(false, Duration::from_secs(1))
     }
 
     /// Like `new`, but enables the self-monitoring metrics of the engine and the pusher.
-    pub fn with_own_metrics() -> Steps {
-        Steps::start_with(true, Duration::from_secs(1))
+    pub fn with_own_metrics() -> PushFixture {
+        PushFixture::start_with(true, Duration::from_secs(1))
     }
 
     /// Aligns snapshots to multiples of `interval`, for receivers with that resolution.
-    pub fn every(interval: Duration) -> Steps {
-        Steps::start_with(false, interval)
+    pub fn with_interval(interval: Duration) -> PushFixture {
+        PushFixture::start_with(false, interval)
     }
 
-    fn start_with(own_metrics: bool, interval: Duration) -> Steps {
+    fn start_with(own_metrics: bool, interval: Duration) -> PushFixture {
         let registry = Registry::new();
         let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
         let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
@@ -42,11 +42,11 @@ impl Steps {
         // Start 600 intervals in the past, so that tests notice if a sample gets the time of
         // sending instead of the time of its snapshot.
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-        let began = interval * ((now.as_secs() / interval.as_secs()) as u32 - 600);
-        let clock = ManualClock::at(began);
+        let start_time = interval * ((now.as_secs() / interval.as_secs()) as u32 - 600);
+        let clock = ManualClock::at(start_time);
         let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(own_metrics);
         let engine = engine.cut_timeout(WAIT_TIMEOUT).start().unwrap();
-        Steps { registry, clock, engine, commits, latency, began, interval }
+        PushFixture { registry, clock, engine, commits, latency, start_time, interval }
     }
 
     /// Records one commit with a latency of 1 ms, and advances the clock to the next snapshot.
@@ -80,7 +80,7 @@ impl Steps {
 
     /// Returns the time of snapshot `number`, which counts from 1, in Unix milliseconds.
     pub fn time(&self, number: u64) -> u64 {
-        (self.began + self.interval * number as u32).as_millis() as u64
+        (self.start_time + self.interval * number as u32).as_millis() as u64
     }
 
     /// Starts a pusher that sends this engine's snapshots to `target`.
@@ -94,7 +94,7 @@ impl Steps {
 }
 
 /// Returns how many payloads the first target has sent or is about to send.
-pub fn accepted(pusher: &Pusher) -> u64 {
+pub fn queued_or_sent(pusher: &Pusher) -> u64 {
     // Read the status once, because a payload can move from `waiting` to `sent` between two reads.
     let status = pusher.status().remove(0);
     status.waiting as u64 + status.sent
@@ -107,6 +107,6 @@ pub fn wait_until_delivered(pusher: &Pusher) {
 
 /// Gives a target very short push and retry intervals.
 pub fn with_short_intervals(target: Target) -> Target {
-    let soon = Duration::from_millis(10);
-    target.every(soon).retry(soon * 2, soon * 20)
+    let interval = Duration::from_millis(10);
+    target.every(interval).retry(interval * 2, interval * 20)
 }
