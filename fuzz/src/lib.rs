@@ -10,7 +10,7 @@
 //! | [`otlp`] | metrics, values, lost requests | an independent decoder and a model receiver |
 //! | [`protobuf`] | metrics in two snapshots | an independent decoder, also for remote write |
 //! | [`family_key`] | label values | one series per label set |
-//! | [`facade_names`] | names, labels, units | every update is exported or counted as refused |
+//! | [`adapter_names`] | names, labels, units | every update is exported or counted as refused |
 //! | [`lines`] | definitions, labels, values | parsers for Influx, Graphite, StatsD, CSV and JSON |
 //! | [`floats`] | float metric updates; JSON version 2 | a model; consistent histograms |
 //! | [`json`] | JSON snapshots, compressed histograms | the `hdrhistogram` crate |
@@ -19,16 +19,16 @@
 //! | [`api_parameters`] | query API parameters | POST and GET agree; naive date arithmetic |
 //! | [`artifact`] | arbitrary and corrupted run artifacts | a walk over the JSON tree |
 //! | [`history_log`] | arbitrary and corrupted log files | recorded values; damage is reported |
-//! | [`backend_answer`] | query backend responses | a walk over the JSON tree |
-//! | [`history_pack`] | histograms, numbers, corrupted blocks | a round trip; ordered rows |
+//! | [`backend_response`] | query backend responses | a walk over the JSON tree |
+//! | [`history_compression`] | histograms, numbers, corrupted blocks | a round trip; ordered rows |
 //! | [`http`] | requests, filters, headers, networks | a naive implementation |
-//! | [`push_answer`] | OTLP responses, remote write 2.0 requests | a round trip |
+//! | [`push_response`] | OTLP responses, remote write 2.0 requests | a round trip |
 //! | [`push_grpc`] | arbitrary and corrupted gRPC responses | an independent encoder |
 //! | [`push::spool`] | corrupted spool files | a map of the records before the damage |
 //! | [`traceparent`] | arbitrary and corrupted headers | a naive parser |
 //! | [`query`] | PromQL text | instant and range queries agree |
 //! | [`rule_file`] | rule files and templates | restored state gives the same alerts |
-//! | [`source_page`] | scrape responses, mapped JSON | a round trip; a walk over the JSON tree |
+//! | [`scrape_response`] | scrape formats, mapped JSON | a round trip; a walk over the JSON tree |
 //! | [`push::url`] | arbitrary and valid URLs | a round trip; no line breaks |
 //!
 //! The targets are library functions, so `cargo test` runs them without libFuzzer. The tests replay
@@ -39,18 +39,18 @@
 //! stopped, and needs `RUSTC_BOOTSTRAP=1` on a stable toolchain. `cargo fuzz fmt <target> <input>`
 //! prints a decoded input.
 
+pub mod adapter_names;
 pub mod alert_config;
 pub mod api_parameters;
 pub mod artifact;
-pub mod backend_answer;
+pub mod backend_response;
 pub mod config;
 pub mod exposition;
-pub mod facade_names;
 pub mod family_key;
 pub mod floats;
 pub mod histogram;
+pub mod history_compression;
 pub mod history_log;
-pub mod history_pack;
 pub mod http;
 pub mod json;
 pub mod lines;
@@ -59,11 +59,11 @@ pub mod operations;
 pub mod otlp;
 pub mod protobuf;
 pub mod push;
-pub mod push_answer;
 pub mod push_grpc;
+pub mod push_response;
 pub mod query;
 pub mod rule_file;
-pub mod source_page;
+pub mod scrape_response;
 pub mod traceparent;
 
 mod coverage;

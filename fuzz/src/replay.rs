@@ -2,10 +2,10 @@
 //! the corpus in `kept/`, which covers every branch found so far.
 
 use crate::{
-    alert_config, api_parameters, artifact, backend_answer, config, exposition, facade_names,
-    family_key, floats, histogram, history_log, history_pack, http, json, lines, openmetrics,
-    operations, otlp, protobuf, push, push_answer, push_grpc, query, rule_file, source_page,
-    traceparent,
+    adapter_names, alert_config, api_parameters, artifact, backend_response, config, exposition,
+    family_key, floats, histogram, history_compression, history_log, http, json, lines,
+    openmetrics, operations, otlp, protobuf, push, push_grpc, push_response, query, rule_file,
+    scrape_response, traceparent,
 };
 use arbitrary::{Arbitrary, Unstructured};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -51,27 +51,27 @@ fn replay_all() {
         replay("alert_config", alert_config::run),
         replay("api_parameters", api_parameters::run),
         replay("artifact", artifact::run),
-        replay("backend_answer", |text: &String| backend_answer::run(text)),
+        replay("backend_response", |text: &String| backend_response::run(text)),
         replay("config", config::run),
         replay("exposition", exposition::run),
-        replay("facade_names", facade_names::run),
+        replay("adapter_names", adapter_names::run),
         replay("family_key", family_key::run),
         replay("floats", floats::run),
         replay("history_log", history_log::run),
-        replay("history_pack", history_pack::run),
+        replay("history_compression", history_compression::run),
         replay("http", http::run),
         replay("json", json::run),
         replay("lines", lines::run),
         replay("openmetrics", openmetrics::run),
         replay("otlp", otlp::run),
         replay("protobuf", protobuf::run),
-        replay("push_answer", push_answer::run),
+        replay("push_response", push_response::run),
         replay("push_grpc", push_grpc::run),
         replay("push_spool", push::spool),
         replay("push_url", push::url),
         replay("query", |text: &String| query::run(text)),
         replay("rule_file", |text: &String| rule_file::run(text)),
-        replay("source_page", source_page::run),
+        replay("scrape_response", scrape_response::run),
         replay("traceparent", traceparent::run),
     ];
     // Check that the list above has every target.

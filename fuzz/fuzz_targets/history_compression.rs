@@ -1,10 +1,10 @@
 //! Fuzzes the history's compression.
 //!
-//! The input and the checks are in `tachometer_fuzz::history_pack`.
+//! The input and the checks are in `tachometer_fuzz::history_compression`.
 
 #![cfg_attr(fuzzing, no_main)]
 
 use tachometer_fuzz::fuzz_target;
-use tachometer_fuzz::history_pack::{Plan, run};
+use tachometer_fuzz::history_compression::{Plan, run};
 
 fuzz_target!(|plan: Plan| run(&plan));

@@ -1,9 +1,0 @@
-//! Fuzzes the parser for the responses of a query backend.
-//!
-//! The input and the checks are in `tachometer_fuzz::backend_answer`.
-
-#![cfg_attr(fuzzing, no_main)]
-
-use tachometer_fuzz::fuzz_target;
-
-fuzz_target!(|text: &str| tachometer_fuzz::backend_answer::run(text));

@@ -1,9 +1,0 @@
-//! Fuzzes the parsers that import metrics from other programs.
-//!
-//! The input and the checks are in `tachometer_fuzz::source_page`.
-
-#![cfg_attr(fuzzing, no_main)]
-
-use tachometer_fuzz::fuzz_target;
-
-fuzz_target!(|plan: tachometer_fuzz::source_page::Plan| tachometer_fuzz::source_page::run(&plan));
