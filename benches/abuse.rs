@@ -11,10 +11,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer::{Counter, Engine, Histogram, Listener, Registry, Unit};
 
-/// The number of pairs of an idle trial and an abuse trial.
-const TRIALS: usize = 15;
-/// The number of updates in a trial.
-const UPDATES: u64 = 40_000_000;
+const TRIAL_PAIRS: usize = 15;
+const UPDATES_PER_TRIAL: u64 = 40_000_000;
+
+/// The nanoseconds per update in an idle trial and in the abuse trial that follows it.
+struct TrialPair {
+    idle_ns: f64,
+    abuse_ns: f64,
+}
 
 /// Returns the CPU time of this thread.
 fn thread_cpu_time() -> Duration {
@@ -25,12 +29,12 @@ fn thread_cpu_time() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Makes `UPDATES` updates, and returns the CPU nanoseconds per update. Every fourth update records
-/// a value in the histogram.
+/// Runs one trial, and returns the CPU nanoseconds per update. Every fourth update records a value
+/// in the histogram.
 fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
     let start = thread_cpu_time();
     let mut value = 1_u64;
-    for round in 0..UPDATES / 4 {
+    for round in 0..UPDATES_PER_TRIAL / 4 {
         let first = (round as usize * 3) % (counters.len() - 3);
         counters[first].inc();
         counters[first + 1].inc();
@@ -39,7 +43,7 @@ fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
         value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         latency.record(1_000 + (value >> 48));
     }
-    (thread_cpu_time() - start).as_nanos() as f64 / UPDATES as f64
+    (thread_cpu_time() - start).as_nanos() as f64 / UPDATES_PER_TRIAL as f64
 }
 
 /// Performs one step of the given kind of abuse. `slow_clients` holds the connections that stay
@@ -110,7 +114,7 @@ fn main() {
     for kind in kinds {
         let (is_abusing, steps) = (AtomicBool::new(false), AtomicU64::new(0));
         let is_done = AtomicBool::new(false);
-        let mut trials = Vec::new();
+        let mut pairs = Vec::new();
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 let mut slow_clients = Vec::new();
@@ -125,28 +129,28 @@ fn main() {
                     }
                 }
             });
-            for _ in 0..TRIALS {
-                let idle = ns_per_update(&counters, &latency);
+            for _ in 0..TRIAL_PAIRS {
+                let idle_ns = ns_per_update(&counters, &latency);
                 is_abusing.store(true, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
-                trials.push((idle, ns_per_update(&counters, &latency)));
+                let abuse_ns = ns_per_update(&counters, &latency);
+                pairs.push(TrialPair { idle_ns, abuse_ns });
                 is_abusing.store(false, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
             }
             is_done.store(true, Ordering::Relaxed);
         });
-        // Each trial is a pair of times: idle, and under abuse.
-        let quantile = |value_of: fn(&(f64, f64)) -> f64, fraction: f64| {
-            let mut values: Vec<f64> = trials.iter().map(value_of).collect();
+        let quantile = |value_of: fn(&TrialPair) -> f64, fraction: f64| {
+            let mut values: Vec<f64> = pairs.iter().map(value_of).collect();
             values.sort_by(f64::total_cmp);
             values[((values.len() - 1) as f64 * fraction).round() as usize]
         };
-        let ratio = |fraction| quantile(|trial| trial.1 / trial.0, fraction);
+        let ratio = |fraction| quantile(|pair| pair.abuse_ns / pair.idle_ns, fraction);
         println!(
             "| {kind} | {} | {:.2} | {:.2} | {:.3} ({:.3} to {:.3}) |",
             steps.load(Ordering::Relaxed),
-            quantile(|trial| trial.0, 0.5),
-            quantile(|trial| trial.1, 0.5),
+            quantile(|pair| pair.idle_ns, 0.5),
+            quantile(|pair| pair.abuse_ns, 0.5),
             ratio(0.5),
             ratio(0.25),
             ratio(0.75),

@@ -9,7 +9,7 @@ use tachometer::{
 };
 
 /// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
-fn scrapes(counters: usize, histograms: usize) -> Scrapes {
+fn set_up_scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
         .map(|i| {
@@ -35,7 +35,7 @@ fn encoding(c: &mut Criterion) {
     for (contents, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
-        let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
+        let (mut scrapes, mut body) = (set_up_scrapes(counters, histograms), Vec::new());
         for change in ChangedShare::BOTH {
             let encoders: [(&str, Box<dyn Encoder>); 5] = [
                 ("influx", Box::new(InfluxEncoder::new())),

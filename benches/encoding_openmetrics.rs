@@ -11,7 +11,7 @@ const HISTOGRAMS: usize = 1_000;
 
 /// Creates counters, and histograms with the sixteen default bounds for unitless values. With
 /// `has_exemplars`, each histogram value is recorded with a trace ID and a span ID.
-fn scrapes(counters: usize, histograms: usize, has_exemplars: bool) -> Scrapes {
+fn set_up_scrapes(counters: usize, histograms: usize, has_exemplars: bool) -> Scrapes {
     let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
         let metric = registry.metric(format!("c{}_total", i / 10), "A counter.");
@@ -50,15 +50,15 @@ fn measure(c: &mut Criterion, name: &str, mut encoder: impl Encoder, scrapes: &m
 
 fn encoding(c: &mut Criterion) {
     let without_created = || OpenMetricsEncoder::new().created(false);
-    let counters = &mut scrapes(COUNTERS, 0, false);
+    let counters = &mut set_up_scrapes(COUNTERS, 0, false);
     measure(c, "OpenMetrics, 10,000 counters", OpenMetricsEncoder::new(), counters);
     measure(c, "OpenMetrics, 10,000 counters, without _created", without_created(), counters);
     measure(c, "Prometheus text, 10,000 counters", TextEncoder::new(), counters);
-    let histograms = &mut scrapes(0, HISTOGRAMS, false);
+    let histograms = &mut set_up_scrapes(0, HISTOGRAMS, false);
     measure(c, "OpenMetrics, 1,000 histograms", OpenMetricsEncoder::new(), histograms);
     measure(c, "OpenMetrics, 1,000 histograms, without _created", without_created(), histograms);
     measure(c, "Prometheus text, 1,000 histograms", TextEncoder::new(), histograms);
-    let with_exemplars = &mut scrapes(0, HISTOGRAMS, true);
+    let with_exemplars = &mut set_up_scrapes(0, HISTOGRAMS, true);
     measure(
         c,
         "OpenMetrics, 1,000 histograms with exemplars",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::{Encoder, Engine, ManualClock, OtlpEncoder, Registry, Temporality, Unit};
 
 /// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
-fn scrapes(counters: usize, histograms: usize) -> Scrapes {
+fn set_up_scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
         .map(|i| registry.counter(&format!("c{i}_total"), "A counter.").expect("a new name"))
@@ -30,7 +30,7 @@ fn requests(c: &mut Criterion) {
     for (contents, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
-        let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
+        let (mut scrapes, mut body) = (set_up_scrapes(counters, histograms), Vec::new());
         for change in ChangedShare::BOTH {
             for (name, mut encoder) in [
                 ("protobuf", OtlpEncoder::protobuf()),
@@ -69,12 +69,12 @@ fn exemplars(c: &mut Criterion) {
         }
         engine.refresh()
     });
-    let (mut encoder, mut body, mut turn) = (OtlpEncoder::protobuf(), Vec::new(), 0);
+    let (mut encoder, mut body, mut index) = (OtlpEncoder::protobuf(), Vec::new(), 0);
     c.bench_function("otlp protobuf, a histogram with 10 exemplars", |b| {
         b.iter(|| {
-            turn ^= 1;
+            index ^= 1;
             body.clear();
-            encoder.encode(black_box(&snapshots[turn]), &mut body);
+            encoder.encode(black_box(&snapshots[index]), &mut body);
         });
     });
 }

@@ -11,7 +11,7 @@ use tachometer::{
 };
 
 /// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
-fn scrapes(counters: usize, histograms: usize) -> Scrapes {
+fn set_up_scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let mut series = Series::default();
     for i in 0..counters {
@@ -27,7 +27,7 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
         for _ in 0..10_000 {
             // The sum of twelve uniform numbers (from xorshift), minus six, is approximately
             // standard normal. The latencies have a median of 200 µs and a sigma of 0.5.
-            let normal: f64 = (0..12)
+            let uniform_sum: f64 = (0..12)
                 .map(|_| {
                     random ^= random << 13;
                     random ^= random >> 7;
@@ -35,7 +35,7 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
                     random as f64 / u64::MAX as f64
                 })
                 .sum();
-            histogram.record((200_000.0 * ((normal - 6.0) * 0.5).exp()) as u64);
+            histogram.record((200_000.0 * ((uniform_sum - 6.0) * 0.5).exp()) as u64);
         }
         series.histograms.push(histogram);
     }
@@ -46,7 +46,7 @@ fn encoding(c: &mut Criterion) {
     for (contents, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
-        let mut scrapes = scrapes(counters, histograms);
+        let mut scrapes = set_up_scrapes(counters, histograms);
         for change in ChangedShare::BOTH {
             let (mut encoder, mut body) = (ProtobufEncoder::new(), Vec::new());
             c.bench_function(&format!("protobuf, {contents}, {change}"), |b| {

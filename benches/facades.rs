@@ -96,7 +96,7 @@ fn open_telemetry(criterion: &mut Criterion, registry: &Registry) {
     });
 }
 
-fn facades(criterion: &mut Criterion) {
+fn adapters(criterion: &mut Criterion) {
     let registry = Registry::new();
     Recorder::new(&registry)
         .expect("an unused registry")
@@ -108,5 +108,5 @@ fn facades(criterion: &mut Criterion) {
     open_telemetry(criterion, &registry);
 }
 
-criterion_group!(benches, facades);
+criterion_group!(benches, adapters);
 criterion_main!(benches);

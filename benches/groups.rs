@@ -1,4 +1,4 @@
-//! Many Raft groups in one process, with default settings, a history and the shipped rules.
+//! Many Raft groups in one process, with default settings, a history and the built-in rules.
 //!
 //! `cargo bench --features health,page --bench groups` measures everything. Arguments select one
 //! measurement:
@@ -13,8 +13,8 @@
 //!   `tacho open` does, and then to replay the rules, as `tacho open --rules` does.
 //!
 //! Each measurement runs in a fresh process. The clock is manual, so snapshots, the history and the
-//! rules all run inside `Engine::refresh`, and the CPU time of that call is what the monitoring
-//! threads use in a real process.
+//! rules all run inside `Engine::refresh`. The CPU time of that call therefore corresponds to the
+//! CPU time of the monitoring threads in a real process.
 //!
 //! In each group, this process replicates to two followers and commits ten entries per second. One
 //! group in a hundred reports that it has no leader, which fires an alert.
@@ -55,19 +55,22 @@ fn main() -> Result {
             ];
             measurements.into_iter().try_for_each(run_in_fresh_process)
         }
-        ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?, |_, _| Ok(())),
-        ["churn", groups, seconds] => watch(groups.parse()?, seconds.parse()?, replace_group),
-        ["dashboard", groups, seconds] => dashboard(groups.parse()?, seconds.parse()?),
-        ["scrape", groups] => {
-            scrape(groups.parse()?).and_then(|()| run_in_fresh_process(&["worst", groups]))
+        ["watch", groups, seconds] => {
+            measure_monitoring(groups.parse()?, seconds.parse()?, |_, _| Ok(()))
         }
-        ["worst", groups] => worst(groups.parse()?),
+        ["churn", groups, seconds] => {
+            measure_monitoring(groups.parse()?, seconds.parse()?, replace_group)
+        }
+        ["dashboard", groups, seconds] => measure_dashboard(groups.parse()?, seconds.parse()?),
+        ["scrape", groups] => measure_scrape_size(groups.parse()?)
+            .and_then(|()| run_in_fresh_process(&["worst", groups])),
+        ["worst", groups] => measure_worst_groups_size(groups.parse()?),
         ["open", groups, seconds] => {
             let name = format!("tachometer-groups-{}", std::process::id());
             let directory = std::env::temp_dir().join(name);
             let path = directory.to_str().ok_or("the temporary directory's name is not UTF-8")?;
             let result = run_in_fresh_process(&["write", groups, seconds, path])
-                .and_then(|()| open(groups.parse()?, &directory));
+                .and_then(|()| measure_open(groups.parse()?, &directory));
             std::fs::remove_dir_all(&directory)?;
             result
         }
@@ -75,7 +78,7 @@ fn main() -> Result {
         ["write", groups, seconds, path] => {
             write_history(groups.parse()?, seconds.parse()?, Path::new(path))
         }
-        ["read", groups, path] => open(groups.parse()?, Path::new(path)),
+        ["read", groups, path] => measure_open(groups.parse()?, Path::new(path)),
         _ => Err("usage: groups [watch|churn|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]"
             .into()),
     }
@@ -139,17 +142,17 @@ impl Node {
 
     /// Records one second of work, and returns the CPU time of the snapshot after it.
     fn run_one_second(&mut self, second: u64) -> Duration {
-        self.work(second);
+        self.record_one_second(second);
         let before = cpu_time();
         self.engine.refresh();
         cpu_time() - before
     }
 
     /// Records one second of work, and advances the clock.
-    fn work(&mut self, second: u64) {
+    fn record_one_second(&mut self, second: u64) {
         let random = &mut self.random;
         // Returns a value between `min` and four times `min`.
-        let mut latency = |min: u64| {
+        let mut random_value = |min: u64| {
             *random ^= *random << 13;
             *random ^= *random >> 7;
             *random ^= *random << 17;
@@ -161,15 +164,15 @@ impl Node {
                 raft.proposals.at(Outcome::Ok).inc();
                 raft.entries_committed.inc();
                 raft.commit_batch.record(1);
-                raft.commit_latency.record(latency(1_000_000));
-                raft.log_append_duration.record(latency(200_000));
-                raft.apply_duration.record(latency(20_000));
+                raft.commit_latency.record(random_value(1_000_000));
+                raft.log_append_duration.record(random_value(200_000));
+                raft.apply_duration.record(random_value(20_000));
                 for peer in peers {
                     peer.append_entries_sent.inc();
-                    peer.append_entries_sent_bytes.add(latency(100));
+                    peer.append_entries_sent_bytes.add(random_value(100));
                     peer.entries_replicated.inc();
                     peer.requests(Rpc::AppendEntries).ok.inc();
-                    raft.rpc_duration.at(Rpc::AppendEntries).record(latency(300_000));
+                    raft.rpc_duration.at(Rpc::AppendEntries).record(random_value(300_000));
                 }
             }
             for gauge in [&raft.last_log_index, &raft.commit_index, &raft.last_applied] {
@@ -185,7 +188,7 @@ impl Node {
 }
 
 /// Returns the rules that the Raft bundle declares.
-fn shipped_rules() -> Result<RuleFile> {
+fn raft_rules() -> Result<RuleFile> {
     Ok(RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?)
 }
 
@@ -221,17 +224,21 @@ fn replace_group(node: &mut Node, second: u64) -> Result {
     Ok(())
 }
 
-/// Simulates `seconds` of work, and prints the memory and CPU time of monitoring. Calls `prepare`
-/// before each second.
-fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> Result {
+/// Simulates `seconds` of work, and prints the memory and CPU time of monitoring. Calls
+/// `before_second` before each second.
+fn measure_monitoring(
+    groups: usize,
+    seconds: u64,
+    before_second: fn(&mut Node, u64) -> Result,
+) -> Result {
     let initial_resident = status_bytes("VmRSS:")?;
     let mut node = Node::start(groups)?;
     let history = History::builder().start(&node.engine)?;
-    let manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
+    let manager = RuleManager::builder().file(raft_rules()?).start(&node.engine, &history)?;
     let mut times = Vec::new();
     let mut history_bytes = 0;
     for second in 1..=seconds {
-        prepare(&mut node, second)?;
+        before_second(&mut node, second)?;
         times.push(node.run_one_second(second));
         history_bytes = history.bytes().max(history_bytes);
     }
@@ -263,13 +270,13 @@ fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> 
 
 /// Simulates `seconds` of work, then continues in real time while Chromium shows the dashboard, and
 /// prints the CPU time of monitoring during that period.
-fn dashboard(groups: usize, seconds: u64) -> Result {
+fn measure_dashboard(groups: usize, seconds: u64) -> Result {
     const LOADING_SECONDS: u64 = 15;
     const MEASURED_SECONDS: u64 = 60;
     let mut node = Node::start(groups)?;
     let history = History::builder().start(&node.engine)?;
     let health = Health::builder().start(&node.engine)?;
-    let manager = RuleManager::builder().file(shipped_rules()?).observer(Arc::new(health.clone()));
+    let manager = RuleManager::builder().file(raft_rules()?).observer(Arc::new(health.clone()));
     let manager = manager.start(&node.engine, &history)?;
     let settings = Settings { clock: Arc::new(node.clock.clone()), ..Settings::default() };
     let listener =
@@ -327,7 +334,7 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
 }
 
 /// Prints the size of `/metrics` with all series, and with the Raft series summed over groups.
-fn scrape(groups: usize) -> Result {
+fn measure_scrape_size(groups: usize) -> Result {
     let mut node = Node::start(groups)?;
     for second in 1..=60 {
         node.run_one_second(second);
@@ -347,7 +354,7 @@ fn scrape(groups: usize) -> Result {
 ///
 /// After the second scrape, ten different groups become the slowest. Later responses therefore
 /// contain both the old and the new worst groups, and then the final values of the old groups.
-fn worst(groups: usize) -> Result {
+fn measure_worst_groups_size(groups: usize) -> Result {
     const COUNT: usize = 10;
     let engine =
         Engine::builder().export_worst(Worst::new("group", COUNT).handover(SCRAPE_INTERVAL));
@@ -358,13 +365,13 @@ fn worst(groups: usize) -> Result {
         for (raft, _) in node.groups.iter().rev().take(slow_group_count) {
             raft.commit_latency.record(100_000_000);
         }
-        node.work(second);
+        node.record_one_second(second);
         if second % SCRAPE_INTERVAL.as_secs() != 0 {
             continue;
         }
         node.engine.refresh();
-        let kilobytes = |format: &str, coding: &str| {
-            let headers = [("accept", format.as_bytes()), ("accept-encoding", coding.as_bytes())];
+        let kilobytes = |format: &str, encoding: &str| {
+            let headers = [("accept", format.as_bytes()), ("accept-encoding", encoding.as_bytes())];
             let response = responder.respond("GET", "/metrics?refresh=0", headers);
             match response.status() {
                 200 => Ok(response.body().len() as f64 / 1e3),
@@ -382,11 +389,11 @@ fn worst(groups: usize) -> Result {
     Ok(())
 }
 
-/// Writes the history that `open` reads.
+/// Writes the history that `measure_open` reads.
 fn write_history(groups: usize, seconds: u64, directory: &Path) -> Result {
     let mut node = Node::start(groups)?;
     let history = History::builder().directory(directory).start(&node.engine)?;
-    let _manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
+    let _manager = RuleManager::builder().file(raft_rules()?).start(&node.engine, &history)?;
     for second in 1..=seconds {
         node.run_one_second(second);
         history.flush(Duration::from_secs(60))?;
@@ -397,7 +404,7 @@ fn write_history(groups: usize, seconds: u64, directory: &Path) -> Result {
 }
 
 /// Prints the CPU time to open the history in `directory`, read its alerts and replay the rules.
-fn open(groups: usize, directory: &Path) -> Result {
+fn measure_open(groups: usize, directory: &Path) -> Result {
     let start = cpu_time();
     let history = History::builder().directory(directory).max_bytes(1 << 30).open()?;
     let opened = cpu_time();
@@ -418,7 +425,7 @@ fn open(groups: usize, directory: &Path) -> Result {
     );
     let clock = ManualClock::at(from);
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start()?;
-    let manager = RuleManager::builder().file(shipped_rules()?);
+    let manager = RuleManager::builder().file(raft_rules()?);
     let manager = manager.start_over(&engine, Arc::new(history.clone()))?;
     while engine.refresh().unix_time() < to {
         clock.advance((to - engine.snapshot().unix_time()).min(Duration::from_secs(5)));

@@ -22,11 +22,11 @@ groups:
 fn health(c: &mut Criterion) {
     for alerts in [0, 10, 10_000] {
         // An in-memory data source with one healthy series, and `alerts` series that fire `Down`.
-        let mut memory = MemorySource::default().with(&[("__name__", "up")], &[(NOW_MS, 1.0)]);
+        let mut source = MemorySource::default().with(&[("__name__", "up")], &[(NOW_MS, 1.0)]);
         for index in 0..alerts {
             let instance = index.to_string();
             let labels = [("__name__", "up"), ("instance", &*instance)];
-            memory = memory.with(&labels, &[(NOW_MS, 0.0)]);
+            source = source.with(&labels, &[(NOW_MS, 0.0)]);
         }
         let clock = ManualClock::at(Duration::from_millis(NOW_MS as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock);
@@ -39,13 +39,13 @@ fn health(c: &mut Criterion) {
         // The baseline: evaluating the rules without health.
         c.bench_function(&format!("the rules, {alerts} alerts"), |b| {
             b.iter(|| {
-                // Go back after four minutes, so that the samples stay within PromQL's five-minute
-                // lookback period.
+                // Reset the time after four minutes, so that the samples stay within PromQL's
+                // five-minute lookback period.
                 now_ms = if now_ms < NOW_MS + 240_000 { now_ms + 1_000 } else { NOW_MS };
-                black_box(rules.evaluate(now_ms, &memory))
+                black_box(rules.evaluate(now_ms, &source))
             })
         });
-        let evaluation = rules.evaluate(now_ms + 1_000, &memory);
+        let evaluation = rules.evaluate(now_ms + 1_000, &source);
         c.bench_function(&format!("told of an evaluation, {alerts} alerts"), |b| {
             b.iter(|| health.evaluated(now_ms + 1_000, &evaluation, &rules))
         });

@@ -17,9 +17,9 @@ use tachometer::{Registry, facade::tower::HttpLayer};
 use tower::{Layer as _, Service};
 
 #[derive(Clone)]
-struct Bare;
+struct ImmediateService;
 
-impl Service<Request<()>> for Bare {
+impl Service<Request<()>> for ImmediateService {
     type Response = Response<()>;
     type Error = Infallible;
     type Future = Ready<Result<Response<()>, Infallible>>;
@@ -45,16 +45,18 @@ fn poll_once<F: Future>(future: F) -> F::Output {
 fn layers(criterion: &mut Criterion) {
     let registry = Registry::new();
     let store = EventStoreMetrics::register(&registry).expect("an empty registry");
-    let plain = HttpLayer::new(&registry).expect("the names are unused");
+    let default_layer = HttpLayer::new(&registry).expect("the names are unused");
     // This layer records in the metrics of the event store bundle.
-    let bundled = HttpLayer::event_store(&store);
+    let event_store_layer = HttpLayer::event_store(&store);
 
-    let mut bare = Bare;
+    let mut bare = ImmediateService;
     criterion.bench_function("bare", |b| {
         b.iter(|| poll_once(bare.call(Request::new(()))).expect("the service is infallible"));
     });
-    for (name, layer) in [("layer", &plain), ("layer of the event store", &bundled)] {
-        let mut service = layer.layer(Bare);
+    for (name, layer) in
+        [("layer", &default_layer), ("layer of the event store", &event_store_layer)]
+    {
+        let mut service = layer.layer(ImmediateService);
         criterion.bench_function(name, |b| {
             b.iter(|| {
                 poll_once(service.call(Request::new(()))).expect("the service is infallible")
@@ -63,7 +65,9 @@ fn layers(criterion: &mut Criterion) {
     }
 
     let routes = || Router::new().route("/users/{id}", get(async || "a user"));
-    for (name, mut router) in [("axum", routes()), ("axum with layer", routes().layer(bundled))] {
+    for (name, mut router) in
+        [("axum", routes()), ("axum with layer", routes().layer(event_store_layer))]
+    {
         criterion.bench_function(name, |b| {
             b.iter(|| {
                 let request = Request::builder().uri("/users/7").body(Body::empty());

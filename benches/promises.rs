@@ -29,14 +29,14 @@ type Case = (&'static str, fn() -> BenchResult<()>);
 const CASES: [Case; 10] = [
     ("cuts", snapshot_million_series),
     ("scrapes", scrape_100_000_series),
-    ("aggregated-15", || aggregated(15)),
-    ("aggregated-1000", || aggregated(1_000)),
-    ("raft-groups", || raft_groups(1)),
-    ("raft-groups-steady", || raft_groups(4)),
-    ("threads-64", || threads(64)),
-    ("threads-512", || threads(512)),
-    ("events", events),
-    ("alerts", alerts),
+    ("aggregated-15", || aggregated_endpoint(15)),
+    ("aggregated-1000", || aggregated_endpoint(1_000)),
+    ("raft-groups", || raft_group_memory(1)),
+    ("raft-groups-steady", || raft_group_memory(4)),
+    ("threads-64", || many_threads(64)),
+    ("threads-512", || many_threads(512)),
+    ("events", memory_growth),
+    ("alerts", alert_latency),
 ];
 
 fn main() -> BenchResult<()> {
@@ -158,7 +158,7 @@ fn scrape_100_000_series() -> BenchResult<()> {
 
 /// Times `/metrics/aggregated` over five minutes of snapshots, one per second. A fifth of the
 /// series are histograms, and the rest counters and gauges.
-fn aggregated(series: usize) -> BenchResult<()> {
+fn aggregated_endpoint(series: usize) -> BenchResult<()> {
     let registry = Registry::new();
     let metric = |name: &str, index: usize| {
         registry.metric(name, "Of a node.").label("at", index.to_string())
@@ -240,11 +240,11 @@ fn record_write(raft: &RaftMetrics, peers: &[PeerMetrics], log_index: u64) {
 }
 
 /// Measures the memory of 200 Raft groups of three nodes, without a history. Two threads record to
-/// every group in each of `intervals` intervals between snapshots.
+/// every group before each of `interval_count` snapshots.
 ///
 /// Each thread's storage is double-buffered, so a thread that records in more than one interval
 /// uses more memory.
-fn raft_groups(intervals: usize) -> BenchResult<()> {
+fn raft_group_memory(interval_count: usize) -> BenchResult<()> {
     const GROUPS: usize = 200;
     let registry = Registry::new();
     let (engine, clock) = manual_engine(&registry)?;
@@ -270,7 +270,7 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
     };
     let final_bytes = with_threads(
         2,
-        intervals,
+        interval_count,
         |_| work(),
         snapshot,
         || {
@@ -281,7 +281,7 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
         },
     );
     println!(
-        "{GROUPS} Raft groups of 3, {} series each, 2 threads, {intervals} interval(s): {:.1} KB per group",
+        "{GROUPS} Raft groups of 3, {} series each, 2 threads, {interval_count} interval(s): {:.1} KB per group",
         engine.snapshot().series().count() / GROUPS,
         final_bytes.saturating_sub(initial_bytes) as f64 / GROUPS as f64 / 1000.0
     );
@@ -292,7 +292,7 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
 /// Then calls `finish` while the threads are still alive, and returns its result.
 fn with_threads<T>(
     threads: usize,
-    intervals: usize,
+    interval_count: usize,
     record: impl Fn(&mut XorShift) + Sync,
     mut snapshot: impl FnMut(),
     finish: impl FnOnce() -> T,
@@ -303,7 +303,7 @@ fn with_threads<T>(
         for thread in 1..=threads as u64 {
             scope.spawn(move || {
                 let mut random = XorShift(thread.wrapping_mul(0x9E37_79B9_7F4A_7C15));
-                for _ in 0..intervals {
+                for _ in 0..interval_count {
                     record(&mut random);
                     // Wait for all threads to record, and then for the snapshot.
                     barrier.wait();
@@ -313,7 +313,7 @@ fn with_threads<T>(
                 barrier.wait();
             });
         }
-        for _ in 0..intervals {
+        for _ in 0..interval_count {
             barrier.wait();
             snapshot();
             barrier.wait();
@@ -326,7 +326,7 @@ fn with_threads<T>(
 
 /// Measures memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies
 /// between two snapshots, ten per histogram.
-fn threads(threads: usize) -> BenchResult<()> {
+fn many_threads(threads: usize) -> BenchResult<()> {
     const INTERVALS: usize = 40;
     let registry = Registry::new();
     let (engine, _clock) = manual_engine(&registry)?;
@@ -359,7 +359,7 @@ fn threads(threads: usize) -> BenchResult<()> {
 }
 
 /// Measures memory growth over five million events (Raft writes), after a million for warm-up.
-fn events() -> BenchResult<()> {
+fn memory_growth() -> BenchResult<()> {
     let registry = Registry::new();
     let (engine, clock) = manual_engine(&registry)?;
     let raft = RaftMetrics::register(&registry)?;
@@ -389,7 +389,7 @@ fn events() -> BenchResult<()> {
 
 /// Times an alert from the start of the snapshot that triggers it until the webhook receives it,
 /// with 10,000 other series in the registry.
-fn alerts() -> BenchResult<()> {
+fn alert_latency() -> BenchResult<()> {
     let registry = Registry::new();
     let counters = (0..10_000).map(|index| {
         registry.metric("work_total", "Of a node.").label("at", index.to_string()).counter()

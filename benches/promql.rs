@@ -13,8 +13,8 @@ const END_MS: i64 = 1_700_003_600_000;
 
 /// Creates `count` counters with a sample every 15 s for an hour, and one histogram per hundred
 /// counters.
-fn series(count: usize) -> MemorySource {
-    let mut memory = MemorySource::default();
+fn memory_source(count: usize) -> MemorySource {
+    let mut source = MemorySource::default();
     for index in 0..count {
         let sample = |step: i64| {
             (END_MS - 3_600_000 + step * 15_000, (step * (index as i64 % 7 + 1)) as f64)
@@ -22,7 +22,7 @@ fn series(count: usize) -> MemorySource {
         let samples: Vec<_> = (0..=240).map(sample).collect();
         let (instance, job) = (index.to_string(), (index % 10).to_string());
         let labels = [("__name__", "requests_total"), ("instance", &*instance), ("job", &*job)];
-        memory = memory.with(&labels, &samples);
+        source = source.with(&labels, &samples);
         if index % 100 == 0 {
             // At step `n`, bucket `i` of 200 holds `n * i` values, which is `n * 19_900` in total.
             let buckets = |n: f64| {
@@ -40,14 +40,14 @@ fn series(count: usize) -> MemorySource {
             let histograms: Vec<_> = (1..=240).map(histogram).collect();
             let labels =
                 [("__name__", "latency_seconds"), ("instance", &*instance), ("job", &*job)];
-            memory = memory.with_histograms(&labels, &histograms);
+            source = source.with_histograms(&labels, &histograms);
         }
     }
-    memory
+    source
 }
 
 fn instant(c: &mut Criterion) {
-    let (memory, settings) = (series(1_000), Settings::default());
+    let (source, settings) = (memory_source(1_000), Settings::default());
     for text in [
         "requests_total",
         "rate(requests_total[5m])",
@@ -58,7 +58,7 @@ fn instant(c: &mut Criterion) {
         let query = Query::parse(text).expect(text);
         let name = format!("instant, 1,000 series: {text}");
         c.bench_function(&name, |b| {
-            b.iter(|| black_box(query.instant(&memory, END_MS, &settings).expect(text)))
+            b.iter(|| black_box(query.instant(&source, END_MS, &settings).expect(text)))
         });
     }
     c.bench_function("parse sum by (job) (rate(requests_total[5m]))", |b| {
@@ -67,7 +67,7 @@ fn instant(c: &mut Criterion) {
 }
 
 fn range(c: &mut Criterion) {
-    let (memory, settings) = (series(100), Settings::default());
+    let (source, settings) = (memory_source(100), Settings::default());
     for text in [
         "rate(requests_total[5m])",
         "sum by (job) (rate(requests_total[5m]))",
@@ -77,7 +77,7 @@ fn range(c: &mut Criterion) {
         let name = format!("an hour at 15 s, 100 series: {text}");
         let times = (END_MS - 3_600_000, END_MS);
         c.bench_function(&name, |b| {
-            b.iter(|| black_box(query.range(&memory, times, 15_000, &settings).expect(text)))
+            b.iter(|| black_box(query.range(&source, times, 15_000, &settings).expect(text)))
         });
     }
 }
@@ -121,47 +121,53 @@ fn bench_over_history(
 }
 
 /// Returns a reproducible latency in nanoseconds, from 100 µs to 10 ms and mostly below 1 ms.
-fn latency(seed: &mut u64) -> u64 {
+fn random_latency_ns(seed: &mut u64) -> u64 {
     *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     let uniform = (*seed >> 33) as f64 / (1u64 << 31) as f64;
     (100_000.0 * 100f64.powf(uniform * uniform)) as u64
 }
 
 fn history(c: &mut Criterion) {
-    let counters = |registry: &Registry| -> Box<dyn FnMut(u64)> {
-        let counter = |at: usize| {
-            let metric = registry.metric("work_total", "Work.").label("at", at.to_string());
+    let register_counters = |registry: &Registry| -> Box<dyn FnMut(u64)> {
+        let counter = |index: usize| {
+            let metric = registry.metric("work_total", "Work.").label("at", index.to_string());
             metric.counter().expect("a counter")
         };
         let counters: Vec<_> = (0..1_000).map(counter).collect();
         Box::new(move |snapshot| {
-            for (at, series) in (0u64..).zip(&counters) {
-                series.add(900 + (snapshot * 31 + at * 17) % 200);
+            for (index, counter) in (0u64..).zip(&counters) {
+                counter.add(900 + (snapshot * 31 + index * 17) % 200);
             }
         })
     };
     let queries = [("rate(work_total[5m])", 1_000), ("sum(rate(work_total[5m]))", 1)];
-    bench_over_history(c, 900, Duration::from_secs(1), counters, &queries);
-    let wait = |values_per_snapshot: u64| {
+    bench_over_history(c, 900, Duration::from_secs(1), register_counters, &queries);
+    let register_histogram = |values_per_snapshot: u64| {
         move |registry: &Registry| -> Box<dyn FnMut(u64)> {
             let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
             let (wait, mut seed) = (metric.histogram().expect("a histogram"), 7);
             Box::new(move |_| {
                 for _ in 0..values_per_snapshot {
-                    wait.record(latency(&mut seed));
+                    wait.record(random_latency_ns(&mut seed));
                 }
             })
         }
     };
-    let five_minutes = [("histogram_quantile(0.99, increase(wait_seconds[5m]))", 1)];
-    bench_over_history(c, 900, Duration::from_secs(1), wait(100), &five_minutes);
-    let day = [
+    let five_minute_queries = [("histogram_quantile(0.99, increase(wait_seconds[5m]))", 1)];
+    bench_over_history(
+        c,
+        900,
+        Duration::from_secs(1),
+        register_histogram(100),
+        &five_minute_queries,
+    );
+    let day_queries = [
         ("histogram_quantile(0.99, increase(wait_seconds[24h]))", 1),
         ("histogram_quantile(0.99, rate(wait_seconds[24h]))", 1),
         // Both ends of this window are inside compressed blocks.
         ("histogram_quantile(0.99, rate(wait_seconds[22h] offset 100m))", 1),
     ];
-    bench_over_history(c, 5_760, Duration::from_secs(15), wait(1_000), &day);
+    bench_over_history(c, 5_760, Duration::from_secs(15), register_histogram(1_000), &day_queries);
 }
 
 /// Times all queries of one dashboard update for a Raft leader. The queries are parsed in advance
@@ -177,9 +183,9 @@ fn dashboard(c: &mut Criterion) {
     for snapshot in 0..900u64 {
         for _ in 0..100 {
             raft.proposals.at(Outcome::Ok).inc();
-            raft.commit_latency.record(latency(&mut seed));
-            raft.apply_duration.record(latency(&mut seed) / 50);
-            raft.log_append_duration.record(latency(&mut seed) / 5);
+            raft.commit_latency.record(random_latency_ns(&mut seed));
+            raft.apply_duration.record(random_latency_ns(&mut seed) / 50);
+            raft.log_append_duration.record(random_latency_ns(&mut seed) / 5);
             for peer in &peers {
                 peer.append_entries_sent.inc();
                 peer.requests(Rpc::AppendEntries).ok.inc();

@@ -7,7 +7,7 @@ use std::hint::black_box;
 use tachometer::{Registry, TextEncoder, Unit};
 
 /// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
-fn scrapes(counters: usize, histograms: usize) -> Scrapes {
+fn set_up_scrapes(counters: usize, histograms: usize) -> Scrapes {
     let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
         series
@@ -27,7 +27,7 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
 }
 
 fn snapshots(c: &mut Criterion) {
-    let (mut small, mut large) = (scrapes(100, 100), scrapes(10_000, 1_000));
+    let (mut small, mut large) = (set_up_scrapes(100, 100), set_up_scrapes(10_000, 1_000));
     for (contents, scrapes) in [
         ("100 counters and 100 histograms", &mut small),
         ("10,000 counters and 1,000 histograms", &mut large),
@@ -47,7 +47,7 @@ fn snapshots(c: &mut Criterion) {
 }
 
 fn text_scrapes(c: &mut Criterion) {
-    let mut scrapes = scrapes(10_000, 1_000);
+    let mut scrapes = set_up_scrapes(10_000, 1_000);
     let (mut encoder, mut body) = (TextEncoder::new(), Vec::new());
     for change in ChangedShare::BOTH {
         c.bench_function(&format!("text, 10,000 counters and 1,000 histograms, {change}"), |b| {

@@ -48,14 +48,14 @@ fn timers(c: &mut Criterion) {
     c.bench_function("operation in progress, timed", |b| {
         b.iter(|| black_box(&LATENCY).record_duration(black_box(&writes).start().stop()));
     });
-    let one_in = NonZeroU32::new(64).expect("not zero");
+    let sampling_period = NonZeroU32::new(64).expect("not zero");
     c.bench_function("timer sampled 1 in 64", |b| {
-        b.iter(|| black_box(&LATENCY).start_sampled(one_in).stop());
+        b.iter(|| black_box(&LATENCY).start_sampled(sampling_period).stop());
     });
 }
 
-/// Times operations with stages. The cost of a stage, including its share of `finish`, is a quarter
-/// of the difference between the last two results.
+/// Times operations with stages. To get the cost of one stage, including its share of `finish`,
+/// subtract "five clock reads" from "an operation of four stages" and divide by four.
 fn stages(c: &mut Criterion) {
     static BY_STAGE: EnumFamily<Histogram, Stage> =
         EnumFamily::new("stage_seconds", "By stage.").unit(Unit::Nanoseconds);
@@ -101,11 +101,11 @@ fn groups_and_families(c: &mut Criterion) {
     });
 }
 
-/// Measures the least that the hardware needs for a counter update and for a timer.
+/// Measures lower bounds for the cost of a counter update and of a timer.
 ///
-/// A counter update increments a word of memory (a "cell") between two stores to a flag (a "mark")
-/// that shows that an update is in progress. A timer reads the time-stamp counter twice, converts
-/// the difference to nanoseconds, and increments a cell.
+/// A counter update sets a flag, increments a word of memory and clears the flag. A timer reads the
+/// time-stamp counter twice, converts the difference to nanoseconds, and increments a word. The
+/// benchmarks' names call the flag a "mark" and the word a "cell".
 #[cfg(target_arch = "x86_64")]
 fn lower_bounds(c: &mut Criterion) {
     // SAFETY: every x86-64 processor has the instruction.
@@ -114,14 +114,14 @@ fn lower_bounds(c: &mut Criterion) {
     c.bench_function("floor: one cell", |b| b.iter(|| *black_box(&mut few_cells[7]) += 1));
     let mut cells = [0u64; 4096];
     c.bench_function("floor: a mark, a cell, a mark", |b| {
-        let mark = AtomicU64::new(0);
+        let flag = AtomicU64::new(0);
         let cell = &mut cells[4095];
-        let mark = black_box(&mark);
+        let flag = black_box(&flag);
         b.iter(|| {
-            mark.store(1, Ordering::Relaxed);
+            flag.store(1, Ordering::Relaxed);
             compiler_fence(Ordering::SeqCst);
             *black_box(&mut *cell) += 1;
-            mark.store(2, Ordering::Release);
+            flag.store(2, Ordering::Release);
         });
     });
     c.bench_function("floor: two time stamps", |b| {

@@ -44,7 +44,7 @@ impl Group {
     }
 }
 
-fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+fn with_cpu_time<T>(work: impl FnOnce() -> T) -> (T, Duration) {
     let start = cpu_time();
     (work(), cpu_time() - start)
 }
@@ -54,24 +54,24 @@ fn median(mut times: Vec<Duration>) -> Duration {
     times[times.len() / 2]
 }
 
-fn start_engine(registry: &Registry, node: &str) -> Result<Engine> {
-    let builder = Engine::builder().registry(registry).label("instance", node);
+fn start_engine(registry: &Registry, instance: &str) -> Result<Engine> {
+    let builder = Engine::builder().registry(registry).label("instance", instance);
     Ok(builder.manual(&ManualClock::at(Duration::ZERO)).start()?)
 }
 
-/// Registers `count` groups, and then adds and removes one group at a time. `node` is the engine's
-/// `instance` label, which is omitted if empty.
-fn scale(count: usize, node: &str) -> Result<()> {
+/// Registers `count` groups, and then adds and removes one group at a time. `instance` is the
+/// engine's `instance` label, which is omitted if empty.
+fn measure_groups(count: usize, instance: &str) -> Result<()> {
     let registry = Registry::new();
-    let engine = start_engine(&registry, node)?;
+    let engine = start_engine(&registry, instance)?;
     let initial_bytes = resident_bytes();
     let register =
         || (0..count).map(|id| Group::register(&registry, id)).collect::<Result<Vec<_>>>();
-    let (groups, registration) = timed(register);
+    let (groups, registration) = with_cpu_time(register);
     let groups = groups?;
     let kb_per_group = || (resident_bytes() - initial_bytes) as f64 / count as f64 / 1e3;
     let registered_kb = kb_per_group();
-    let (series, first_snapshot) = timed(|| engine.refresh().len());
+    let (series, first_snapshot) = with_cpu_time(|| engine.refresh().len());
     for _ in 0..3 {
         drop(engine.refresh());
     }
@@ -84,7 +84,7 @@ fn scale(count: usize, node: &str) -> Result<()> {
     }
     let active_kb = kb_per_group();
 
-    let refresh = || timed(|| drop(engine.refresh())).1;
+    let time_snapshot = || with_cpu_time(|| drop(engine.refresh())).1;
     // The times of a snapshot with no change, with a group added and with that group removed, and
     // the times of unregistering the group.
     let (mut unchanged, mut added, mut removed, mut unregistration) =
@@ -93,17 +93,17 @@ fn scale(count: usize, node: &str) -> Result<()> {
         for _ in 0..3 {
             drop(engine.refresh());
         }
-        unchanged.push(refresh());
+        unchanged.push(time_snapshot());
         let group = Group::register(&registry, id)?;
-        added.push(refresh());
-        unregistration.push(timed(|| group.raft.unregister()).1);
+        added.push(time_snapshot());
+        unregistration.push(with_cpu_time(|| group.raft.unregister()).1);
         engine.refresh();
-        removed.push(refresh());
+        removed.push(time_snapshot());
         assert_eq!(engine.snapshot().len(), series);
     }
     let [unchanged, added, removed, unregistration] =
         [unchanged, added, removed, unregistration].map(median);
-    let label = if node.is_empty() { "" } else { ", with a constant label on the engine" };
+    let label = if instance.is_empty() { "" } else { ", with a constant label on the engine" };
     println!("{count} groups, {series} series{label}");
     println!("  registration: {registration:.2?}; unregistering one group: {unregistration:.1?}");
     println!(
@@ -116,7 +116,7 @@ fn scale(count: usize, node: &str) -> Result<()> {
 }
 
 /// Keeps 1,000 groups, and replaces 100 of them before each snapshot.
-fn churn() -> Result<()> {
+fn measure_churn() -> Result<()> {
     let registry = Registry::new();
     let engine = start_engine(&registry, "")?;
     let mut groups = VecDeque::new();
@@ -143,9 +143,9 @@ fn churn() -> Result<()> {
 
 fn main() -> Result<()> {
     match fresh::case().as_deref() {
-        Some("churn") => churn(),
-        Some("labelled") => scale(1_000, "node-1"),
-        Some(count) => scale(count.parse()?, ""),
+        Some("churn") => measure_churn(),
+        Some("labelled") => measure_groups(1_000, "node-1"),
+        Some(count) => measure_groups(count.parse()?, ""),
         None => Ok(["1000", "labelled", "10000", "20000", "churn"]
             .into_iter()
             .try_for_each(fresh::run)?),

@@ -56,29 +56,32 @@ fn main() -> Result<(), Error> {
         [time(|| registry.counter("steps_total", "Steps."))],
     );
     report("first registration of a histogram", [time(|| registry.histogram("sizes", "Sizes."))]);
-    let steps = registry.counter("steps_total", "Steps.")?;
+    let counter = registry.counter("steps_total", "Steps.")?;
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    report("fast path, for comparison", (0..RUNS).map(|_| time(|| steps.inc())));
+    report("fast path, for comparison", (0..RUNS).map(|_| time(|| counter.inc())));
 
-    report("first update of an unprepared thread", on_new_threads(|| time(|| steps.inc())));
+    report("first update of an unprepared thread", on_new_threads(|| time(|| counter.inc())));
     // The threads of the previous case have ended, so these threads reuse their shards.
-    report("the same, with the shard of an ended thread", on_new_threads(|| time(|| steps.inc())));
+    report(
+        "the same, with the shard of an ended thread",
+        on_new_threads(|| time(|| counter.inc())),
+    );
     report("prepare_thread", on_new_threads(|| time(prepare_thread)));
     let prepared = || {
         prepare_thread().expect("a shard");
-        time(|| steps.inc())
+        time(|| counter.inc())
     };
     report("first update of a prepared thread", on_new_threads(prepared));
 
     let after_snapshot = |_| {
         engine.refresh();
-        time(|| steps.inc())
+        time(|| counter.inc())
     };
     report("first update after a snapshot", (0..RUNS).map(after_snapshot));
     let in_group = |_| {
         let _group = group();
-        time(|| steps.inc())
+        time(|| counter.inc())
     };
     report("update through a plain handle inside a group", (0..RUNS).map(in_group));
 

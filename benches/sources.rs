@@ -1,6 +1,6 @@
 //! The cost of polling sources that respond immediately, and of turning their samples into an
-//! engine's series. The sources are the local machine, a command, and another engine's listener,
-//! which serves 1,000 counters and 10 histograms and is polled in each format.
+//! engine's series. The sources are the local machine, a command, and another engine's listener.
+//! The listener serves 1,000 counters and 10 histograms, and is polled in each format.
 //!
 //! This does not use criterion, because the tail of a poll's latency matters as well as its median.
 //! Run it with `cargo bench --features source,http --bench sources`.
@@ -72,12 +72,12 @@ fn report(case: &str, mut poll: impl FnMut()) {
         })
         .collect();
     times.sort();
-    let ms = |span: Duration| format!("{:.3} ms", span.as_secs_f64() * 1e3);
+    let format_ms = |time: Duration| format!("{:.3} ms", time.as_secs_f64() * 1e3);
     let quantile = |fraction: f64| times[((POLLS - 1) as f64 * fraction) as usize];
     println!(
         "{case:<40} {:>10} {:>10} {:>10}",
-        ms(quantile(0.5)),
-        ms(quantile(0.99)),
-        ms(quantile(1.0))
+        format_ms(quantile(0.5)),
+        format_ms(quantile(0.99)),
+        format_ms(quantile(1.0))
     );
 }
