@@ -13,6 +13,7 @@ mod distribution;
 mod entries;
 mod merged;
 mod narrow;
+mod query_series;
 pub(crate) mod recorded;
 pub(crate) mod rule_inputs;
 pub(crate) mod scrapes;
@@ -24,65 +25,21 @@ mod window_reader;
 mod zeros;
 
 use crate::History;
-use crate::reading::SeriesData;
 use crate::store::Store;
 use crate::store::series::Series as StoredSeries;
 use crate::store::timeline::duration_from_millis;
-use crate::total::HistogramTotal;
 use classic::ClassicSelector;
-use distribution::distribution;
 use entries::SelectedEntry;
 use merged::MergedSeries;
-use scrapes::{Scrapes, times_of};
+use query_series::QuerySeries;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, MutexGuard, OnceLock};
-use tachometer_engine::columns::BucketDelta;
+use std::sync::{Arc, MutexGuard};
 use tachometer_engine::{Kind, SlowOperation};
 use tachometer_query::bound::Bind;
-use tachometer_query::current::{charge, counts_from_zero};
+use tachometer_query::current::charge;
 use tachometer_query::{
-    Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
-    STALE, Sample, Series, Source,
+    Ends, InstantSample, Labels, Matcher, Metadata, QueryError, Sample, Series, Source,
 };
-use window_cache::WindowCache;
-
-/// Limits the memory that a query spends on the histograms of one series before their total size is
-/// known. A first pass keeps this many bytes of histograms, and only measures the rest. If the
-/// total fits within the request's memory limit, a second pass builds the rest again.
-const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
-
-/// A series of a history, as a query reads it. It holds the columns for the queried time range.
-struct QuerySeries {
-    labels: Labels,
-    data: SeriesData,
-    /// The times of the synthetic [zero samples](mod@zeros) that precede each start of the series.
-    zeros: Vec<i64>,
-    /// The times of the samples, if they differ from the times of the rows.
-    scrapes: Option<Scrapes>,
-    /// A histogram's cumulative count at each time, computed on first use.
-    counts: OnceLock<Vec<(i64, u64)>>,
-    /// The cache of histogram increases in recently queried windows.
-    windows: WindowCache,
-}
-
-impl QuerySeries {
-    fn new(
-        series: &StoredSeries,
-        labels: Labels,
-        data: SeriesData,
-        scrapes: Option<Scrapes>,
-        windows: &WindowCache,
-    ) -> QuerySeries {
-        let has_zero_samples = scrapes.is_none() && series.has_zero_samples() && counts_from_zero();
-        let zeros = if has_zero_samples { data.zeros() } else { vec![] };
-        let windows = windows.clone();
-        QuerySeries { labels, data, zeros, scrapes, counts: OnceLock::new(), windows }
-    }
-
-    fn zeros(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
-        self.zeros.iter().copied().filter(move |zero| (from_ms..=to_ms).contains(zero))
-    }
-}
 
 impl Source for History {
     fn select(
@@ -295,213 +252,5 @@ impl History {
         }
         drop(store);
         self.store()
-    }
-}
-
-impl QuerySeries {
-    /// Calls `each` with the time and the cumulative value of each sample of a histogram. `add`
-    /// must add a delta to a cumulative value.
-    fn for_each_cumulative<T: Default>(
-        &self,
-        from_ms: i64,
-        to_ms: i64,
-        add: impl Fn(&mut T, &BucketDelta),
-        mut each: impl FnMut(i64, &T),
-    ) {
-        if !self.data.key.is_histogram() {
-            return;
-        }
-        let slices = &self.data.rows.slices;
-        if let Some(scrapes) = &self.scrapes {
-            let samples = scrapes.within(from_ms, to_ms);
-            let Some(first) = samples.first() else { return };
-            let first_slice = slices.partition_point(|slice| slice.last_time() < first.row_ms);
-            let mut time_of = times_of(samples);
-            return self.data.for_each_cumulative(first_slice, add, |row, total| {
-                if let Some(time) = time_of(row) {
-                    each(time, total);
-                }
-            });
-        }
-        let first_slice = slices.partition_point(|slice| slice.last_time() < from_ms);
-        let mut zeros = self.zeros(from_ms, to_ms).peekable();
-        self.data.for_each_cumulative(first_slice, add, |time, total| {
-            if (from_ms..=to_ms).contains(&time) {
-                if let Some(zero) = zeros.next_if(|zero| *zero < time) {
-                    each(zero, &T::default());
-                }
-                each(time, total);
-            }
-        });
-    }
-
-    /// [`Series::floats`] of a scraped series.
-    fn scraped_floats(
-        &self,
-        scrapes: &Scrapes,
-        from_ms: i64,
-        to_ms: i64,
-        out: &mut Vec<(i64, f64)>,
-    ) {
-        let key = &self.data.key;
-        let start = out.len();
-        if !key.is_histogram() {
-            let mut time_of = times_of(scrapes.within(from_ms, to_ms));
-            self.data.for_each_scalar(|row, value| {
-                out.extend(time_of(row).zip(value.map(|bits| key.exported(bits))));
-            });
-        }
-        out.extend(scrapes.stale_times(from_ms, to_ms).map(|time| (time, STALE)));
-        out[start..].sort_by_key(|(time, _)| *time);
-    }
-
-    /// [`Series::increase`] of a scraped histogram.
-    fn scraped_increase(&self, scrapes: &Scrapes, from_ms: i64, to_ms: i64) -> Option<Increase> {
-        let samples = scrapes.within(from_ms, to_ms);
-        let [first, .., last] = samples else { return None };
-        if self.data.continuous_ranges(first.row_ms - 1, last.row_ms).len() > 1 {
-            // The series was interrupted, for example by a failed scrape. Only the values show
-            // whether the target restarted meanwhile, so compare all samples.
-            let mut all = Vec::new();
-            self.histograms(from_ms, to_ms, &mut all);
-            return Increase::of(&all);
-        }
-        let span_ms = to_ms.saturating_sub(from_ms);
-        let delta = self.windows.increase(&self.data, span_ms, first.row_ms, last.row_ms);
-        let samples = samples.len() as u64;
-        Some(Increase { first_ms: first.time, last_ms: last.time, samples, delta })
-    }
-}
-
-impl Series for QuerySeries {
-    fn labels(&self) -> &Labels {
-        &self.labels
-    }
-
-    fn content(&self) -> Content {
-        if self.data.key.is_histogram() { Content::Histograms } else { Content::Floats }
-    }
-
-    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        if let Some(scrapes) = &self.scrapes {
-            return self.scraped_floats(scrapes, from_ms, to_ms, out);
-        }
-        let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
-        let key = &self.data.key;
-        let mut was_present = false;
-        let mut zeros = self.zeros(from_ms, to_ms).peekable();
-        self.data.for_each_scalar(|time, value| {
-            if is_in_range(time) {
-                if !key.is_histogram()
-                    && let Some(zero) = zeros.next_if(|zero| *zero < time)
-                {
-                    // The zero replaces a staleness marker at the same time.
-                    out.pop_if(|last| last.0 == zero);
-                    out.push((zero, 0.0));
-                }
-                // A histogram has no float samples, but it gets a staleness marker when it ends.
-                match value {
-                    Some(bits) if !key.is_histogram() => out.push((time, key.exported(bits))),
-                    None if was_present => out.push((time, STALE)),
-                    _ => {}
-                }
-            }
-            was_present = value.is_some();
-        });
-    }
-
-    fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        // Stop building histograms once the request exceeds its memory limit. No error is returned
-        // here, because the evaluator reports the error when it charges for the result.
-        let mut has_capacity = true;
-        let mut bytes = 0;
-        let mut first_dropped_ms = None;
-        let definition = &self.data.key.definition;
-        let convert =
-            |total: &HistogramTotal| distribution(total.populated(), total.sum, definition);
-        self.for_each_cumulative(from_ms, to_ms, HistogramTotal::add, |time, total| {
-            if has_capacity {
-                let histogram = convert(total);
-                has_capacity = charge(histogram.bytes()).is_ok();
-                bytes += histogram.bytes();
-                if bytes <= UNMEASURED_HISTOGRAM_BYTES {
-                    out.push((time, Arc::new(histogram)));
-                } else {
-                    first_dropped_ms.get_or_insert(time);
-                }
-            }
-        });
-
-        if has_capacity && let Some(first_dropped_ms) = first_dropped_ms {
-            self.for_each_cumulative(
-                first_dropped_ms,
-                to_ms,
-                HistogramTotal::add,
-                |time, total| {
-                    out.push((time, Arc::new(convert(total))));
-                },
-            );
-        }
-    }
-
-    fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
-        let (time_ms, row_ms) = match &self.scrapes {
-            Some(scrapes) => {
-                let last = scrapes.within(from_ms, to_ms).last()?;
-                (last.time, last.row_ms)
-            }
-            None => {
-                let last =
-                    self.data.continuous_ranges(from_ms.saturating_sub(1), to_ms).pop()?.last;
-                (last.time, last.time)
-            }
-        };
-        if let Some(latest) = self.data.latest_at(row_ms) {
-            return Some((time_ms, Arc::new(Distribution::of_snapshot(latest))));
-        }
-        let mut all = Vec::with_capacity(1);
-        self.histograms(time_ms, time_ms, &mut all);
-        all.pop()
-    }
-
-    fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
-        if !self.data.key.is_histogram() {
-            return None;
-        }
-        if let Some(scrapes) = &self.scrapes {
-            return self.scraped_increase(scrapes, from_ms, to_ms);
-        }
-
-        let ranges = self.data.continuous_ranges(from_ms.saturating_sub(1), to_ms);
-        let (first_ms, last_ms) = (ranges.first()?.first.time, ranges.last()?.last.time);
-        let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
-        let rows: usize = ranges.iter().map(|range| range.rows).sum();
-        let samples = (rows + self.zeros(from_ms, last_ms).count()) as u64;
-        if samples < 2 {
-            return None;
-        }
-        let span_ms = to_ms.saturating_sub(from_ms);
-        let delta = self.windows.increase(&self.data, span_ms, first_ms, to_ms);
-        Some(Increase { first_ms, last_ms, samples, delta })
-    }
-
-    fn counts(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let counts = self.counts.get_or_init(|| self.data.counts()).iter();
-        if let Some(scrapes) = &self.scrapes {
-            let mut time_of = times_of(scrapes.within(from_ms, to_ms));
-            out.extend(counts.filter_map(|(row, count)| Some((time_of(*row)?, *count as f64))));
-            return;
-        }
-        let in_range = counts.filter(|(time, _)| (from_ms..=to_ms).contains(time));
-        out.extend(in_range.map(|(time, count)| (*time, *count as f64)));
-    }
-
-    fn values_at(&self, time_ms: i64, enough: f64) -> f64 {
-        if self.zeros.contains(&time_ms) {
-            return 0.0;
-        }
-        let sample = self.scrapes.as_ref().and_then(|all| all.within(time_ms, time_ms).first());
-        self.data.count_at(sample.map_or(time_ms, |sample| sample.row_ms), enough.ceil() as u64)
-            as f64
     }
 }

@@ -2,7 +2,7 @@
 //! `x_count`. Most rules and dashboards query these. They are computed from the stored histogram,
 //! with the same bounds as in a scrape response.
 
-use super::QuerySeries;
+use super::query_series::QuerySeries;
 use crate::float_histogram;
 use crate::store::series::Series as StoredSeries;
 use std::ops::RangeInclusive;

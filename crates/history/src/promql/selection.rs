@@ -1,9 +1,9 @@
 //! Binds a selector to the IDs of its series, and uses the store's log of changes to keep those IDs
 //! current.
 
-use super::QuerySeries;
 use super::changes::{Changes, Version};
 use super::entries::SelectedEntry;
+use super::query_series::QuerySeries;
 use super::rule_inputs::is_selected;
 use super::sliding::SlidingWindow;
 use super::window_reader::WindowReader;
