@@ -11,10 +11,10 @@ pub(crate) use ranges::{ContinuousRange, SampleRef, continuous_ranges};
 
 use crate::column::Origin;
 use crate::column::chunk::Chunk;
+use crate::store::Store;
 use crate::store::series::{Key, Series};
 use crate::store::tier::BlockSlice;
 use crate::store::view::View;
-use crate::store::{StartTime, Store};
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 #[cfg(feature = "promql")]
@@ -27,7 +27,7 @@ pub(crate) struct Rows {
     pub(crate) slices: Arc<[BlockSlice]>,
     /// The exclusive start of the window. Rows at or before this time only serve as a baseline.
     pub(crate) after: i64,
-    /// The time at which all series were zero, if these rows start with the store's very first row.
+    /// The time at which all series were zero, if these rows start with a tier's very first row.
     pub(crate) start: Option<i64>,
 }
 
@@ -68,10 +68,9 @@ impl Store {
                     slice.times.iter().map(|&time| self.timeline.to_engine_time(time)).collect();
             }
         }
-        let start = match (self.start_time, slices.first()) {
-            (Some(StartTime::At(start)), Some(BlockSlice { block: 0, .. })) => Some(start),
-            _ => None,
-        };
+        let first_block = slices.first().filter(|slice| slice.block == 0);
+        let zero_time = first_block.and_then(|slice| self.tiers[slice.tier].zero_time);
+        let start = zero_time.map(|time| self.timeline.to_engine_time(time));
         Rows { slices: slices.into(), after, start }
     }
 

@@ -99,7 +99,8 @@ pub(crate) struct Store {
     /// The time of the last snapshot, since the Unix epoch.
     last_unix: Duration,
     pub(crate) admission: Admission,
-    /// The time at which the series of the first snapshot were zero, if it is known.
+    /// The time at which the series of the first snapshot were zero, if it is known. Appending that
+    /// snapshot moves it to [`Tier::zero_time`].
     pub(crate) start_time: Option<StartTime>,
     /// Set if the memory limit made some series lose their older rows in the finest tier. From this
     /// time on, that tier is complete for every series.
@@ -165,9 +166,16 @@ impl Store {
         self.stats.clock_steps += u64::from(!was_ahead && self.timeline.ahead_ms > 0);
         #[cfg(feature = "promql")]
         self.end_stale_recorded(previous_ms, time);
-        if let Some(StartTime::EngineStart) = self.start_time {
-            let first = columns.layout.series().next();
-            self.start_time = first.map(|(_, series)| StartTime::At(millis(series.created())));
+        if let Some(start_time) = self.start_time.take() {
+            let zero_time = match start_time {
+                StartTime::EngineStart => {
+                    columns.layout.series().next().map(|(_, series)| millis(series.created()))
+                }
+                StartTime::At(time) => Some(time),
+            };
+            for tier in &mut self.tiers {
+                tier.zero_time = zero_time;
+            }
         }
 
         let should_readmit = self.should_readmit();

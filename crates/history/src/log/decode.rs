@@ -98,6 +98,8 @@ pub(super) struct NamedSeries {
 #[derive(Debug, Default)]
 pub(super) struct Row {
     pub(super) time: i64,
+    /// The time at which the row's new series were zero, if the row records it.
+    pub(super) zero_time: Option<i64>,
     /// The definitions of this row and of the segment's earlier rows.
     pub(super) definitions: Vec<Arc<Definition>>,
     pub(super) named: Vec<NamedSeries>,
@@ -189,6 +191,7 @@ impl Decoder {
         let input = &mut Input(payload);
         self.time = self.time.checked_add(input.signed()?).ok_or("a timestamp is too large")?;
         row.time = self.time;
+        row.zero_time = None;
         row.named.clear();
         row.removed.clear();
         row.added.clear();
@@ -306,7 +309,12 @@ impl Decoder {
             FullValue::Scalar(series.bits)
         };
         let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
-        let start_time = self.time.saturating_sub(age_ms);
+        let mut start_time = self.time.saturating_sub(age_ms);
+        if origin == Origin::New && age_ms > 0 {
+            // This is the series' first row, so its age counts from the time at which it was zero.
+            row.zero_time = Some(start_time);
+            start_time = self.time;
+        }
         Ok(AddedSeries { number, origin, start_time, is_start_unknown, value })
     }
 }

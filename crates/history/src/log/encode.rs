@@ -15,6 +15,10 @@
 //! | changed | count; then each series' number, and its delta or the changed bits of a float |
 //! | slowest | the [slowest operations](super::slowest), if there are any |
 //!
+//! The age of a series counts from its first row, so it is 0 for a new series. The exception is a
+//! tier's very first row: no earlier row shows when its new series were zero, so their age counts
+//! from that time, if it is known.
+//!
 //! The bucket bounds of a float histogram are part of its definition. Its counts and sum are stored
 //! as [`float_histogram`] describes.
 //!
@@ -148,6 +152,8 @@ pub(crate) struct Encoder {
     last_time: i64,
     /// The time of the current row.
     time: i64,
+    /// The time at which the current row's new series were zero, if it is the tier's very first row.
+    zero_time: Option<i64>,
     /// The size of the segment, and of its first row, in bytes.
     bytes: usize,
     first_row_bytes: usize,
@@ -168,7 +174,7 @@ impl Encoder {
     }
 
     /// Starts a row, and also a segment if `new_segment` is set.
-    pub(super) fn begin(&mut self, time: i64, new_segment: bool) {
+    pub(super) fn begin(&mut self, time: i64, zero_time: Option<i64>, new_segment: bool) {
         if new_segment {
             self.segment += 1;
             self.next_number = 0;
@@ -180,6 +186,7 @@ impl Encoder {
             self.removed.clear();
         }
         self.time = time;
+        self.zero_time = zero_time;
         self.is_recording = true;
         self.added.clear();
         self.changed.clear();
@@ -275,7 +282,12 @@ impl Encoder {
                 self.added.push(state.number);
             }
             let out = &mut self.added.bytes;
-            put_varint(out, self.time.saturating_sub(state.start_time) as u64);
+            let age_ms = match (origin, self.zero_time) {
+                // The zero precedes the row even if the clock has not advanced.
+                (Origin::New, Some(zero_time)) => self.time.saturating_sub(zero_time).max(1),
+                _ => self.time.saturating_sub(state.start_time),
+            };
+            put_varint(out, age_ms as u64);
             match value {
                 Value::Scalar { bits, .. } => out.extend_from_slice(&bits.to_le_bytes()),
                 Value::Histogram(now, _) => put_delta(out, &float_histogram::cumulative_delta(now)),

@@ -79,7 +79,9 @@ impl Log {
 
     /// Starts a row of `tier`. Returns `true` if the row is the first of a segment. The caller must
     /// then add all series to the row, including the unchanged ones.
-    pub(super) fn begin(&mut self, tier: usize, time: i64) -> bool {
+    ///
+    /// `zero_time` is when the row's new series were zero. Only a tier's very first row has one.
+    pub(super) fn begin(&mut self, tier: usize, time: i64, zero_time: Option<i64>) -> bool {
         let encoder = &mut self.encoders[tier];
         let Some(starts_segment) = self.queue.admit_row(tier) else {
             encoder.skip_row(time);
@@ -87,7 +89,7 @@ impl Log {
         };
         let starts_segment = starts_segment
             || encoder.needs_new_segment(time, self.max_durations[tier], self.segment_bytes);
-        encoder.begin(time, starts_segment);
+        encoder.begin(time, zero_time, starts_segment);
         starts_segment
     }
 

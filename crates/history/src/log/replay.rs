@@ -126,6 +126,9 @@ impl<'a> Replay<'a> {
         }
         self.store.begin_row(tier, row.time);
         let position = self.store.tiers[tier].last_row();
+        if position.number == 0 {
+            self.store.tiers[tier].zero_time = row.zero_time;
+        }
         for added in &row.added {
             self.add_series(position, ids[added.number], added, payload);
         }
@@ -427,6 +430,12 @@ impl<'a> Replay<'a> {
     pub(super) fn resume(mut self, encoders: &mut [Encoder]) {
         self.finish();
         let Replay { store, states, .. } = self;
+        // A coarser tier has no rows if the log ends within its first step.
+        let zero_time = store.tiers[0].zero_time;
+        for tier in store.tiers.iter_mut().filter(|tier| tier.rows == 0) {
+            tier.zero_time = zero_time;
+        }
+
         let stored_by_all_tiers = store.last_common_snapshot();
         for series in store.series.iter_mut().flatten() {
             let id = series.id;

@@ -43,7 +43,8 @@ impl Store {
         let closes_block = self.tiers[tier].is_full(self.max_bytes);
         let defers_histograms =
             self.tiers[tier].should_defer_histograms() && self.log.is_none() && !closes_block;
-        let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
+        let zero_time = self.tiers[tier].zero_time.filter(|_| self.tiers[tier].rows == 1);
+        let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time, zero_time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
         let mut unstaged_ids = Vec::new();

@@ -40,6 +40,8 @@ pub(crate) struct Tier {
     closed_bytes: usize,
     /// The sequence number of the oldest closed block.
     pub(crate) first_block: u32,
+    /// The time at which the new series of the tier's very first row were zero, if it is known.
+    pub(crate) zero_time: Option<i64>,
     /// Times of the open block's rows.
     open_times: Vec<i64>,
     /// About how many bytes the columns of the open block take.

@@ -122,7 +122,7 @@ impl Timeline {
 
     /// Converts a stored time to the engine's time, which readers see.
     pub(crate) fn to_engine_time(&self, time: i64) -> i64 {
-        time - self.shift(|_| time)
+        time.saturating_sub(self.shift(|_| time))
     }
 
     /// Converts the engine's time to a stored time.

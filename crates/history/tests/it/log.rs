@@ -7,6 +7,7 @@ mod clock;
 mod constant;
 mod damage;
 mod disk;
+mod first_row;
 mod fixture;
 mod floats;
 mod kill;
