@@ -31,6 +31,8 @@
 //! affected gauges become NaN and the counters keep their values.
 
 use crate::usage::usage;
+use procfs_core::FromRead;
+use procfs_core::process::{Stat, StatM};
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 use std::borrow::Cow;
@@ -56,22 +58,6 @@ const NETWORK_INTERVAL: Duration = Duration::from_secs(5);
 /// The wall clock is assumed to have been set once it diverges from the monotonic clock by this
 /// much.
 const CLOCK_STEP: Duration = Duration::from_millis(500);
-
-/// The field numbers of `/proc/<pid>/stat`, which start at 1, as in proc_pid_stat(5).
-mod field {
-    pub const PID: usize = 1;
-    pub const NAME: usize = 2;
-    pub const MINOR_FAULTS: usize = 10;
-    pub const MAJOR_FAULTS: usize = 12;
-    pub const USER_TICKS: usize = 14;
-    pub const SYSTEM_TICKS: usize = 15;
-    pub const THREADS: usize = 20;
-    /// The start time of the process, in clock ticks since the machine booted.
-    pub const START_TICKS: usize = 22;
-    pub const VIRTUAL_BYTES: usize = 23;
-    /// The length of an array that can be indexed by each of the numbers above.
-    pub const LEN: usize = 24;
-}
 
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
 ///
@@ -222,24 +208,22 @@ impl Procfs {
         read.map_or(Cow::Borrowed(""), |_| String::from_utf8_lossy(&self.buffer))
     }
 
-    /// Returns the numbers in `stat`, indexed by their field numbers in proc_pid_stat(5).
-    fn stat(&mut self) -> [Option<f64>; field::LEN] {
+    fn stat(&mut self) -> Option<Stat> {
         let text = self.read_file("stat");
-        let mut numbers = [None; field::LEN];
-        numbers[field::PID] = text.split_whitespace().next().and_then(|pid| pid.parse().ok());
-        // The name, in parentheses, may contain anything, so split at the last parenthesis.
-        let after_name = text.rsplit_once(')').map_or("", |(_, rest)| rest);
-        let words = after_name.split_whitespace();
-        for (number, word) in numbers[field::NAME + 1..].iter_mut().zip(words) {
-            *number = word.parse().ok();
+        // `procfs-core` can panic unless the text has the form `PID (NAME) FIELDS`.
+        let (pid, rest) = text.trim().split_once('(')?;
+        let (_, fields) = rest.rsplit_once(')')?;
+        if !pid.ends_with(' ') || !fields.starts_with(' ') {
+            return None;
         }
-        numbers
+        // It also requires 37 fields, although only the first 23 are used here.
+        let padded = text.trim().to_owned() + &" 0".repeat(37 - 23);
+        Stat::from_read(padded.as_bytes()).ok()
     }
 
     /// The process's ID and start time, which together identify it.
-    fn identity(&mut self) -> Option<(f64, f64)> {
-        let stat = self.stat();
-        stat[field::PID].zip(stat[field::START_TICKS])
+    fn identity(&mut self) -> Option<(i32, u64)> {
+        self.stat().map(|stat| (stat.pid, stat.starttime))
     }
 
     fn read(&mut self) -> Reading {
@@ -260,18 +244,19 @@ impl Procfs {
 
         let ticks_per_second = clock_ticks_per_second() as f64;
         let stat = self.stat();
+        let stat = stat.as_ref();
         let cpu_ns = rusage.map(|rusage| rusage.cpu_ns).or_else(|| {
-            let ticks = stat[field::USER_TICKS]? + stat[field::SYSTEM_TICKS]?;
+            let ticks = stat?.utime as f64 + stat?.stime as f64;
             Some((ticks / ticks_per_second * Unit::Nanoseconds.divisor() as f64).floor())
         });
         let io = self.read_file("io");
         let read_bytes = number_after(&io, "read_bytes:");
         let written_bytes = number_after(&io, "write_bytes:");
-        let resident_pages =
-            self.read_file("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
+        let memory = StatM::from_read(self.read_file("statm").as_bytes()).ok();
+        let resident_pages = memory.map(|memory| memory.resident as f64);
         let [received, sent] = self.network();
         let [max_files, max_address_space] = self.limits();
-        let since_boot = stat[field::START_TICKS].map(|ticks| ticks / ticks_per_second);
+        let since_boot = stat.map(|stat| stat.starttime as f64 / ticks_per_second);
         let start = since_boot.and_then(|seconds| Some(self.boot_time()? + seconds));
 
         let switches = "context_switches_total";
@@ -279,15 +264,15 @@ impl Procfs {
             ("cpu_seconds_total", None, cpu_ns),
             (switches, Some("voluntary"), rusage.map(|rusage| rusage.voluntary_switches)),
             (switches, Some("involuntary"), rusage.map(|rusage| rusage.involuntary_switches)),
-            ("minor_page_faults_total", None, stat[field::MINOR_FAULTS]),
-            ("major_page_faults_total", None, stat[field::MAJOR_FAULTS]),
+            ("minor_page_faults_total", None, stat.map(|stat| stat.minflt as f64)),
+            ("major_page_faults_total", None, stat.map(|stat| stat.majflt as f64)),
             ("disk_read_bytes_total", None, read_bytes),
             ("disk_written_bytes_total", None, written_bytes),
             ("network_receive_bytes_total", None, received),
             ("network_transmit_bytes_total", None, sent),
-            ("threads", None, stat[field::THREADS]),
+            ("threads", None, stat.map(|stat| stat.num_threads as f64)),
             ("start_time_seconds", None, start),
-            ("virtual_memory_bytes", None, stat[field::VIRTUAL_BYTES]),
+            ("virtual_memory_bytes", None, stat.map(|stat| stat.vsize as f64)),
             ("resident_memory_bytes", None, resident_pages.map(|pages| pages * page_size() as f64)),
             ("max_fds", None, max_files),
             ("virtual_memory_max_bytes", None, max_address_space),

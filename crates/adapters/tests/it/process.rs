@@ -189,6 +189,11 @@ fn malformed_and_deleted_files_affect_only_their_own_series() {
         // 150 ticks of 10 ms are 1.5 seconds. The counter is in nanoseconds.
         assert!(now.counter("process_cpu_seconds_total").unwrap() > 1_000_000_000);
 
+        for malformed in ["1 (a)", "1 (a) \n", " (a) S", "1 ) (a", "1é(a) S", "1 (a)é"] {
+            fs::write(process_directory.join("stat"), malformed).unwrap();
+            assert!(engine.refresh().gauge("process_threads").unwrap().is_nan(), "{malformed}");
+        }
+
         fs::remove_dir_all(&directory).unwrap();
         let after = engine.refresh();
         assert!(after.gauge("process_threads").unwrap().is_nan());
