@@ -85,8 +85,8 @@ fn recording_works_in_the_global_allocator() {
         std::thread::spawn(|| allocate(100)).join().unwrap();
         let engine = test_support::manual_engine(Registry::global());
         // Returns the number of allocations according to each of the four metrics, followed by the
-        // allocator's own count. They can differ by two, because the test harness may allocate that
-        // often while they are read.
+        // allocator's own count. The counts can differ by up to two, because the test harness may
+        // allocate twice while they are read.
         let counts = || {
             IS_ENABLED.store(false, Relaxed);
             let now = engine.refresh();

@@ -64,7 +64,7 @@ fn a_custom_bundle_gets_all_artefacts() {
     let titles: Vec<_> = dashboards.iter().map(|dashboard| dashboard.title()).collect();
     assert_eq!(titles, ["Mill", "Fleet"], "the bundle gets its own dashboard");
     let kinds: Vec<_> = dashboards[0].panels().map(|panel| panel.kind).collect();
-    // The panels are for three metrics, one derived series, and the alert that is plotted apart.
+    // The panels are for three metrics, one derived series, and the alert `MillUnread`.
     let lines = PanelKind::Lines;
     assert_eq!(kinds, [lines, PanelKind::Heatmap, lines, lines, lines]);
 }

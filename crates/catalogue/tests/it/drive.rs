@@ -104,7 +104,7 @@ impl DriveOne for Gauge {
 impl DriveOne for Histogram {
     fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
         let value = recording.next_value();
-        // The distinct value is the count: record 1,000 that many times.
+        // Every histogram records 1,000, so histograms are told apart by their counts.
         self.record_n(1_000, value);
         recording.expect(series, "_count", labels, value as f64);
         recording.expect(series, "_sum", labels, to_exported_unit(series, 1_000 * value));

@@ -127,7 +127,7 @@ fn a_single_value_is_a_list_of_one() {
     let error = parse("TACHOMETER_RULES_FILES", "[rules.yml]").unwrap_err();
     assert!(error.reason.contains("TACHOMETER_RULES_FILES"), "{error}");
     assert!(error.reason.contains("expected a list"), "{error}");
-    // Only a list accepts a single value in its place. A section does not.
+    // A single value can stand for a list, but not for a section.
     parse("TACHOMETER_ENGINE", "5s").unwrap_err();
 }
 

@@ -47,7 +47,7 @@ fn a_value_of_the_wrong_type_reports_its_key_and_the_expected_type() {
 }
 
 #[test]
-fn a_file_is_named_in_the_error() {
+fn errors_name_the_configuration_file() {
     let directory = std::env::temp_dir().join(format!("tachometer-config-{}", std::process::id()));
     std::fs::create_dir_all(&directory).unwrap();
     let path = directory.join("engine.toml");

@@ -44,7 +44,7 @@ fn a_configured_window_replaces_the_one_in_code_even_if_it_is_the_default() {
             registry.histogram("size", "Help.").unwrap().record(7);
             engine.refresh();
             assert_eq!(engine.refresh().gauge("size_max"), Ok(7.0));
-            // Two minutes are within the window set in code, but beyond the configured one.
+            // The peak now falls within the code's 10m window, but outside the configured 1m.
             clock.advance(Duration::from_secs(120));
             assert_eq!(engine.refresh().gauge("size_max"), Ok(expected), "{text}");
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer::config::{Config, Secret, parse_size};
 
 #[test]
-fn sizes_and_durations_have_units() {
+fn sizes_and_durations_accept_units_unless_they_are_ambiguous() {
     let text = "[history]\nmax_bytes = \"256MiB\"\ndisk_bytes = \"1.5 GB\"\n[engine]\ninterval = \"1m30s\"\n\
                 [sources.a]\ntype = \"page\"\nurl = \"http://127.0.0.1:1/\"\nmax_bytes = \"64 kb\"\n";
     let (config, _) = Config::parse_all(text).unwrap();

@@ -70,7 +70,7 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
 }
 
 #[test]
-fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
+fn registering_a_bundle_whose_alerts_were_replaced_logs_one_message() {
     // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
     let Some(log) = isolated_stderr(|| {
         let file = config_file("replaced", "rules.files = ['queue.yml']");

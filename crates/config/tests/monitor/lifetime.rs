@@ -53,7 +53,7 @@ fn only_a_monitor_that_is_dropped_early_without_stop_logs_a_warning() {
         redirect(file.as_raw_fd());
         let log = || fs::read_to_string(&path).unwrap();
 
-        // Of a stopped monitor, a failed start and a dropped monitor, only the last logs a warning.
+        // Stop one monitor, fail to start another, and drop a third. Only the drop logs a warning.
         builder("127.0.0.1:0").start().unwrap().stop();
         let used_address = kept.listener().unwrap().local_addr().to_string();
         builder(&used_address).start().unwrap_err();
@@ -76,6 +76,7 @@ fn a_program_that_exits_right_after_the_drop_logs_no_warning() {
     let Some(log) = isolated_stderr(|| drop(builder("127.0.0.1:0").start().unwrap())) else {
         return;
     };
-    // On a loaded machine, the process may last long enough for the warning to be correct.
+    // The warning is logged if the process is still running a second after the drop, which can
+    // happen on a loaded machine.
     assert!(!log.contains(WARNING) || started.elapsed() >= Duration::from_secs(1), "{log}");
 }

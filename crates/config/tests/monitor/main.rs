@@ -1,7 +1,8 @@
 //! `tachometer::start` and its builder, used as an application would.
 //!
-//! These tests need TLS, which as a development dependency of the top-level crate would be built
-//! for every example. They have their own binary because a monitor applies process-wide settings.
+//! These tests are not in the top-level crate because they need TLS, and a development dependency
+//! there would be built for every example. They have their own binary because a monitor applies
+//! process-wide settings.
 
 mod alerts;
 mod lifetime;

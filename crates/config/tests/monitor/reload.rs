@@ -100,7 +100,7 @@ fn a_running_engine_reloads_its_files() {
 }
 
 #[test]
-fn the_configuration_check_warns_of_a_rule_beyond_the_history() {
+fn the_configuration_check_warns_of_a_rule_that_reads_beyond_the_retention() {
     let (config, file) = write_config_and_rules("retention", &["Short"]);
     assert!(!Config::check_file(&config).unwrap().1.contains("warning"));
     fs::write(file, rules(&["Long"]).replace("vector(1)", "'rate(a[5m] offset 1w)'")).unwrap();

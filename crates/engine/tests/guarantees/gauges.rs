@@ -45,8 +45,8 @@ fn gauges<const N: usize>(now: &Snapshot, names: [&str; N]) -> [f64; N] {
 fn gauges_of_one_thread_keep_their_order() {
     run_isolated(|| {
         let registry = Registry::new();
-        // `committed` is updated after `appended`, which is the opposite of their registration
-        // order, and before `applied`, which matches it.
+        // Cover both orders: `appended` and `committed` are updated in reverse registration order,
+        // while `committed` and `applied` are updated in registration order.
         let [committed, appended, applied] =
             spread_gauges(&registry, ["committed", "appended", "applied"]);
         let step: Step = &|index| {

@@ -95,8 +95,8 @@ fn check_every_kind_of_update(with_engine: bool) {
         outer.record(&sizes, value);
         group().set(&level, 3.0);
     });
-    // Each round calls `update` twice, which records six sizes and three times per call. The group
-    // adds one more step and one more size.
+    // Each round calls `update` twice, and each call records six values in `sizes` and three in
+    // `times`. The group adds one to `STEPS` and records one more value in `sizes`.
     assert_eq!(last.counter("steps_total").unwrap(), 3 * rounds);
     assert_eq!(last.up_down_counter("balance").unwrap(), -2 * rounds as i64);
     assert_eq!(last.gauge("level").unwrap(), 3.0);
@@ -121,8 +121,8 @@ fn no_kind_of_update_waits_without_an_engine() {
 }
 
 /// Records one value per round in each histogram, cycling through the 64 powers of two. A thread
-/// first appends values to a buffer, and counts them in buckets once that is full. The callers
-/// record enough values to cover both ways.
+/// first appends values to a buffer, and counts them in buckets once the buffer is full. The
+/// callers record enough values to cover both stages.
 fn check_every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
     let registry = Registry::new();
     let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());

@@ -71,7 +71,7 @@ fn a_kernel_without_membarrier_uses_fences() {
 
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "membarrier is never used")]
-fn the_mode_is_chosen_once() {
+fn selecting_another_mode_fails_once_one_is_in_use() {
     run_isolated(|| {
         assert_eq!(barrier_mode(), Mode::Membarrier, "this kernel has membarrier");
         ProcessSettings::new()

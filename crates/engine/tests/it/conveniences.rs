@@ -53,7 +53,7 @@ fn each_timer_records_once_unless_it_is_discarded() {
 fn a_future_is_timed_from_its_first_poll_until_it_ends() {
     let wait = Registry::new().histogram("wait_seconds", "W.").unwrap();
     let context = &mut Context::from_waker(Waker::noop());
-    // A future that is never polled records nothing. One that is cancelled after a poll does.
+    // A cancelled future records its duration only if it has been polled.
     drop(wait.time_future(async {}));
     let mut cancelled = Box::pin(wait.time_future(std::future::pending::<()>()));
     assert!(cancelled.as_mut().poll(context).is_pending());

@@ -34,7 +34,7 @@ fn log_lines_of(body: impl FnOnce()) -> Option<Vec<String>> {
 }
 
 #[test]
-fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
+fn a_problem_is_logged_at_its_start_and_end_and_listed_in_between() {
     let lines = log_lines_of(|| {
         let (engine, clock) = start_engine();
         let (other, _) = start_engine();
@@ -70,12 +70,12 @@ fn a_flapping_problem_stays_listed_until_a_quiet_period_has_passed() {
             assert_eq!(problems(&engine).len(), usize::from(round > 0));
             clock.advance(SECOND);
         }
-        // It ends `2 * DEGRADATION_QUIET` after the last `clear`, which was one second ago.
+        // The problem ends `2 * DEGRADATION_QUIET` after the last `clear`, which was a second ago.
         clock.advance(2 * DEGRADATION_QUIET - 2 * SECOND);
         assert_eq!(problems(&engine), ["down"]);
         clock.advance(SECOND);
         assert_eq!(problems(&engine), [""; 0]);
-        // Much later, it counts as a new problem and ends immediately.
+        // A problem that returns much later counts as new, so `clear` ends it immediately.
         clock.advance(DEGRADATION_RELAPSE);
         target.raise(Level::Warn, "down");
         target.clear();

@@ -152,7 +152,7 @@ fn timers_convert_to_the_unit_of_the_name() {
 }
 
 #[test]
-fn integers_alone_stay_in_the_declared_unit() {
+fn a_histogram_that_records_only_integers_keeps_its_declared_unit() {
     for (name, unit) in
         [("a_seconds", Unit::Seconds), ("a_seconds", Unit::None), ("a_ms", Unit::None)]
     {
@@ -345,7 +345,7 @@ fn otlp_does_not_end_a_series_at_its_first_duration() {
 }
 
 #[test]
-fn statsd_and_json_keep_milliseconds() {
+fn statsd_and_json_preserve_the_durations_of_a_millisecond_histogram() {
     let registry = Registry::new();
     registry.histogram("wait_ms", "Wait.").unwrap().record_duration(QUARTER_SECOND);
     let now = manual_engine(&registry).refresh();

@@ -155,7 +155,7 @@ fn severities_map_to_states() {
 }
 
 #[test]
-fn silenced_alerts_are_listed_and_do_not_count() {
+fn silenced_alerts_are_listed_but_do_not_affect_the_state() {
     let mut fixture = leader_outage();
     let silence = |name: &str, from: i64, to: i64| Silence {
         matchers: vec![Matcher::new("alertname", MatchOp::Equal, name).unwrap()],

@@ -16,8 +16,8 @@ fn advance(fixture: &Fixture, seconds: u64) {
 fn missing_snapshots_are_detected_when_a_report_is_requested() {
     let mut fixture = Fixture::new(UP_RULES).series("up", &[1.0; 30]);
     assert_eq!(fixture.step_until(2).status, Healthy);
-    // The last snapshot is at second 2, so the next is due at second 3. Second 6 is three intervals
-    // after that, and second 7 is too late.
+    // A snapshot may be up to three intervals late. The last one is at second 2, so the next is due
+    // at second 3 and may arrive until second 6.
     advance(&fixture, 4);
     assert_eq!(fixture.health.report().status, Healthy, "exactly three intervals late");
     advance(&fixture, 1);

@@ -196,6 +196,6 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
     });
     wait_for_message(&hook_after_outage, "c", "firing");
     assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
-    // Each endpoint received four alerts: a, b and c firing, and a resolved.
+    // Each endpoint received four notifications: `a`, `b` and `c` fired, and `a` resolved.
     assert!(notifier.status().iter().all(|status| status.dropped == 0 && status.sent == 4));
 }

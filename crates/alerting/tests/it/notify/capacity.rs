@@ -1,6 +1,6 @@
 //! Queues are bounded, and a full queue drops the least important notifications.
 //!
-//! `node.step(&notifier, &["a", "b"])` evaluates the rules so that exactly alerts a and b fire.
+//! `node.step(&notifier, &["a", "b"])` evaluates the rules so that only alerts `a` and `b` fire.
 
 use super::changes::parse_time_ms;
 use super::node::node;
@@ -32,8 +32,8 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     assert_eq!(waiting_and_dropped(), (3, 1), "a fires, b fires, c fires");
     node.step(&notifier, &["b", "c", "d"]);
     assert_eq!(waiting_and_dropped(), (3, 2), "b fires, c fires, d fires");
-    // After the resend delay of one minute, all alerts are resent. Alerts b, c and d replace their
-    // queued copies. The resolved alert a has no queued copy and does not fit, so it is dropped.
+    // After the resend delay of one minute, all alerts are resent. `b`, `c` and `d` replace their
+    // queued copies. The resolved alert `a` has no queued copy and does not fit, so it is dropped.
     node.step_by(61_000, &notifier, &["b", "c", "d"]);
     assert_eq!(waiting_and_dropped(), (3, 3));
     let metric =
@@ -122,7 +122,7 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
     let body: Value = serde_json::from_str(&request.body).unwrap();
     let alerts: Vec<_> = body["alerts"].as_array().unwrap().iter().collect();
     assert_eq!(alerts[0]["labels"]["group"], "i");
-    // Besides alert i, the message has room for three of the four alerts that were already firing.
+    // Besides `i`, the message has room for three of the four alerts that were already firing.
     assert_eq!((alerts.len(), &body["truncatedAlerts"]), (4, &Value::from(1)));
 }
 

@@ -155,8 +155,8 @@ fn alerts_are_reported_again_after_a_restart() {
     node.rules = rules(RULES, RuleSettings::default());
     node.rules.restore(state, node.now_ms);
     let notifier = node.notifier().handler("after", new_callback).start().unwrap();
-    // Alert a is still firing, so it is reported again. Alert b is reported as resolved, because
-    // the old notifier may have reported it as firing.
+    // Alert `a` is still firing, so it is reported again. Alert `b` is reported as resolved,
+    // because the old notifier may have reported it as firing.
     node.step(&notifier, &["a"]);
     node.step(&notifier, &["a"]);
     assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing), ("b", Resolved)]));

@@ -1,6 +1,6 @@
 //! Retries and isolation for endpoints that are down, slow, unresponsive or misbehaving.
 //!
-//! `node.step(&notifier, &["a", "b"])` evaluates the rules so that exactly alerts a and b fire.
+//! `node.step(&notifier, &["a", "b"])` evaluates the rules so that only alerts `a` and `b` fire.
 
 use super::node::{Received, node, recording_callback};
 use serde_json::Value;

@@ -27,8 +27,8 @@ fn run_child(server: &FakeServer, folder: &Path) -> Option<i32> {
 }
 
 /// In the child process, starts a pusher and an engine that takes no periodic snapshot during the
-/// test. Returns the directory and the server's URL that the parent passed, followed by the started
-/// components. Returns `None` in the parent.
+/// test. Returns the directory and URL that the parent passed, followed by the started components.
+/// Returns `None` in the parent.
 fn child_setup() -> Option<(PathBuf, String, Registry, Engine, Pusher)> {
     let url = std::env::var("TACHOMETER_TEST_URL").ok()?;
     let folder = std::env::var("TACHOMETER_TEST_FOLDER").unwrap().into();

@@ -89,7 +89,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
         (1, Some(20.0))
     );
 
-    // So does a rule that replaces it, including a series that only appears later.
+    // A replacement rule gets its series too, even those that only appear later.
     manager
         .replace([file("{alert: Rising, expr: 'increase({__name__=~\"z_.*_total\"}[1m]) > 0'}")]);
     fixture.run(3);

@@ -40,7 +40,7 @@ impl HotStuff {
     }
 
     /// Simulates a second in which each replica sends `messages(second, id)` messages to every
-    /// peer. `None` means that the replica is down.
+    /// peer. `messages` returns `None` for a replica that is down.
     fn run_one_second(&mut self, messages: impl Fn(i64, usize) -> Option<u64>) {
         let second = self.lab.second;
         let are_all_up = (1..=self.replicas.len()).all(|id| messages(second, id).is_some());

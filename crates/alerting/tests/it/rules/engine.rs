@@ -185,7 +185,7 @@ fn silence(name: &str, op: MatchOp, value: &str, starts_ms: i64, ends_ms: i64) -
 }
 
 #[test]
-fn silences_cover_alerts_for_a_time() {
+fn a_silence_covers_matching_alerts_only_during_its_period() {
     let mut rules = rules(DOWN);
     assert!(
         rules.silence(silence("i", MatchOp::Regex, ".*", 0, 9), 0).is_err(),
@@ -209,7 +209,7 @@ fn silences_cover_alerts_for_a_time() {
 }
 
 #[test]
-fn a_restart_changes_no_transition() {
+fn transitions_are_the_same_with_and_without_a_restart() {
     let uninterrupted = run(&mut rules(DOWN), 0..60);
     for restart_second in [5, 12, 15, 20, 25, 39, 40, 45] {
         let restart_ms = restart_second * 1_000;
@@ -262,7 +262,7 @@ fn a_resolved_alert_is_retained_for_fifteen_minutes() {
 }
 
 #[test]
-fn templates_are_bounded() {
+fn templates_are_limited_in_output_depth_and_steps() {
     let text = r#"groups: [{name: g, rules: [{alert: A, expr: vector(1), annotations: {
         long: '{{ range query "up" }}{{ printf "%900s" "x" }}{{ $x := "" }}{{ range query "up" }}{{ end }}{{ end }}',
         longer: '{{ $x := "xxxxxxxxxxxxxxxx" }}{{ range query "many" }}{{ printf "%999s" $x }}{{ end }}',

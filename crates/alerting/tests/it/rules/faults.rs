@@ -120,7 +120,7 @@ fn run(has_faults: bool) -> Lab {
 }
 
 #[test]
-fn noise_alone_fires_nothing() {
+fn noise_alone_fires_only_the_dead_mans_switch() {
     let lab = run(/* has_faults */ false);
     let always = Incident {
         rule: "AlertsArrive".to_owned(),
@@ -132,7 +132,7 @@ fn noise_alone_fires_nothing() {
 }
 
 #[test]
-fn faults_fire_and_resolve() {
+fn alerts_for_faults_fire_and_resolve_on_time() {
     let lab = run(/* has_faults */ true);
     // The updates of second `n` first appear in the snapshot of second `n + 1`.
     let (begin, end) = (FAULT_SECONDS.start + 1, FAULT_SECONDS.end + 1);

@@ -203,7 +203,7 @@ fn labels(rule: &Rule) -> Vec<(&str, &str)> {
 }
 
 #[test]
-fn a_rules_own_labels_override_merged_and_group_labels() {
+fn labels_set_on_a_rule_override_merged_and_group_labels() {
     let text = "
 groups:
 - name: g
@@ -232,7 +232,7 @@ groups: [{name: h, rules: [{record: c, expr: up}]}]
 }
 
 #[test]
-fn an_error_has_its_position() {
+fn an_error_reports_its_line_and_column() {
     let text = "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: up\n    for: soon\n";
     let error = RuleFile::parse("rules.yml", text).unwrap_err();
     assert_eq!(error.0[0].line, 6);
@@ -252,7 +252,7 @@ fn all_errors_are_reported_together() {
 }
 
 #[test]
-fn files_are_bounded() {
+fn files_over_the_size_depth_or_value_limit_are_refused() {
     use tachometer::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
     let assert_refused = |text: &str, expected: &str| {
         let error = RuleFile::parse("rules.yml", text).unwrap_err().to_string();

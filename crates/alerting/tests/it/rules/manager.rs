@@ -127,7 +127,7 @@ fn evaluation_time_advances_when_the_wall_clock_steps_back() {
 }
 
 #[test]
-fn suspension_and_clock_corrections_do_not_count_towards_for() {
+fn suspension_and_clock_corrections_do_not_count_as_pending_time() {
     const DAY: Duration = Duration::from_secs(86_400);
     let fixture = Fixture::at(START + 10 * DAY.as_secs());
     let manager = fixture.start(RuleManager::builder().file(file(HIGH)));

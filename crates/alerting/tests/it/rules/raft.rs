@@ -97,7 +97,7 @@ fn a_healthy_node_has_no_alerts() {
 }
 
 #[test]
-fn faults_fire_and_resolve() {
+fn each_fault_fires_only_its_own_alert_which_then_resolves() {
     // The alert, the faulty node, and the seconds at which the alert fires and resolves. Zero
     // means that the exact seconds are not checked.
     let faults: [(&str, Node, i64, i64); 8] = [
@@ -206,7 +206,7 @@ fn promtool_accepts_the_rules() {
 }
 
 #[test]
-fn the_catalogue_has_the_series_of_the_rules() {
+fn the_catalogue_has_every_metric_that_the_rules_read() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let _peer = raft.peer("2");

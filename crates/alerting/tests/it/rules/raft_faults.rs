@@ -97,7 +97,7 @@ fn each_fault_fires_its_alert_and_no_other() {
 }
 
 #[test]
-fn an_engine_that_is_stuck_is_noticed() {
+fn a_stuck_engine_fires_the_alerts_for_stale_and_absent_data() {
     let registry = Registry::new();
     let replica = Replica::new(&registry, "none");
     let mut lab = Lab::new(&registry, rules());

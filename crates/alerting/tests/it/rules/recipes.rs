@@ -259,7 +259,7 @@ fn ranges_over_expressions_use_subqueries() {
 }
 
 #[test]
-fn burn_rates_use_only_the_windows_that_fit() {
+fn burn_rates_use_only_windows_that_suit_the_retention_and_the_objective() {
     let windows = |burn_rate: BurnRate| {
         let rules = Recipe::burn_rate("B", burn_rate).rules().unwrap();
         let alerts = rules.iter().filter(|rule| rule.is_alert());
@@ -270,6 +270,7 @@ fn burn_rates_use_only_the_windows_that_fit() {
     assert_eq!(windows(budget(0.999)), ["1h", "6h", "1d"]);
     assert_eq!(windows(budget(0.999).kept(minutes(6 * 60))), ["1h", "6h"]);
     assert_eq!(windows(budget(0.999).kept(minutes(30 * 24 * 60))), ["1h", "6h", "1d", "3d"]);
-    // For an objective of 90%, 14.4 times the budget exceeds 100%.
+    // The 1h window fires at 14.4 times the error budget. With a budget of 10%, that would take an
+    // error ratio above 100%, so the window is left out.
     assert_eq!(windows(budget(0.9)), ["6h", "1d"]);
 }

@@ -116,7 +116,7 @@ fn fired_by_fault(interval: i64, fault: Range<i64>) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_brief_fault_fires_nothing_at_any_interval_and_a_lasting_one_does() {
+fn only_a_lasting_fault_fires_alerts_whatever_the_interval() {
     let both = BTreeSet::from(["RaftCommitLatencyHigh", "RaftRpcErrors"].map(str::to_owned));
     for interval in [1, 5, 10, 30, 60] {
         assert_eq!(fired_by_fault(interval, 300..305), BTreeSet::new(), "every {interval} s");

@@ -5,8 +5,11 @@ use tachometer::query::Distribution;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::MemorySource;
 
-/// Templates that are expanded over the series `v{i="a.b.c:80", job="x y"} 1234567`, `w{n="2"}
-/// 0.00125` and `w{n="1"} -4000`.
+/// Templates that are expanded over these series:
+///
+/// - `v{i="a.b.c:80", job="x y"} 1234567`
+/// - `w{n="2"} 0.00125`
+/// - `w{n="1"} -4000`
 const TEMPLATES: &[&str] = &[
     "plain, {{ $value }} of {{ $labels.i }} and {{ .Labels.job }}, {{ .Value }}",
     "{{ 1e6 }} {{ 123456789.5 }} {{ 0.1 }} {{ 1e21 }} {{ 100000.0 }} {{ 0x1f }} {{ -3 }} {{ 017 }}",

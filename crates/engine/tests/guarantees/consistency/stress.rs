@@ -99,7 +99,7 @@ fn check_workload(now: &Snapshot, number: usize, period: u64) -> (u64, u64) {
     assert_eq!(sizes.count(), gauge("batches") / period, "{labels:?}");
     assert_eq!(sizes.count(), sizes.buckets().map(|bucket| bucket.2).sum::<u64>(), "{labels:?}");
     let (started, finished) = (counter("started_total"), counter("finished_total"));
-    // The reverse of the order in which a step updates them.
+    // A step updates these series from right to left, so their values must be in ascending order.
     let order = [finished, gauge("applied"), gauge("batches"), gauge("committed"), started];
     assert!(order.is_sorted() && started <= finished + 1, "{labels:?}: {order:?}");
     (finished, counter("bytes_total"))

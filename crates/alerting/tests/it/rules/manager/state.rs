@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Returns a path at which no file exists.
+/// Returns a temporary path, after deleting anything that an earlier run left there.
 pub fn temp_path(name: &str) -> PathBuf {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
     let path = dir.join(format!("state-{name}-{}", std::process::id()));
@@ -94,10 +94,10 @@ fn a_damaged_state_file_is_renamed_and_an_unrelated_one_is_rejected() {
         assert_refused(builder(&path), "is not a rule state file");
         assert_eq!(std::fs::read_to_string(&path).unwrap(), unrelated);
     }
-    let later = "{\"format\":\"tachometer-rules\",\"version\":2,\"state\":[]}";
-    std::fs::write(&path, later).unwrap();
+    let newer_format = "{\"format\":\"tachometer-rules\",\"version\":2,\"state\":[]}";
+    std::fs::write(&path, newer_format).unwrap();
     assert_refused(builder(&path), "unsupported format version");
-    assert_eq!(std::fs::read_to_string(&path).unwrap(), later);
+    assert_eq!(std::fs::read_to_string(&path).unwrap(), newer_format);
     assert_refused(builder(&PathBuf::from("/")), "is not a regular file");
 }
 
