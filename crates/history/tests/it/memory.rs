@@ -186,8 +186,8 @@ fn the_reported_size_matches_the_allocator() {
 /// Runs a history of unchanging series for `seconds`. Checks its reported size against the
 /// allocator, and returns that size per series.
 ///
-/// If `series_end` is set, the series end halfway, after which only the history keeps their labels.
-fn bytes_per_constant_series(seconds: u64, series_end: bool) -> usize {
+/// If `ends_series` is set, the series end halfway. Only the history then keeps their labels.
+fn bytes_per_constant_series(seconds: u64, ends_series: bool) -> usize {
     let (groups, metrics) = (100, 10);
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
@@ -206,7 +206,7 @@ fn bytes_per_constant_series(seconds: u64, series_end: bool) -> usize {
     let scopes: Vec<_> = (0..groups).map(register).collect();
     let history = History::builder().start(&engine).unwrap();
     for second in 0..seconds {
-        if series_end && second == seconds / 2 {
+        if ends_series && second == seconds / 2 {
             scopes.iter().for_each(|scope| scope.unregister());
         }
         clock.advance(Duration::from_secs(1));
@@ -268,7 +268,7 @@ fn a_refused_query_allocates_little() {
 fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
     const LIMIT: usize = 2 << 20;
     count_allocations(|| {
-        for series_end in [false, true] {
+        for ends_series in [false, true] {
             let registry = Registry::new();
             let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
             let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
@@ -283,13 +283,13 @@ fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
                 (0..10_000).map(|at| labelled(scope.metric("level", "Of a test."), at)).collect();
             let history = History::builder().max_bytes(LIMIT).start(&engine).unwrap();
             let random = &mut Random(88_172_645_463_325_252);
-            let steps = if series_end { 900 } else { 150 };
+            let steps = if ends_series { 900 } else { 150 };
             let mut longest_retention = Duration::ZERO;
             for step in 0..steps {
-                if series_end && step == 3 {
+                if ends_series && step == 3 {
                     scope.unregister();
                 }
-                for gauge in busy.iter().chain(constant.iter().filter(|_| !series_end && step > 3))
+                for gauge in busy.iter().chain(constant.iter().filter(|_| !ends_series && step > 3))
                 {
                     gauge.set(random.next());
                 }
@@ -305,7 +305,7 @@ fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
             drop(history);
             let heap = (before - LIVE_BYTES.load(Ordering::Relaxed)) as usize;
             // The history only estimates its size, so allow 10% more than the limit.
-            assert!(heap <= LIMIT / 10 * 11, "{heap} bytes; series end: {series_end}");
+            assert!(heap <= LIMIT / 10 * 11, "{heap} bytes; series end: {ends_series}");
         }
     });
 }

@@ -3,9 +3,9 @@
 //!
 //! A *column* holds the values of one series in up to 240 *rows* (stored snapshots). A histogram's
 //! column has a *base*, which is its value before the first row, and its increase in each row. Both
-//! are a [`Part`]: the `(ordinal, count)` of each populated bucket, and the sum. A column has
-//! either the *plain* encoding or the smaller *dense* one. A `precision` of 0, 1 or 2 stands for
-//! one, two or three significant figures.
+//! are a `SparseHistogram`: the `(ordinal, count)` of each populated bucket, and the sum. A column
+//! has either the *plain* encoding or the smaller *dense* one. A `precision` of 0, 1 or 2 stands
+//! for one, two or three significant figures.
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -17,7 +17,7 @@ use tachometer_history::formats::{
 };
 
 /// Generates either nearby buckets with small counts, or scattered ones with counts of any size.
-fn part() -> impl Strategy<Value = SparseHistogram> {
+fn histogram() -> impl Strategy<Value = SparseHistogram> {
     let near = (0u32..400, 1u64..6);
     let scattered =
         (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, shift)| (n >> shift).max(1)));
@@ -39,11 +39,11 @@ fn normalize(precision: u8, (counts, sum): SparseHistogram, max_count: u64) -> S
 /// The total increase of the rows whose index is in `range`.
 fn total_increase(rows: &[(u32, SparseHistogram)], range: &Range<u32>) -> SparseHistogram {
     let (mut counts, mut sum) = (BTreeMap::new(), 0u128);
-    for (_, part) in rows.iter().filter(|row| range.contains(&row.0)) {
-        for (ordinal, count) in &part.0 {
+    for (_, histogram) in rows.iter().filter(|row| range.contains(&row.0)) {
+        for (ordinal, count) in &histogram.0 {
             *counts.entry(*ordinal).or_insert(0) += count;
         }
-        sum = sum.wrapping_add(part.1);
+        sum = sum.wrapping_add(histogram.1);
     }
     (counts.into_iter().collect(), sum)
 }
@@ -88,14 +88,14 @@ fn repetitive_histograms_compress_well() {
 fn the_dense_encoding_rejects_counts_above_its_limits() {
     let one_bucket = |count: u64| (vec![(3, count)], 3 * u128::from(count));
     // The dense encoding's limits on the number of values in all rows, and in the base.
-    let (max_rows, max_base) = (1 << 40, 1 << 44);
+    let (max_count_in_rows, max_count_in_base) = (1 << 40, 1 << 44);
     for precision in 0..3 {
         let can_encode = |base: u64, row: u64| {
             let (base, rows) = (one_bucket(base), [(0, one_bucket(row))]);
             round_trip(precision, Some(&base), &rows, true).is_some()
         };
-        assert!(can_encode(1, max_rows) && !can_encode(1, max_rows + 1));
-        assert!(can_encode(max_base, 1) && !can_encode(max_base + 1, 1));
+        assert!(can_encode(1, max_count_in_rows) && !can_encode(1, max_count_in_rows + 1));
+        assert!(can_encode(max_count_in_base, 1) && !can_encode(max_count_in_base + 1, 1));
         let overflowing = (vec![(3, u64::MAX), (4, u64::MAX)], 0);
         assert_eq!(round_trip(precision, Some(&overflowing), &[], true), None);
     }
@@ -162,17 +162,17 @@ proptest! {
     #[test]
     fn histograms_round_trip(
         precision in 0u8..3,
-        base in proptest::option::of(part()),
+        base in proptest::option::of(histogram()),
         max_gap in prop_oneof![0u32..3, 3u32..20],
-        rows in vec((any::<u32>(), part()), 0..40),
+        rows in vec((any::<u32>(), histogram()), 0..40),
         max_count in prop_oneof![Just(1u64 << 24), Just(3)],
         dense in any::<bool>(),
     ) {
         let base = base.map(|base| normalize(precision, base, 1 << 40));
         let mut row_index = 0;
-        let rows = rows.into_iter().map(|(gap, part)| {
+        let rows = rows.into_iter().map(|(gap, histogram)| {
             row_index += 1 + gap % (max_gap + 1);
-            (row_index, normalize(precision, part, max_count))
+            (row_index, normalize(precision, histogram, max_count))
         });
         let rows: Vec<_> = rows.filter(|row| row.0 < 240).collect();
         prop_assert!(round_trip(precision, base.as_ref(), &rows, dense).is_some());
@@ -198,8 +198,9 @@ proptest! {
     ) {
         prop_assert_eq!(decompress_numbers(&bytes, count).len(), count);
         let (base, rows) = decompress_histograms(precision, &bytes, true);
-        let ordered = |part: &SparseHistogram| {
-            part.0.is_sorted_by(|a, b| a.0 < b.0) && part.0.iter().all(|bucket| bucket.1 > 0)
+        let ordered = |histogram: &SparseHistogram| {
+            histogram.0.is_sorted_by(|a, b| a.0 < b.0)
+                && histogram.0.iter().all(|bucket| bucket.1 > 0)
         };
         prop_assert!(base.iter().all(ordered));
         prop_assert!(rows.is_sorted_by(|a, b| a.0 < b.0));

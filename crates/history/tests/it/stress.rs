@@ -72,15 +72,16 @@ fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
                 .unwrap();
             let histogram = window.histogram().unwrap();
             let (low, high) = window.bounds();
-            let between = |name| history.between(name, &[], low, high).unwrap().increase().unwrap();
+            let increase_of =
+                |name| history.between(name, &[], low, high).unwrap().increase().unwrap();
             // The finest tier may drop rows between these reads, which changes the bounds of a
             // window. Compare the counts only if all windows have the same bounds.
             let starts = history.between("started_total", &[], low, high).unwrap();
             // A window that reaches back beyond the oldest row also counts that row's updates,
-            // whereas `between` only uses the row at `low` as its baseline.
+            // whereas `History::between` only uses the row at `low` as its baseline.
             let has_baseline = history.kept().is_some_and(|(oldest, _)| low > oldest);
             if starts.bounds() == (low, high) && has_baseline {
-                let ended = between("ended_total");
+                let ended = increase_of("ended_total");
                 let start_count = starts.increase().unwrap();
                 let ends = history.between("ended_total", &[], low, high).unwrap();
                 if ends.bounds() == (low, high) {

@@ -104,8 +104,8 @@ fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     std::fs::copy(&new.certificate, &ca).unwrap();
     wait_for_delivery(9);
 
-    // Halfway through the next rotation, the files are unusable, so the previous values stay in
-    // use.
+    // Make the files unusable, as they can be halfway through a rotation. The pusher keeps using
+    // the previous token and CA certificate.
     std::fs::remove_file(&token).unwrap();
     std::fs::write(&ca, "").unwrap();
     push_three();

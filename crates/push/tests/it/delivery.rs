@@ -91,7 +91,8 @@ fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
     assert!(pusher.stop().is_complete());
     let values = server.values("n_total");
     assert!(values.is_sorted() && values.len() > 2, "{values:?}");
-    // Four threads each added 3 fifty times. The 1,000 belongs to the second engine's snapshots.
+    // The total is 4 threads * 50 updates * 3. The extra 1,000 appears only in the second engine's
+    // snapshots, which are not pushed.
     assert_eq!(values.last(), Some(&600));
     let generations = server.values("tachometer_generations_total");
     assert!(generations.is_sorted_by(|a, b| a < b), "{generations:?}");

@@ -6,8 +6,8 @@ use tachometer::{Pusher, Target};
 use test_support::process::isolated_stderr;
 use test_support::push::fake::{FakeServer, wait_until};
 
-/// Calls `create` while the variables are set, which is when a new target reads them. The test must
-/// run in its own process, as it does inside `isolated_stderr`.
+/// Calls `create` with the variables set, because a target reads them when it is created. The test
+/// must run in its own process, for example inside `isolated_stderr`.
 fn with_variables<T>(variables: &[(&str, &str)], create: impl FnOnce() -> T) -> T {
     for (name, value) in variables {
         // SAFETY: each test has its own process, whose other threads read variables only through

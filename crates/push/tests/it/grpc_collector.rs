@@ -129,13 +129,16 @@ fn collector_outage_loses_and_duplicates_nothing() {
     assert!(pusher.stop().is_complete());
     assert_printed(30);
 
-    let all = printed_points(&folder, "all");
-    assert_eq!(all.iter().map(|point| point.value).collect::<Vec<_>>(), multiples(30, 3));
-    assert!(all.is_sorted_by(|a, b| a.end_ns < b.end_ns && a.start_ns == b.start_ns), "{all:?}");
+    let cumulative = printed_points(&folder, "all");
+    assert_eq!(cumulative.iter().map(|point| point.value).collect::<Vec<_>>(), multiples(30, 3));
+    assert!(
+        cumulative.is_sorted_by(|a, b| a.end_ns < b.end_ns && a.start_ns == b.start_ns),
+        "{cumulative:?}"
+    );
     // Each delta begins where the one before it ended.
     let deltas = printed_points(&folder, "deltas");
     assert!(deltas.windows(2).all(|pair| pair[0].end_ns == pair[1].start_ns), "{deltas:?}");
-    assert_eq!(deltas.last().unwrap().end_ns, all.last().unwrap().end_ns);
+    assert_eq!(deltas.last().unwrap().end_ns, cumulative.last().unwrap().end_ns);
     let _ = std::fs::remove_dir_all(folder);
 }
 

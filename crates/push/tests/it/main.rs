@@ -1,7 +1,7 @@
 //! Integration tests of pushing to servers that are down, slow, silent or misbehaving.
 //!
-//! The tests check that no payload is lost while the target's spool has capacity, that no
-//! acknowledged payload is sent again, and that no target delays another.
+//! The tests check that no payload is lost while the target's spool (its queue of unsent payloads)
+//! has capacity, that no acknowledged payload is sent again, and that no target delays another.
 
 mod connections;
 mod delivery;

@@ -1,4 +1,6 @@
-//! Tests that an OTLP receiver gets an end marker for every series, although requests are lost.
+//! Tests that an OTLP receiver gets an end marker for every series, even if requests are lost.
+//!
+//! An *end marker* is a final data point without a value, which reports that its series has ended.
 
 use serde_json::Value;
 use std::collections::{BTreeSet, VecDeque};
@@ -18,6 +20,7 @@ struct Request {
 }
 
 impl Request {
+    /// Updates `receiver`, the set of series that the receiver considers live.
     fn apply_to(&self, receiver: &mut BTreeSet<String>) {
         receiver.extend(self.live.iter().cloned());
         receiver.retain(|name| !self.ended.contains(name));
@@ -35,6 +38,7 @@ fn prepare(protocol: &mut OtlpProtocol, snapshot: Snapshot) -> Request {
     for resource in body["resourceMetrics"].as_array().unwrap() {
         for metric in resource["scopeMetrics"][0]["metrics"].as_array().unwrap() {
             let Some(data) = metric.get("gauge").or(metric.get("summary")) else { continue };
+            // Flag 1 is `NO_RECORDED_VALUE`, which identifies an end marker.
             let names = if data["dataPoints"][0]["flags"] == 1 { &mut ended } else { &mut live };
             assert!(names.insert(metric["name"].as_str().unwrap().to_owned()), "twice: {metric}");
         }
@@ -66,7 +70,7 @@ fn every_received_series_is_ended_despite_a_backlog_and_losses() {
         let mut queue = VecDeque::new();
         let mut receiver = BTreeSet::new();
         for remaining in (0..10).rev() {
-            // A pusher may prepare the same generation twice, with different series.
+            // A pusher may prepare the same snapshot twice, filtered to different series.
             let snapshot = if random.below(4) == 0 { engine.snapshot() } else { engine.refresh() };
             let initials: Vec<char> = ('a'..='e').filter(|_| random.below(3) == 0).collect();
             let snapshot =
@@ -75,7 +79,7 @@ fn every_received_series_is_ended_despite_a_backlog_and_losses() {
 
             let backlog = if protocol.waits() || remaining == 0 { 0 } else { random.below(5) };
             while queue.len() > backlog as usize {
-                // A full spool drops the request that follows the one in flight.
+                // A full queue drops the request that follows the one in flight.
                 if queue.len() > 1 && random.below(4) == 0 {
                     protocol.lost(queue.remove(1).unwrap().part);
                     continue;
@@ -113,7 +117,9 @@ fn the_number_of_resent_markers_is_limited() {
     }
     let engine = engine(&registry);
     let mut protocol = OtlpProtocol::new(OtlpEncoder::json());
-    // The last snapshots follow one that has 1,800 series, which raises the limit.
+    // Each step has the name prefix of the live series, and the expected number of markers. Every
+    // request is lost. At first, at most 1,000 lost markers are resent. The empty prefix selects
+    // all 1,800 series, which raises the limit to that number.
     let steps =
         [("a", 0), ("b", 600), ("c", 1_200), ("c", 1_000), ("", 0), ("c", 1_200), ("c", 1_200)];
     for (prefix, marker_count) in steps {

@@ -29,7 +29,7 @@ fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
     let node = Node::new();
     let server = FakeServer::start(
         "127.0.0.1:0",
-        // The first connection is closed with everything unread.
+        // Close the first connection after 16 bytes. The unread data causes a reset.
         |number, stream| {
             let mut buffer = [0; 16];
             number > 0 || std::io::Read::read_exact(stream, &mut buffer).is_err()
@@ -220,13 +220,13 @@ fn a_protocol_can_offer_an_older_version_once() {
         // Wait for the response, which determines the version of the next payload.
         wait_until("the responses", || pusher.status()[0].waiting == 0);
     }
-    // The first payload is rejected as version 2 and accepted as version 1, and the second is
-    // accepted. The third and its one replacement are both rejected, so it is dropped.
+    // Payload 1 is rejected as version 2, and then accepted as version 1. Payload 2 is accepted.
+    // Payload 3 is dropped, because the server rejects both the original and its one replacement.
     assert_eq!(server.values("version_total"), [2, 1, 1, 1, 1]);
     assert_eq!((pusher.status()[0].sent, node.dropped("t", "refused")), (2, 1));
 }
 
-/// A protocol that panics in every second call. The second field counts the calls.
+/// A protocol that panics in every other call, starting with the first. The `u32` counts the calls.
 #[derive(Debug)]
 struct PanickingProtocol(Page<TextEncoder>, u32);
 

@@ -33,7 +33,7 @@ fn node() -> Node {
 
 impl Node {
     /// Records a commit and advances the clock by one second.
-    fn work(&self) {
+    fn record_and_advance(&self) {
         self.commits.inc();
         self.latency.record(1_000_000);
         self.clock.advance(Duration::from_secs(1));
@@ -44,7 +44,7 @@ impl Node {
         let payload_count =
             || pusher.status().iter().map(|s| s.waiting as u64 + s.sent).sum::<u64>();
         let before = payload_count();
-        self.work();
+        self.record_and_advance();
         self.engine.refresh();
         wait_until("a payload", || payload_count() > before);
     }
@@ -124,7 +124,7 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
         node.step(&pusher);
     }
     // This update goes into the final snapshot.
-    node.work();
+    node.record_and_advance();
     assert!(!pusher.stop().is_complete());
     let pusher = start_pusher(WAIT_TIMEOUT);
     assert_eq!(pusher.status()[0].waiting, 20);
@@ -145,7 +145,7 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     for _ in 1..=19 {
         node.step(&pusher);
     }
-    node.work();
+    node.record_and_advance();
     assert!(pusher.stop().is_complete());
     wait_until("the samples", || {
         get(address, "/internal/force_flush");
@@ -204,7 +204,7 @@ fn carbon_stores_each_snapshot_with_its_timestamp() {
     for _ in 1..=9 {
         node.step(&pusher);
     }
-    node.work();
+    node.record_and_advance();
     assert!(pusher.stop().is_complete());
     wait_until("the samples", || stored() == expected(30));
 }

@@ -243,8 +243,8 @@ fn payloads_stay_in_memory_until_the_directory_exists() {
     for _ in 1..=3 {
         node.step(&pusher);
     }
-    // Wait until the pusher has tried the spool file for each payload, so that it does not see the
-    // directory half created.
+    // Wait until the pusher has tried to write each payload to the spool file. Otherwise it might
+    // find the directory that is created below before the file is in place.
     wait_until("three queued payloads", || pusher.status()[0].waiting == 3);
     // The directory appears, and already holds an earlier process's payload.
     std::fs::create_dir(&mount).unwrap();

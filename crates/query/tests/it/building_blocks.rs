@@ -84,7 +84,7 @@ fn distribution(buckets: &[(f64, f64, f64)]) -> Distribution {
 }
 
 /// Returns each bucket as `(lower, upper, count)`.
-fn bounds(histogram: &Distribution) -> Vec<(f64, f64, f64)> {
+fn bucket_tuples(histogram: &Distribution) -> Vec<(f64, f64, f64)> {
     histogram.buckets().iter().map(|b| (b.lower, b.upper, b.count)).collect()
 }
 
@@ -92,15 +92,15 @@ fn bounds(histogram: &Distribution) -> Vec<(f64, f64, f64)> {
 fn adding_nested_layouts_yields_the_coarser_one() {
     let mut fine = distribution(&[(1.0, 1.5, 3.0), (1.5, 2.0, 1.0), (2.0, 2.5, 4.0)]);
     fine.add(&distribution(&[(0.5, 1.0, 1.0), (1.0, 2.0, 10.0)]));
-    assert_eq!(bounds(&fine), [(0.5, 1.0, 1.0), (1.0, 2.0, 14.0), (2.0, 2.5, 4.0)]);
+    assert_eq!(bucket_tuples(&fine), [(0.5, 1.0, 1.0), (1.0, 2.0, 14.0), (2.0, 2.5, 4.0)]);
     assert_eq!(fine.count(), 19.0);
     fine.sub(&distribution(&[(2.0, 2.5, 4.0)]));
     fine.compact();
-    assert_eq!(bounds(&fine), [(0.5, 1.0, 1.0), (1.0, 2.0, 14.0)]);
+    assert_eq!(bucket_tuples(&fine), [(0.5, 1.0, 1.0), (1.0, 2.0, 14.0)]);
     // Single-value buckets, like the lowest ones of an HDR histogram.
     let mut exact = distribution(&[(64.0, 64.0, 1.0), (65.0, 65.0, 1.0), (127.0, 127.0, 1.0)]);
     exact.add(&distribution(&[(64.0, 127.0, 5.0)]));
-    assert_eq!(bounds(&exact), [(64.0, 127.0, 8.0)]);
+    assert_eq!(bucket_tuples(&exact), [(64.0, 127.0, 8.0)]);
 }
 
 #[test]

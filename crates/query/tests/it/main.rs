@@ -66,7 +66,7 @@ fn assert_agreement(queries: &[(String, QueryTime)]) -> [usize; 3] {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn written_queries_are_answered_as_by_prometheus() {
+fn results_of_fixed_queries_match_prometheus() {
     let queries = written::queries();
     let cases: Vec<_> =
         queries.iter().flat_map(|q| QUERY_TIMES.map(|when| (q.clone(), when))).collect();
@@ -91,7 +91,7 @@ fn known_differences_are_still_there() {
 /// `TACHOMETER_PROMQL_QUERIES` sets the number of queries. The default is 2,000.
 #[test]
 #[ignore = "needs Prometheus"]
-fn generated_queries_are_answered_as_by_prometheus() {
+fn results_of_generated_queries_match_prometheus() {
     // A fixed seed generates the same queries in every run.
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let mut runner = TestRunner::new_with_rng(Config::default(), rng);

@@ -4,8 +4,8 @@
 /// Returns all queries: the lines of `written.promql`, and many combinations of functions,
 /// selectors and operators.
 pub fn queries() -> Vec<String> {
-    let single = include_str!("written.promql");
-    let mut queries: Vec<String> = single.lines().map(str::to_owned).collect();
+    let file_contents = include_str!("written.promql");
+    let mut queries: Vec<String> = file_contents.lines().map(str::to_owned).collect();
     queries.push("sum(\n  rate(http_requests_total[5m]) # a comment\n)".to_owned());
     add_combinations(&mut queries);
     queries
@@ -73,7 +73,7 @@ fn add_combinations(queries: &mut Vec<String>) {
     }
     let vectors =
         ["temperature", "constant", "queue_length", "-temperature * 1e3", "temperature > 20"];
-    let maths = [
+    let instant_functions = [
         "abs",
         "ceil",
         "floor",
@@ -109,8 +109,8 @@ fn add_combinations(queries: &mut Vec<String>) {
         // Prometheus; see `different.rs`.
         let is_comparable =
             |function: &&str| vector != "constant" || !["ln", "log10"].contains(function);
-        let maths = maths.into_iter().filter(is_comparable);
-        queries.extend(maths.map(|function| format!("{function}({vector})")));
+        let instant_functions = instant_functions.into_iter().filter(is_comparable);
+        queries.extend(instant_functions.map(|function| format!("{function}({vector})")));
         queries.extend(
             ["1", "0.5", "7", "0", "-2", "NaN", "Inf"].map(|to| format!("round({vector}, {to})")),
         );

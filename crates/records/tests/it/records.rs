@@ -2,11 +2,11 @@
 
 use tachometer_records::{Checksum, HEADER_BYTES, StopReason, push, scan, seal};
 
-const HEADER: &[u8] = b"header";
+const FILE_HEADER: &[u8] = b"header";
 
-/// Returns the bytes of a file with [`HEADER`] and one record for each payload.
+/// Returns the bytes of a file with [`FILE_HEADER`] and one record for each payload.
 fn file(payloads: &[&[u8]], mut checksum: Checksum) -> Vec<u8> {
-    let mut file = HEADER.to_vec();
+    let mut file = FILE_HEADER.to_vec();
     for payload in payloads {
         let start = file.len();
         push(&mut file, |out| out.extend_from_slice(payload));
@@ -18,7 +18,7 @@ fn file(payloads: &[&[u8]], mut checksum: Checksum) -> Vec<u8> {
 
 /// Returns the valid payloads of a file, the offset where they end, and why the scan stopped.
 fn read(file: &[u8], checksum: Checksum) -> (Vec<Vec<u8>>, usize, Option<StopReason>) {
-    let (start, mut found) = (HEADER.len(), Vec::new());
+    let (start, mut found) = (FILE_HEADER.len(), Vec::new());
     let range = start as u64..file.len() as u64;
     let scanned = scan(&file[start..], range, checksum, 1 << 10, |payload| {
         found.push(payload.to_vec());
@@ -28,7 +28,7 @@ fn read(file: &[u8], checksum: Checksum) -> (Vec<Vec<u8>>, usize, Option<StopRea
 }
 
 fn checksums() -> [Checksum; 2] {
-    [Checksum::Payload, Checksum::chained(HEADER)]
+    [Checksum::Payload, Checksum::chained(FILE_HEADER)]
 }
 
 #[test]
@@ -36,8 +36,8 @@ fn truncation_at_any_byte_keeps_the_preceding_records() {
     for checksum in checksums() {
         let intact = file(&[b"one", b"three"], checksum);
         // The offsets at which the header and the two records end.
-        let ends = [HEADER.len(), HEADER.len() + HEADER_BYTES + 3, intact.len()];
-        for length in HEADER.len()..=intact.len() {
+        let ends = [FILE_HEADER.len(), FILE_HEADER.len() + HEADER_BYTES + 3, intact.len()];
+        for length in FILE_HEADER.len()..=intact.len() {
             let (found, end, stopped) = read(&intact[..length], checksum);
             let complete_records = ends.iter().filter(|end| **end <= length).count() - 1;
             assert_eq!(
@@ -55,7 +55,7 @@ fn truncation_at_any_byte_keeps_the_preceding_records() {
 fn every_flipped_bit_is_detected() {
     for checksum in checksums() {
         let intact = file(&[b"one", b"three"], checksum);
-        for bit in 8 * HEADER.len()..8 * intact.len() {
+        for bit in 8 * FILE_HEADER.len()..8 * intact.len() {
             let mut file = intact.clone();
             file[bit / 8] ^= 1 << (bit % 8);
             let (_, end, stopped) = read(&file, checksum);
@@ -66,11 +66,11 @@ fn every_flipped_bit_is_detected() {
 
 #[test]
 fn chained_records_are_invalid_when_reordered() {
-    let chained = Checksum::chained(HEADER);
+    let chained = Checksum::chained(FILE_HEADER);
     let both = file(&[b"one", b"two"], chained);
-    let (one, two) = both[HEADER.len()..].split_at(HEADER_BYTES + 3);
+    let (one, two) = both[FILE_HEADER.len()..].split_at(HEADER_BYTES + 3);
     for (records, valid_count) in [([one, two], 2), ([two, one], 0), ([one, one], 1)] {
-        let file = [HEADER, records[0], records[1]].concat();
+        let file = [FILE_HEADER, records[0], records[1]].concat();
         assert_eq!(read(&file, chained).0.len(), valid_count);
     }
 }

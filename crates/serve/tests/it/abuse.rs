@@ -145,8 +145,8 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
         for (round, bytes) in requests.iter().cycle().take(1_400).enumerate() {
             let mut client = Client::connect(address);
             client.send(bytes);
-            // Most clients disconnect immediately. Some of the clients that send one of the first
-            // four requests, which always get a response, wait for that response to start.
+            // The first four of the seven requests always get a response. A third of the clients
+            // that send those wait for the response to start. All others disconnect immediately.
             if round % 3 == 0 && round % 7 < 4 {
                 client.wait_for_first_bytes();
             }

@@ -137,7 +137,7 @@ fn query_results_match_prometheus() {
     let servers = ServerPair::new();
     let seconds = |ms: i64| (ms as f64 / 1000.0).to_string();
     let (start, end, now) = (seconds(START_MS), seconds(START_MS + SPAN_MS), seconds(NOW_MS));
-    let mut points = 0;
+    let mut result_count = 0;
     for query in [
         "1",
         "-1e300",
@@ -166,12 +166,12 @@ fn query_results_match_prometheus() {
         let instant_form = form(&[("query", query), ("time", &now)]);
         let (status, response) = servers.assert_same("/api/v1/query", &instant_form);
         assert_eq!(status, 200, "{query}");
-        points += response["data"]["result"].as_array().unwrap().len();
+        result_count += response["data"]["result"].as_array().unwrap().len();
         let range = [("query", query), ("start", &start), ("end", &end), ("step", "1m30s")];
         let (_, response) = servers.assert_same("/api/v1/query_range", &form(&range));
-        points += response["data"]["result"].as_array().map_or(0, Vec::len);
+        result_count += response["data"]["result"].as_array().map_or(0, Vec::len);
     }
-    assert!(points > 100, "too little to compare: {points}");
+    assert!(result_count > 100, "too little to compare: {result_count}");
     for time in ["2023-11-14T23:40:00Z", "2023-11-15T01:40:00.5+02:00", &now] {
         let instant_form = [("query", "rare"), ("time", time), ("timeout", "5s")];
         assert_eq!(servers.assert_same("/api/v1/query", &form(&instant_form)).0, 200);

@@ -138,7 +138,8 @@ struct SeriesState {
 /// The values in all snapshots.
 #[derive(Default)]
 struct Model {
-    /// By metric name and value of the label `key`, and then by second.
+    /// The state of each series in each second. A series is identified by its metric's name and
+    /// the value of its `key` label.
     series: HashMap<(String, String), BTreeMap<u64, SeriesState>>,
     /// The number of samples that were compared with the model.
     checked: usize,

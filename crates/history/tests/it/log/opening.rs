@@ -10,8 +10,8 @@ use tachometer::{Counter, History};
 use test_support::loopback::{WAIT_TIMEOUT, wait_until};
 use test_support::mounts::with_mount_namespace;
 
-/// Writes a log (a history on disk) that is so large that a new run takes its first snapshots
-/// while the log is still loading.
+/// Writes a log (a history on disk). The log is large enough to still be loading when a new
+/// process takes its first snapshots.
 fn write_large_log(dir: &TempDir) {
     // Recording takes far longer than copying, so all tests share one recording.
     static SEGMENTS: LazyLock<Vec<(PathBuf, Vec<u8>)>> = LazyLock::new(record_large_log);
@@ -170,7 +170,7 @@ fn a_copy_without_the_lock_file_opens_and_is_then_locked() {
     assert!(refused.contains("keeps its history there"), "{refused}");
 }
 
-/// The warning that must be logged exactly once.
+/// The warning that a history must log exactly once if it cannot open its directory at startup.
 const WARNING: &str = "the history continues in memory, and is written to disk again";
 
 #[test]

@@ -78,7 +78,8 @@ fn files_are_private_and_unreadable_ones_are_an_error() {
     let (path, _) = segments(&dir.log()).remove(0);
     assert_eq!(mode(&path), 0o600);
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o0)).unwrap();
-    // Root may read everything.
+    // Root can still read the file. In that case, make it unreadable by replacing it with a
+    // directory.
     if std::fs::File::open(&path).is_err() {
         let error = start_error(&dir.log());
         assert!(error.contains("user that this process runs as"), "{error}");

@@ -1,4 +1,6 @@
-//! The history continues across a restart of the process, apart from the gap.
+//! The history continues across a restart of the process, with a gap for the downtime.
+//!
+//! A `Run` simulates one process, and takes one snapshot per step. A *row* is a stored snapshot.
 
 use crate::log::fixture::{Run, START, TempDir, builder, flush, points, seconds, segments};
 use std::collections::BTreeMap;
@@ -219,8 +221,8 @@ fn the_log_records_its_own_metrics() {
     assert!(snapshot.gauge("tachometer_history_log_replay_seconds").is_ok());
 }
 
-/// The loader collects a histogram's increases in a buffer. It empties the buffer when that is
-/// full, and at the end of each block of 240 rows. This test covers both cases.
+/// The loader collects a histogram's increases in a buffer. The buffer is emptied when it is full,
+/// and at the end of each block of 240 rows. This test covers both cases.
 #[test]
 fn a_busy_histogram_is_loaded_as_it_was_recorded() {
     let dir = TempDir::new();
@@ -248,8 +250,8 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
     }
 }
 
-/// The loader collects the changes of adjacent series in a shared buffer. It empties the buffer
-/// when that is full, at the end of each block of 240 rows, and when one of the series ends or
+/// The loader collects the changes of adjacent series in a shared buffer. The buffer is emptied
+/// when it is full, at the end of each block of 240 rows, and when one of the series ends or
 /// restarts. This test covers all three cases.
 #[test]
 fn many_series_are_loaded_as_they_were_recorded() {

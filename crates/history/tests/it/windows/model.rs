@@ -1,7 +1,8 @@
 //! Compares windows with a naive store that keeps every snapshot's updates. The random workloads
 //! include pauses, jumps of the wall clock, and series that expire and reappear.
 //!
-//! All times are in milliseconds since the Unix epoch.
+//! All times are in milliseconds since the Unix epoch. A *row* is a snapshot that the history has
+//! stored.
 
 mod regressions;
 
@@ -23,11 +24,11 @@ const KEYS: [&str; 3] = ["a", "b", "c"];
 #[derive(Clone, Copy, Debug)]
 struct Phase {
     /// The number of snapshots.
-    generations: usize,
+    snapshots: usize,
     /// The interval between snapshots, in milliseconds.
     interval_ms: u64,
     /// The maximum number of updates per snapshot.
-    records: u64,
+    max_updates: u64,
     /// The event that precedes the snapshots.
     event: Event,
 }
@@ -54,10 +55,10 @@ fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
     let interval_ms =
         prop_oneof![3 => Just(1_000u64), 1 => Just(0), 1 => 1u64..3_000, 1 => Just(7_000)];
     (1usize..350, interval_ms, 0u64..6, event).prop_map(
-        |(generations, interval_ms, records, event)| Phase {
-            generations,
+        |(snapshots, interval_ms, max_updates, event)| Phase {
+            snapshots,
             interval_ms,
-            records,
+            max_updates,
             event,
         },
     )
@@ -155,13 +156,13 @@ impl Fixture {
             }
         }
         let mut elapsed_ms = if let Event::Gap(millis) = phase.event { millis } else { 0 };
-        for generation in 0..phase.generations {
-            if generation % 100 == 0 {
+        for index in 0..phase.snapshots {
+            if index % 100 == 0 {
                 self.process().history.flush(Duration::from_secs(60)).unwrap();
             }
             let process = self.process.as_ref().unwrap();
             let mut updates = SnapshotUpdates::default();
-            for _ in 0..random.below(phase.records + 1) {
+            for _ in 0..random.below(phase.max_updates + 1) {
                 let key = KEYS[random.below(3) as usize];
                 let value = random.below(1 << 40) >> random.below(40);
                 match random.below(4) {

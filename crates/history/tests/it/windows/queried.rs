@@ -87,7 +87,7 @@ pub fn check(
         series.histograms(from, to, &mut points);
         prop_assert_eq!(series.latest_histogram(from, to), points.last().cloned());
         if let Some((time, first)) = points.first() {
-            // `values_at` must return the exact count only if that is below its second argument.
+            // `values_at` needs to be exact only if the count is below its second argument.
             prop_assert_eq!(series.values_at(*time, f64::INFINITY), first.count());
             prop_assert_eq!(series.values_at(*time, 2.0).min(2.0), first.count().min(2.0));
         }

@@ -165,7 +165,7 @@ fn a_float_histogram_counts_from_zero() {
 }
 
 #[test]
-fn a_float_counters_total_is_not_counted_again_after_its_first_fraction() {
+fn the_total_of_a_float_counter_is_not_counted_again_after_its_first_fraction() {
     let fixture = Fixture::new();
     let history = fixture.start_history();
     let work = |part: &str| {
@@ -290,8 +290,8 @@ fn a_series_that_loses_and_regains_the_engines_labels_is_not_counted_again() {
     record(&fixture.registry, 10);
     assert_total(10);
 
-    // With the engine's label `node`, the first series would be duplicates of this scope's series.
-    // They therefore lose that label while the scope exists.
+    // The engine adds `node="1"` to the unscoped series, which would make them duplicates of this
+    // scope's series. The unscoped series therefore lose that label while the scope exists.
     let scope = fixture.registry.scope([("node", "1")]).unwrap();
     record(&scope, 100);
     assert_total(110);

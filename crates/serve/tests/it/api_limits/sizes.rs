@@ -15,7 +15,7 @@ use test_support::http::client::{Client, get};
 use test_support::promql::memory::MemorySource;
 
 #[test]
-fn time_samples_and_points_are_bounded() {
+fn queries_that_exceed_a_limit_are_rejected() {
     let settings = Settings { max_samples: 100, max_points: 50, ..Settings::default() };
     let (_engine, _listener, address) = serve(memory_source(), settings);
     let send_request = |target: &str| error_kind(&get(address, target));

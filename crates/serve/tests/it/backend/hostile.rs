@@ -263,7 +263,7 @@ fn recovers_when_the_backend_returns() {
     });
     wait_until("an answer", || run_query(&proxy).0 == 200);
     // A request is retried once if the connection closes without a response, because the backend
-    // may have closed it while it was idle.
+    // may just have closed an idle connection.
     let flaky =
         FakeServer::with_handler("127.0.0.1:0", |request_index, stream| match request_index {
             0 => {}

@@ -14,9 +14,9 @@ use test_support::promql::remote::Connection;
 use test_support::push::fake::{FakeServer, send_text};
 use test_support::servers;
 
-/// Rules over a series `thing` that ends. They test its presence, its absence, a join with a
-/// recording rule, and a template query. `Always` fires at every evaluation, so its samples show
-/// when Prometheus evaluated the rules.
+/// Rules over the series `thing`, which ends during the test. They cover its presence, its absence,
+/// a join with a recording rule, and a template query. `Always` fires at every evaluation, so its
+/// samples show when Prometheus evaluated the rules.
 const ENDING_SERIES_RULES: &str = r#"
 groups:
 - name: ending
@@ -184,7 +184,8 @@ fn alerts_on_an_ending_series_match_prometheus() {
         assert_eq!(thing == "gone", ours[1], "{thing}");
         firing_patterns.insert(ours);
     }
-    // In the order of `alerts`: the pattern while the series exists, and just after it has ended.
+    // A pattern says which of the `alerts` fire. The first pattern occurs while the series exists,
+    // and the second just after it has ended.
     assert!(firing_patterns.contains(&[true, false, true, true]), "{firing_patterns:?}");
     assert!(firing_patterns.contains(&[false, true, false, true]), "{firing_patterns:?}");
 }

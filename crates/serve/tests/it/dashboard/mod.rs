@@ -1,5 +1,7 @@
 //! The dashboard's HTTP endpoints: its files, bundle declarations, heat maps and the stream of
 //! updates. `tacho/tests/it/browser` tests the dashboard itself in a real browser.
+//!
+//! A *bundle*, such as `RaftMetrics`, declares a set of metrics with their panels and alerts.
 
 mod updates;
 

@@ -7,9 +7,9 @@ use super::{Event, Phase, run, settings};
 #[test]
 fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     let phases = vec![
-        Phase { generations: 284, interval_ms: 1000, records: 0, event: Event::None },
-        Phase { generations: 165, interval_ms: 7000, records: 0, event: Event::Wall(-7000) },
-        Phase { generations: 1, interval_ms: 1000, records: 0, event: Event::Restart },
+        Phase { snapshots: 284, interval_ms: 1000, max_updates: 0, event: Event::None },
+        Phase { snapshots: 165, interval_ms: 7000, max_updates: 0, event: Event::Wall(-7000) },
+        Phase { snapshots: 1, interval_ms: 1000, max_updates: 0, event: Event::Restart },
     ];
     let path = format!("tachometer-history-span-{}", std::process::id());
     let path = std::env::temp_dir().join(path);
@@ -25,8 +25,8 @@ fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
 #[test]
 fn windows_match_the_model_at_the_memory_limit() {
     let phases = vec![
-        Phase { generations: 225, interval_ms: 1000, records: 1, event: Event::None },
-        Phase { generations: 136, interval_ms: 0, records: 0, event: Event::None },
+        Phase { snapshots: 225, interval_ms: 1000, max_updates: 1, event: Event::None },
+        Phase { snapshots: 136, interval_ms: 0, max_updates: 0, event: Event::None },
     ];
     let ranges = [
         (0.9745633937895078, 0.8430314581570579),
@@ -78,8 +78,8 @@ fn windows_match_the_model_at_the_memory_limit() {
 #[test]
 fn windows_match_the_model_after_all_rows_are_dropped() {
     let phases = vec![
-        Phase { generations: 302, interval_ms: 1000, records: 1, event: Event::Wall(-7999) },
-        Phase { generations: 3, interval_ms: 333, records: 3, event: Event::None },
+        Phase { snapshots: 302, interval_ms: 1000, max_updates: 1, event: Event::Wall(-7999) },
+        Phase { snapshots: 3, interval_ms: 333, max_updates: 3, event: Event::None },
     ];
     let ranges = [
         (1.0598352308822876, 0.292521996781845),
