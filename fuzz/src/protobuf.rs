@@ -1,6 +1,6 @@
 //! Fuzzes the protobuf scrape format and both remote write versions. An independent decoder must
-//! read back the snapshot, however the requests are split. A series that is missing from the next
-//! snapshot must get exactly one stale marker.
+//! read back the snapshot, no matter how the requests are split. A series that is missing from the
+//! next snapshot must get exactly one stale marker.
 
 use crate::exposition::Metric;
 use crate::lines::scalar;

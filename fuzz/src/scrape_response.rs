@@ -1,5 +1,5 @@
 //! Fuzzes the parsers that import metrics from other programs. They read every scrape format, and
-//! also arbitrary JSON through a [`Mapping`] with the paths of the values to import.
+//! also arbitrary JSON. For JSON, a [`Mapping`] gives the paths of the values to import.
 //!
 //! Parsed samples must survive a round trip through a naive encoder. A mapping must find the same
 //! values as a naive walk over the JSON tree.
@@ -108,7 +108,8 @@ fn check_mapping(bytes: &[u8]) {
     ])
     .expect("a mapping");
     let Ok(samples) = mapping.read(bytes) else { return };
-    // Skip input that `serde_json` rejects. A mapping also accepts UTF-16 and byte order marks.
+    // Skip input that `serde_json` rejects. Unlike `serde_json`, a mapping accepts UTF-16 and byte
+    // order marks.
     let Ok(tree) = serde_json::from_slice::<Value>(bytes) else { return };
     let elements: Vec<&Value> = match &tree["a"] {
         Value::Array(all) => all.iter().collect(),

@@ -1,6 +1,6 @@
 //! Runs loom models of the kernel, tachometer's lock-free core. Also runs mutation tests, which
-//! *weaken* one step of the protocol, called a `Site`, by skipping it or relaxing its ordering.
-//! The model must then fail.
+//! *weaken* one step of the protocol (a `Site`) by skipping it or relaxing its ordering. The model
+//! must then fail.
 //!
 //! The crate documentation of `tachometer-kernel` defines the terms and the numbered claims that
 //! the models check.

@@ -97,10 +97,10 @@ models! {
     a_staged_group_is_atomic: 2, staged();
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_mark: Mark, "lost", 2, counted_once(Warm, Process::cut);
-    weakened_heavy_barrier: HeavyBarrier, RACE, 2, observations_are_atomic(Warm);
-    weakened_shared_float: SharedFloat, "lost", 2, contended();
+    fails_without_the_dirty_mark: Mark, "lost", 2, counted_once(Warm, Process::cut);
+    fails_without_the_heavy_barrier: HeavyBarrier, RACE, 2, observations_are_atomic(Warm);
+    fails_if_a_shared_addition_is_not_atomic: SharedFloat, "lost", 2, contended();
 }

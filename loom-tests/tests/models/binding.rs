@@ -72,6 +72,6 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_binding_publish: BindingPublish, "not visible", 3, read_gauge();
-    weakened_binding_load: BindingLoad, "not visible", 3, read_gauge();
+    fails_if_publishing_the_slot_is_relaxed: BindingPublish, "not visible", 3, read_gauge();
+    fails_if_loading_the_slot_is_relaxed: BindingLoad, "not visible", 3, read_gauge();
 }

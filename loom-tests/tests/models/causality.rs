@@ -9,7 +9,7 @@ use loom_tests::Start::{self, Cold, Idle, Shardless, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, finish};
 
 /// A leader counts a commit and sends a message. A follower that receives the message counts the
-/// entry as applied. No cut may have more applied than committed.
+/// entry as applied. No cut may have more applied entries than committed entries.
 fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     let (mut process, [committed, applied]) = Process::new(SCALARS, kinds);
     let [leader, follower] = starts.map(|start| Thread::new(&mut process, start));
@@ -87,8 +87,9 @@ models! {
     a_cut_has_a_prefix_of_one_shardless_writer: 1, alternating([Gauge, Counter], Shardless);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_save_gauge: SaveGauge, "not a prefix", 2, alternating([Gauge, Counter], Warm);
+    fails_without_saving_the_gauge:
+        SaveGauge, "not a prefix", 2, alternating([Gauge, Counter], Warm);
 }

@@ -2,8 +2,8 @@
 //! and slots of removed series are reused.
 //!
 //! A *slot* is the index of a series in the recording buffers. A *cut* adds what all threads have
-//! recorded to the totals, and frees the slots that were *retired* before it. A *staged* group of
-//! updates holds them back until it closes.
+//! recorded to the totals, and frees the slots that were *retired* before it. A *staged* group
+//! holds its updates back until it closes.
 
 use crate::{RACE, models, mutation_tests};
 use loom::cell::UnsafeCell;
@@ -144,8 +144,8 @@ models! {
         2, slot_is_reused(Counter, Shardless, true, Process::cut_without_waiting);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_table_publish: TablePublish, RACE, 2, table_grows();
+    fails_if_publishing_an_entry_is_relaxed: TablePublish, RACE, 2, table_grows();
 }

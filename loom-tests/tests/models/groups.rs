@@ -1,10 +1,10 @@
 //! Checks claim 5 of `tachometer_kernel`: a complete cut contains all of a group of updates or none
 //! of it.
 //!
-//! A *cut* adds what all threads have recorded to the totals. It flips to a new epoch, and flips
-//! again if that *tore* a group, which means that the group wrote in both epochs. A group that
-//! opens during a cut is *staged*: its updates are held in a log until it closes. A staged group
-//! that is still open at the last flip is *deferred* to the next cut.
+//! A *cut* adds what all threads have recorded to the totals. It starts a new epoch, which is
+//! called a *flip*. If a group wrote in both epochs, that group is *torn*, and the cut flips again.
+//! A group that opens during a cut is *staged*: its updates are held in a log until it closes. A
+//! staged group that is still open at the last flip is *deferred* to the next cut.
 
 use crate::{RACE, models, mutation_tests};
 use loom::thread::yield_now;
@@ -230,8 +230,9 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_amend_gauge: AmendGauge, "part of a group", 3, staged_group_commits([Counter, Gauge]);
-    weakened_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
-    weakened_large_staging: LargeStaging, "gave up", 0, large_back_to_back();
-    weakened_keep_closed: KeepClosed, RACE, 1, flips_without_a_barrier();
+    fails_without_amending_the_saved_gauge:
+        AmendGauge, "part of a group", 3, staged_group_commits([Counter, Gauge]);
+    fails_without_staging: Stage, "gave up", 0, back_to_back([Counter, Counter]);
+    fails_without_a_large_staging_log: LargeStaging, "gave up", 0, large_back_to_back();
+    fails_if_the_gates_are_not_kept_closed: KeepClosed, RACE, 1, flips_without_a_barrier();
 }

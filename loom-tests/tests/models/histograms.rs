@@ -1,9 +1,9 @@
 //! Models of each way in which histogram values and exemplars are stored.
 //!
-//! A thread's own storage, its shard, has a ring buffer of values, called the journal, and a
-//! pool from which buckets are allocated. One block holds the buckets of one power-of-two
-//! range. Values that do not fit go to the shared buffer, as do all values of a thread without a
-//! shard. A *cut* adds all of these to the totals.
+//! A *shard* is one thread's storage. It has a ring buffer of values, called the *journal*, and a
+//! pool from which buckets are allocated. One block holds the buckets of one power-of-two range.
+//! Values that do not fit go to the shared buffer, as do all values of a thread without a shard. A
+//! *cut* adds all of these to the totals.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::Histogram;
@@ -44,7 +44,8 @@ fn assert_prefix(process: &Process, series: Series, values: &[Weighted]) -> usiz
 }
 
 /// A thread records `values` while the main thread reads that thread's journal twice. The first
-/// read is a poll. The second is a cut if `makes_cut` is set, and another poll otherwise.
+/// read is a poll, which reads journals without making a cut. The second is a cut if `makes_cut` is
+/// set, and another poll otherwise.
 ///
 /// Under loom, a journal has three usable words. A value with a weight above one takes all three.
 fn polled(values: &'static [Weighted], makes_cut: bool) {
@@ -188,7 +189,7 @@ models! {
     short_entries_wrap_around: 3, polled(SHORT_ENTRIES, false);
     long_entries_wrap_around: 3, polled(&[(1, 1), (4, 1), (5, 2)], false);
     a_poll_before_a_cut_loses_nothing: 2, polled(&SHORT_ENTRIES[..4], true);
-    a_journal_is_enlarged: 2, enlarged_journal();
+    enlarging_a_journal_loses_nothing: 2, enlarged_journal();
     a_full_pool_overflows_to_the_shared_buffer: 1, full_pool();
     kept_blocks_are_reused: 2, kept_blocks();
     a_batch_is_atomic: 2, batch();
@@ -200,8 +201,10 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_journal_head: JournalHead, RACE, 2, polled(SHORT_ENTRIES, false);
-    weakened_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
-    weakened_hand_over_of_a_ring: FreeBuffer, RACE, 2, enlarged_journal();
-    weakened_block_publish: BlockPublish, "not a prefix", 1, shared_block();
+    fails_if_publishing_journal_entries_is_relaxed:
+        JournalHead, RACE, 2, polled(SHORT_ENTRIES, false);
+    fails_if_freeing_journal_entries_is_relaxed:
+        JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
+    fails_if_returning_an_enlarged_journal_is_relaxed: FreeBuffer, RACE, 2, enlarged_journal();
+    fails_if_publishing_a_block_is_relaxed: BlockPublish, "not a prefix", 1, shared_block();
 }

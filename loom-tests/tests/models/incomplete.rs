@@ -84,8 +84,9 @@ models! {
     a_stuck_shardless_writer_hides_no_gauge_update: 2, stuck_gauge(Shardless);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_shared_pending: SharedPending, "missing", 1, stuck_group(Warm, true);
+    fails_if_an_undrained_shared_buffer_is_skipped:
+        SharedPending, "missing", 1, stuck_group(Warm, true);
 }

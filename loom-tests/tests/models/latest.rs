@@ -93,6 +93,6 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
-    weakened_earlier_buffers: EarlierBuffers, "missing", 2, staged();
+    fails_without_rechecking_the_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
+    fails_if_undrained_buffers_are_not_read: EarlierBuffers, "missing", 2, staged();
 }

@@ -2,9 +2,10 @@
 //! detects it, and is never lost.
 //!
 //! A *lease* is a revocable claim on the storage of a series. To expire the series, the main thread
-//! revokes the lease and makes a *cut*, which adds what all threads have recorded to the totals. It
-//! ends the lease if the series is unchanged and the cut is *settled*: the cut includes every
-//! update that had already read the lease. A *staged* group holds its updates back until it closes.
+//! revokes the lease and makes a *cut*, which adds what all threads have recorded to the totals.
+//! The main thread then ends the lease if the series is unchanged and the cut is *settled*. A
+//! settled cut includes every update that had already read the lease. A *staged* group holds its
+//! updates back until it closes.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
@@ -97,8 +98,9 @@ models! {
         2, expire(Counter, Shardless, increment_in_group, GIVING_UP, true);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_lease: Lease, "expired series", 2, expire(Counter, Warm, increment, WAITING, false);
+    fails_without_revoking_the_lease:
+        Lease, "expired series", 2, expire(Counter, Warm, increment, WAITING, false);
 }

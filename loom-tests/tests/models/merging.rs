@@ -68,7 +68,8 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_roll_back: RollBack, "lost or doubled", 2, transfer_total(Warm);
-    weakened_flush: Flush, "not merged", 2, merged(JOURNAL);
-    weakened_merge_saved: MergeSaved, "lost", 1, merged(BUCKETS);
+    fails_without_subtracting_provisional_updates:
+        RollBack, "lost or doubled", 2, transfer_total(Warm);
+    fails_without_flushing_journal_values: Flush, "not merged", 2, merged(JOURNAL);
+    fails_if_a_merge_skips_the_saved_counts: MergeSaved, "lost", 1, merged(BUCKETS);
 }

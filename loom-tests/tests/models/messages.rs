@@ -84,7 +84,7 @@ fn sent_inside(opened: Opened) {
     });
     let cut = process.cut();
     // The cut switches epochs until no group is open across the switch. With only one group, it
-    // always succeeds, so no group is left (deferred) to the next cut.
+    // always succeeds, so no group is deferred to the next cut.
     assert!(cut.is_complete() && cut.deferred == 0);
     assert!(process.value(finished) <= process.value(started), "finished but not started");
     assert_reachable("the cut has both", process.value(finished) == 1);
@@ -104,8 +104,9 @@ models! {
     a_group_of_a_shardless_writer_precedes_the_response: 2, sent_inside(Opened::By(Shardless));
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_report_torn: ReportTorn, "not started", 2, received_inside(Opened::By(Warm));
+    fails_if_a_group_that_spans_epochs_is_not_reported:
+        ReportTorn, "not started", 2, received_inside(Opened::By(Warm));
 }

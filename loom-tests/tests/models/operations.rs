@@ -55,8 +55,8 @@ models! {
     a_stalled_operation_stays_the_oldest: 3, stalled();
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_claim: OperationClaim, "is missing", 3, competing(2);
+    fails_if_claiming_a_slot_is_not_atomic: OperationClaim, "is missing", 3, competing(2);
 }

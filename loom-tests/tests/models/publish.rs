@@ -36,7 +36,7 @@ fn a_reader_sees_the_whole_snapshot() {
 
 /// The model must fail if publishing uses relaxed ordering.
 #[test]
-fn weakened_publish() {
+fn fails_if_publishing_is_relaxed() {
     assert_fails_if_weakened(Site::Publish, "Causality violation", None, snapshots);
 }
 
@@ -58,6 +58,6 @@ fn a_thread_that_waits_for_a_snapshot_wakes() {
 
 /// The model must fail if the publisher does not take the lock before it wakes the waiters.
 #[test]
-fn weakened_wake_lock() {
+fn fails_without_locking_before_waking() {
     assert_fails_if_weakened(Site::WakeLock, "deadlock", None, waiting);
 }

@@ -82,9 +82,9 @@ models! {
     trimming_a_buffer_loses_nothing: 2, record_during_trim();
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_hand_over: HandOver, RACE, 1, hand_over(Counter);
-    weakened_register: Register, RACE, 3, create_during_cut();
+    fails_if_passing_on_a_shard_is_relaxed: HandOver, RACE, 1, hand_over(Counter);
+    fails_if_registering_a_shard_is_relaxed: Register, RACE, 3, create_during_cut();
 }

@@ -78,12 +78,13 @@ fn next_interval() {
 models! {
     competing_offers_keep_the_slowest: 3, competing();
     offers_during_a_take_are_reported_once: 2, offers_overlap_a_take();
-    the_floor_is_reset: 3, next_interval();
+    the_floor_is_reset_for_each_interval: 3, next_interval();
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_publish: SlowestPublish, "is torn", 3, next_interval();
-    weakened_interval: SlowestInterval, "an earlier interval", 3, next_interval();
+    fails_if_publishing_is_relaxed: SlowestPublish, "is torn", 3, next_interval();
+    fails_without_advancing_the_interval:
+        SlowestInterval, "an earlier interval", 3, next_interval();
 }

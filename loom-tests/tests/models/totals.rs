@@ -62,17 +62,19 @@ models! {
     a_counter_of_two_shardless_writers_is_exact: 1, contended(Counter, [Shardless, Shardless]);
 }
 
-// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
-// the expected failure message, the maximum number of preemptions, and the model.
+// Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
+// part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    weakened_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
+    fails_without_the_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
     weakened_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Shardless);
-    weakened_close_gates: CloseGates, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    weakened_leave: Leave, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    weakened_recheck: Recheck, RACE, 2, counted_once(SCALARS, Counter, Idle);
-    weakened_free_buffer: FreeBuffer, "lost", 2, counted_once(SCALARS, Histogram, Warm);
-    weakened_shardless_recheck:
+    fails_without_closing_the_gates: CloseGates, RACE, 2, counted_once(SCALARS, Counter, Warm);
+    fails_if_ending_an_update_is_relaxed: Leave, RACE, 2, counted_once(SCALARS, Counter, Warm);
+    fails_without_rechecking_the_epoch: Recheck, RACE, 2, counted_once(SCALARS, Counter, Idle);
+    fails_if_returning_a_drained_buffer_is_relaxed:
+        FreeBuffer, "lost", 2, counted_once(SCALARS, Histogram, Warm);
+    fails_if_a_shardless_writer_does_not_recheck_the_epoch:
         ShardlessRecheck, RACE, 2, counted_once(SCALARS, Counter, Shardless);
-    weakened_shardless_leave: ShardlessLeave, RACE, 2, counted_once(SCALARS, Counter, Shardless);
-    weakened_mark: Mark, "lost", 2, counted_once(SCALARS, Counter, Warm);
+    fails_if_ending_a_shardless_update_is_relaxed:
+        ShardlessLeave, RACE, 2, counted_once(SCALARS, Counter, Shardless);
+    fails_without_the_dirty_mark: Mark, "lost", 2, counted_once(SCALARS, Counter, Warm);
 }

@@ -138,8 +138,9 @@ impl<'a> Lap<'a> {
     }
 }
 
-/// Calls the closure in a loop, and then returns the closure. This is its only call site, so it is
-/// inlined once. It is passed by value, so that its captured variables can stay in registers.
+/// Calls the closure in a loop, and then returns the closure. The closure has no other call site,
+/// so it is inlined only once. It is passed by value, so that its captured variables can stay in
+/// registers.
 #[inline(never)]
 fn repeat<F: FnMut(usize)>(mut call: F, calls: usize) -> F {
     for iteration in 0..calls {

@@ -48,8 +48,8 @@ fn build_subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
 /// the workload. For a scrape workload, also checks that the response has the latest values.
 pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Option<usize> {
     let mut subject = build_subject(rival, workload)?;
-    // Increase the calls until a trial lasts an eighth of a lap, and then extrapolate. That is long
-    // enough to hide clock overhead and initial page faults, and short enough to repeat.
+    // Increase the calls until a trial lasts an eighth of a lap, and then extrapolate. Such a trial
+    // is long enough to hide clock overhead and initial page faults, and short enough to repeat.
     let trial_length = length / 8;
     let mut calls = if workload.is_scrape() { 1 } else { 10_000 };
     loop {

@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn median_handles_odd_and_even_lengths() {
+    fn median_is_the_middle_value_or_the_mean_of_the_middle_two() {
         assert_eq!(median(vec![3.0, 1.0, 2.0]), 2.0);
         assert_eq!(median(vec![4.0, 1.0, 2.0, 3.0]), 2.5);
     }

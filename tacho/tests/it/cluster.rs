@@ -110,6 +110,7 @@ async fn a_log_on_disk_runs_and_compacts() {
     runs_and_compacts(LogKind::Disk).await;
 }
 
+/// Kills the leader twice under load, and checks that no acknowledged write is lost.
 async fn survives_kills(log: LogKind) {
     let cluster = cluster(log).await;
     let timeline = Timeline::begin();

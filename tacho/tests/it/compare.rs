@@ -35,8 +35,8 @@ fn a_comparison_at_a_fixed_rate_prints_the_ratio() {
 
 #[test]
 fn clusters_with_and_without_a_probe_are_interleaved() {
-    // Include a `[process]` setting. It can be applied only once, although the engine restarts in
-    // every round.
+    // Include a `[process]` setting. Such a setting can be applied only once per process, so
+    // restarting the engine in each round must not fail because of it.
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("tacho.toml");
     std::fs::write(&config, "[process]\nmax_shards = 32\n[recording]\nsample_every = 4\n").unwrap();

@@ -29,7 +29,7 @@ const NOT_EXERCISED: [&str; 5] = [
     "storage_errors_total",
 ];
 
-/// Metrics that recording rules derive.
+/// Metrics that are computed by recording rules.
 const DERIVED: [&str; 8] = [
     "transaction_throughput",
     "block_throughput",
@@ -238,7 +238,7 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
 }
 
 #[test]
-fn a_comparison_reports_the_ratios_to_the_paused_probe() {
+fn a_comparison_reports_throughput_and_cpu_relative_to_paused_metrics() {
     let line = "hotstuff --compare --rounds 1 --clients 8 --for 1s --json";
     let (output, out, err) = output(tacho(line));
     assert!(output.status.success(), "{err}");

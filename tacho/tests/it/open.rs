@@ -229,7 +229,7 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
         "{out}"
     );
 
-    // With the rule file, the alert is evaluated again and the advice disappears.
+    // With the rule file, the alert is evaluated again and the hint to use `--rules` disappears.
     let file = folder.path().join("kv.yml");
     std::fs::write(&file, RULES).expect("a file");
     let (_open, url, message) = start_open(&[&directory, "--rules", &file.display().to_string()]);
@@ -248,7 +248,8 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
 #[test]
 fn the_node_that_died_first_is_named() {
     let folder = tempfile::tempdir().expect("a folder");
-    // Each pair is a node and its lifetime in seconds. The one second that `n3` lacks is tolerated.
+    // Each pair is a node and its lifetime in seconds. `n3` ends only one second before `n1`, which
+    // is too little to be reported.
     let nodes = [("n1", 180), ("n2", 60), ("n3", 179)];
     let write_history = |(name, seconds): (&str, u64)| {
         let directory = folder.path().join(name);
@@ -266,7 +267,7 @@ fn the_node_that_died_first_is_named() {
 }
 
 #[test]
-fn a_node_between_two_of_its_snapshots_has_not_ended() {
+fn a_node_less_than_one_snapshot_behind_is_not_reported_as_ended() {
     let folder = tempfile::tempdir().expect("a folder");
     let write_history = |(name, first_second): (&str, u64)| {
         let (registry, directory) = (Registry::new(), folder.path().join(name));

@@ -14,6 +14,8 @@ fn measure(line: &str) -> Value {
     for name in ["baseline_ns", "engine_ns", "floor_ns", "samples", "control_samples"] {
         assert!(number(name) > 0.0, "{name} in {out}");
     }
+    // `hooks_ns` is the time in the code that records metrics, and `baseline_ns` is the time that
+    // the process would need without metrics.
     let added = (number("hooks_ns") + number("engine_ns")) / number("baseline_ns");
     assert!((number("overhead") - added).abs() < 1e-9, "{out}");
     let [from, to] = [0, 1].map(|end| json["interval"][end].as_f64().unwrap());
@@ -27,13 +29,15 @@ fn raft_reads_the_clock_twice_per_write() {
     // The count is approximate. A thread reports its clock reads only when it is sampled, so reads
     // can be counted in the wrong part of the run.
     assert!((1.5..2.5).contains(&json["clock_reads"].as_f64().unwrap()), "{json}");
-    // The profiler must have found some time in the code that records metrics, before calibration.
-    let marked = json["hooks_ns"].as_f64().unwrap() + json["calibration_ns"].as_f64().unwrap();
-    assert!(marked > 0.0, "{json}");
+    // The profiler must have found some time in the code that records metrics. Add back
+    // `calibration_ns`, which was subtracted from `hooks_ns`.
+    let uncalibrated_ns =
+        json["hooks_ns"].as_f64().unwrap() + json["calibration_ns"].as_f64().unwrap();
+    assert!(uncalibrated_ns > 0.0, "{json}");
 }
 
 #[test]
-fn hotstuff_is_profiled() {
+fn hotstuff_reports_consistent_overhead_figures() {
     measure("hotstuff --overhead --clients 8 --for 6s --json");
 }
 

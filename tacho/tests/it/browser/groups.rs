@@ -44,7 +44,8 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     browser.wait_for_health("healthy");
     browser.wait("the first panel", |browser| browser.text(&format!("{TIMELINE} .legend li")));
 
-    // The process is node 1. It leads every third group, so it notices the stop in 334 groups.
+    // The process is node 1. It leads every third group, so it notices in 334 groups that node 3
+    // has stopped.
     broker.stop_node_3();
     broker.run(3);
     browser.wait_for_health("pending");

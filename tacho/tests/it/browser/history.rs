@@ -35,7 +35,7 @@ fn write(store: &StoreMetrics, seconds: u64) {
 
 #[test]
 #[ignore = "needs Chromium"]
-fn every_range_has_its_panels() {
+fn panels_are_drawn_for_every_time_range() {
     let registry = Registry::new();
     let store = StoreMetrics::register(&registry).expect("its own registry");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();

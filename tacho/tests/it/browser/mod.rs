@@ -32,7 +32,7 @@ fn wait_for_state(browser: &Browser, state: &str) {
     browser.wait(&format!("state {state}"), |browser| is_in_state(browser, state));
 }
 
-/// Scrolls to the bundles' panels, which only load while they are visible, and waits for them.
+/// Scrolls to the dashboard's panels, which only load while they are visible, and waits for them.
 fn wait_for_panels(browser: &Browser) {
     browser.wait("panels", |browser| {
         browser.run("document.getElementById('panels').scrollIntoView()");

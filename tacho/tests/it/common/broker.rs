@@ -1,5 +1,5 @@
-//! Two fixtures: a process on a manual clock with a history, rules, health and a listener, and a
-//! broker that records node 1's view of many three-node Raft groups.
+//! Two fixtures on a manual clock. `Process` is an engine with a history, rules, health and a
+//! listener. `Broker` records node 1's view of many three-node Raft groups.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

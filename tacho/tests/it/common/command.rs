@@ -51,8 +51,8 @@ pub fn has_in_order(text: &str, parts: &[&str]) -> bool {
     true
 }
 
-/// Returns the progress output of `--compare` that follows the last announcement of a repeated
-/// round, or all of the output if no round stalled and had to be repeated.
+/// Returns the progress output of `--compare` from the last repeated round onwards, or all of the
+/// output if no round was repeated. A round is repeated if it stalls.
 pub fn last_round(progress: &str) -> &str {
     progress.rsplit_once("repeating this round").map_or(progress, |(_, rest)| rest)
 }

@@ -186,7 +186,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
 }
 
 #[test]
-fn the_dashboards_numbers_add_up() {
+fn dashboard_endpoints_aggregate_all_nodes_and_reject_invalid_requests() {
     let nodes = [Node::start(), Node::start()];
     for (node, events) in nodes.iter().zip([1_000.0, 234.0]) {
         node.store.storage_events.set(events);

@@ -18,7 +18,7 @@ use test_support::prometheus::panels::{PendingQueries, instant_query};
 /// The timeout for waiting on a condition, long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The rate window, which suits the scrape interval of [`server`].
+/// The rate window, which spans several scrape intervals of the Prometheus in [`server`].
 const WINDOW: &str = "10s";
 
 /// Pairs of a name and a reason, for the alerts that are expected never to fire or the metrics that

@@ -32,7 +32,7 @@ fn generation(screen: &Screen) -> Option<u64> {
 }
 
 /// Returns the first line below the title of a panel, without the panels beside it.
-fn line_of(screen: &Screen, title: &str) -> Option<String> {
+fn first_line(screen: &Screen, title: &str) -> Option<String> {
     let rows = rows(screen);
     let title_border = format!("╭ {title} ");
     let (title_index, row) =
@@ -75,7 +75,7 @@ fn top_follows_a_cluster_through_a_restart() {
         terminal.wait_for_row(&[&format!("╭ {title} ─")]);
     }
     let role = |screen: &Screen| {
-        let line = line_of(screen, "Role")?;
+        let line = first_line(screen, "Role")?;
         ["leader", "follower"].iter().any(|role| line.contains(role)).then_some(())
     };
     terminal.wait("a role", role);
@@ -85,7 +85,7 @@ fn top_follows_a_cluster_through_a_restart() {
     let first = terminal.wait("a generation", generation);
     terminal.wait("a later generation", |screen| generation(screen).filter(|now| *now > first + 1));
     let commit_line = |screen: &Screen| {
-        line_of(screen, "Entries committed per second")
+        first_line(screen, "Entries committed per second")
             .filter(|line| line.contains("/s") && line.contains('▇'))
     };
     let before = terminal.wait("commits", commit_line);
@@ -108,7 +108,7 @@ fn top_follows_a_cluster_through_a_restart() {
     terminal.wait_for_row(&["PromQL: sum(raft_running)"]);
     terminal.press(ENTER);
     terminal.wait("an answer", |screen| {
-        line_of(screen, "sum(raft_running)").filter(|line| line.ends_with(" 3│"))
+        first_line(screen, "sum(raft_running)").filter(|line| line.ends_with(" 3│"))
     });
     // Erase the expression with Backspace (0x7f), which removes its panel.
     terminal.press(&format!("/{}{ENTER}", "\x7f".repeat(20)));

@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 use vt100::{Cell, Color, Screen};
 
 /// The size of a cell and of its font, in pixels.
-const WIDTH: f64 = 8.4;
-const HEIGHT: f64 = 17.0;
+const CELL_WIDTH: f64 = 8.4;
+const CELL_HEIGHT: f64 = 17.0;
 const FONT_SIZE: f64 = 14.0;
 /// The margin around the screen, in pixels.
 const MARGIN: f64 = 10.0;
@@ -71,8 +71,8 @@ impl Style {
 pub fn svg(screen: &Screen) -> String {
     let (rows, columns) = screen.size();
     let (width, height) = (
-        f64::from(columns.get()) * WIDTH + 2.0 * MARGIN,
-        f64::from(rows.get()) * HEIGHT + 2.0 * MARGIN,
+        f64::from(columns.get()) * CELL_WIDTH + 2.0 * MARGIN,
+        f64::from(rows.get()) * CELL_HEIGHT + 2.0 * MARGIN,
     );
     let variables = |pick: fn(&(&str, &str, &str)) -> String| {
         COLOURS.iter().map(pick).collect::<Vec<_>>().join(";")
@@ -108,8 +108,8 @@ impl Shapes {
     /// Draws a cell as a shape. Returns `false` if it holds text instead.
     fn draw(&mut self, cell: &Cell, x: f64, y: f64) -> bool {
         // Half the cell's width, half its height, and the radius of a corner.
-        let (w, h, r) = (WIDTH / 2.0, HEIGHT / 2.0, 4.0);
-        let (mid_x, mid_y, right, bottom) = (x + w, y + h, x + WIDTH, y + HEIGHT);
+        let (w, h, r) = (CELL_WIDTH / 2.0, CELL_HEIGHT / 2.0, 4.0);
+        let (mid_x, mid_y, right, bottom) = (x + w, y + h, x + CELL_WIDTH, y + CELL_HEIGHT);
         let path = match cell.contents() {
             "─" => format!("M{x:.1} {mid_y:.1}H{right:.1}"),
             "│" => format!("M{mid_x:.1} {y:.1}V{bottom:.1}"),
@@ -123,12 +123,12 @@ impl Shapes {
                 // The bars `▁` to `█` are U+2581 to U+2588, and are one to eight eighths high.
                 let nth = text.chars().next().map_or(0, u32::from).checked_sub(0x2580);
                 let Some(eighths) = nth.filter(|nth| (1..=8).contains(nth)) else { return false };
-                let bar_height = HEIGHT * f64::from(eighths) / 8.0;
+                let bar_height = CELL_HEIGHT * f64::from(eighths) / 8.0;
                 // Leave a small gap, so that adjacent bars stay distinct.
                 let path = format!(
                     "M{x:.1} {bottom:.1}v{:.1}h{:.1}v{bar_height:.1}z",
                     -bar_height,
-                    WIDTH - 0.6
+                    CELL_WIDTH - 0.6
                 );
                 self.add(&Style::of(cell), "s", &path);
                 return true;
@@ -145,7 +145,7 @@ impl Shapes {
 }
 
 fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, columns: u16) {
-    let y = MARGIN + f64::from(row) * HEIGHT;
+    let y = MARGIN + f64::from(row) * CELL_HEIGHT;
     let cell = |column: u16| screen.cell(row, column).expect("within the screen");
     let mut column = 0;
     // Draw backgrounds first, so that they do not cover any text.
@@ -155,7 +155,14 @@ fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, co
             (column..columns).find(|next| Style::of(cell(*next)).background != style.background);
         let end = end.unwrap_or(columns);
         if style.background != "ground" {
-            rect(out, &style.background, x_of(column), y, f64::from(end - column) * WIDTH, HEIGHT);
+            rect(
+                out,
+                &style.background,
+                x_of(column),
+                y,
+                f64::from(end - column) * CELL_WIDTH,
+                CELL_HEIGHT,
+            );
         }
         column = end;
     }
@@ -179,8 +186,8 @@ fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, co
         let text = text.replace('&', "&amp;").replace('<', "&lt;");
         let class = class(&style);
         let x = x_of(column);
-        let baseline = y + HEIGHT * 0.74;
-        let length = f64::from(end - column) * WIDTH;
+        let baseline = y + CELL_HEIGHT * 0.74;
+        let length = f64::from(end - column) * CELL_WIDTH;
         writeln!(out, "<text class=\"{class}\" x=\"{x:.1}\" y=\"{baseline:.1}\" textLength=\"{length:.1}\">{text}</text>")
             .expect("memory");
         column = end;
@@ -203,5 +210,5 @@ fn class(style: &Style) -> String {
 }
 
 fn x_of(column: u16) -> f64 {
-    MARGIN + f64::from(column) * WIDTH
+    MARGIN + f64::from(column) * CELL_WIDTH
 }
