@@ -216,7 +216,8 @@ impl Procfs {
         if !pid.ends_with(' ') || !fields.starts_with(' ') {
             return None;
         }
-        // It also requires 37 fields, although only the first 23 are used here.
+        // `procfs-core` also requires 37 fields. Only the first 23 are used here, so append zeros
+        // in case the others are missing.
         let padded = text.trim().to_owned() + &" 0".repeat(37 - 23);
         Stat::from_read(padded.as_bytes()).ok()
     }

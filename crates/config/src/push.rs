@@ -156,8 +156,8 @@ impl TargetConfig {
         })
     }
 
-    /// Returns the key of the TLS file that the error message `text` mentions, or `url` if it
-    /// mentions none.
+    /// Returns the configuration key that names the TLS file mentioned in the error message `text`,
+    /// or `url` if the message mentions no such file.
     fn key_of_mentioned_file(&self, text: &str) -> &'static str {
         let files = [
             ("client_key", &self.client_key),

@@ -223,10 +223,10 @@ impl History {
     /// Returns a selector if `matchers` name a classic series of a histogram `x`: `x_bucket`,
     /// `x_sum` or `x_count`. Set `is_otherwise_empty` if no stored series matched.
     ///
-    /// A stored series with such a name hides the one derived from the HDR histogram `x`, because
-    /// both may hold the same values with different bounds. If `x` is a float histogram, both are
-    /// selected instead: version 1 of the log format may have stored the older samples of `x` in a
-    /// series named `x_bucket`.
+    /// If `x` is an HDR histogram, a stored series with such a name hides the derived series,
+    /// because both may hold the same values with different bounds. If `x` is a float histogram,
+    /// both are selected: version 1 of the on-disk log may have stored the older samples of `x` in
+    /// a series named `x_bucket`.
     fn classic_selector(
         &self,
         store: &Store,

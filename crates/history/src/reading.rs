@@ -1,7 +1,7 @@
 //! Reads time windows of series from the store.
 //!
-//! Timestamps and chunks are collected under the store's lock. The chunks are decoded after the
-//! lock is released.
+//! Timestamps and chunks (the encoded values of one series in one block of rows) are collected
+//! under the store's lock. The chunks are decoded after the lock is released.
 
 mod histograms;
 mod ranges;

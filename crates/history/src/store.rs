@@ -100,7 +100,7 @@ pub(crate) struct Store {
     last_unix: Duration,
     pub(crate) admission: Admission,
     /// The time at which the series of the first snapshot were zero, if it is known. Appending that
-    /// snapshot moves it to [`Tier::zero_time`].
+    /// snapshot moves the time to [`Tier::zero_time`].
     pub(crate) start_time: Option<StartTime>,
     /// Set if the memory limit made some series lose their older rows in the finest tier. From this
     /// time on, that tier is complete for every series.
@@ -148,7 +148,8 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// A store with tiers of these steps and spans, in milliseconds, finest first.
+    /// Creates a store. `tiers` holds the step and the retention of each tier in milliseconds,
+    /// finest tier first.
     pub(crate) fn new(tiers: &[(i64, i64)], max_bytes: usize) -> Self {
         // The finest tier is only lightly compressed, unless it is the only tier.
         let is_dense = |index: usize| index > 0 || tiers.len() == 1;
@@ -290,7 +291,7 @@ impl Store {
         };
         let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
 
-        // Updating a reference count waits for its cache miss, so prefetch the counts in batches.
+        // A cache miss stalls the update of a reference count, so prefetch the counts in batches.
         for batch in Vec::from_iter(all.filter(differs)).chunks(PREFETCH_BATCH) {
             for &(index, id) in batch {
                 prefetch::reference_counts(&histograms[index]);

@@ -10,7 +10,8 @@ use tachometer_support::input::{read_file, text::decoded};
 const MAX_EXCERPTS: usize = 100;
 /// The maximum length of a source line that is shown. An error in a longer line gets no excerpt.
 const MAX_EXCERPT_BYTES: usize = 4 << 10;
-/// The maximum number of space-separated words in a path. Each costs a file system lookup.
+/// The maximum number of space-separated words in a path within an error message. Finding where the
+/// path starts costs one file system lookup per word.
 const MAX_PATH_WORDS: usize = 32;
 
 /// Formats an expression and its error, with a caret if `reason` has a position.

@@ -224,7 +224,7 @@ fn age(ms: i64) -> String {
         Ok(0) => "0 s".to_owned(),
         Ok(ms) if ms < 60_000 => format_duration(Duration::from_millis(ms)),
         Ok(ms) => format_whole_seconds(Duration::from_millis(ms)),
-        // The age is negative if the process's clock is ahead.
+        // The age is negative if the clock of the queried process is ahead.
         Err(_) => format!("-{}", format_duration(Duration::from_millis(ms.unsigned_abs()))),
     }
 }

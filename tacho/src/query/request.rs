@@ -37,7 +37,8 @@ fn execute(args: &QueryArgs) -> anyhow::Result<String> {
     let backend = args.access.backend(&args.url)?;
     let explain_error = |error: BackendError| explain(args, &error);
     let (result, evaluated_at) = match args.range {
-        // Without `--at`, the process uses its current time, or the end of an opened history.
+        // Without `--at`, the queried process uses its current time. If it serves a saved history,
+        // it uses the time at which that history ends.
         None => (backend.instant(&args.expression, args.at).map_err(explain_error)?, args.at),
         Some(range) => {
             let end =

@@ -28,7 +28,7 @@ pub struct MetricCheck {
     pub note: Option<Arc<str>>,
     /// The missing names, and the number of existing names, when `note` was written. `note` is
     /// rewritten only if either changes.
-    warning_key: (String, usize),
+    note_key: (String, usize),
 }
 
 impl MetricCheck {
@@ -84,11 +84,11 @@ fn describe(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
 impl Rules {
     /// Returns the rules that read a metric that does not exist, for example because of a typo.
     ///
-    /// Each item has the group name, the rule name, and a message that names the missing metric and
-    /// the closest existing name. A note is cleared once the metric appears.
+    /// Each item has the group name, the rule name, and a note that names the missing metric and
+    /// the closest existing name. The note is cleared once the metric appears.
     ///
-    /// The rules of a `RuleManager` also have a note if they read further back than its history
-    /// reaches.
+    /// A rule in a `RuleManager` also has a note if it reads further back than the manager's
+    /// history reaches.
     ///
     /// ```
     /// # use tachometer::{Engine, History, ManualClock, Registry, rules::{RuleFile, RuleSettings, Rules}};
@@ -175,11 +175,11 @@ impl Rules {
             names.extend(stored_names(&[]).unwrap_or_default());
         }
         for (missing, metrics) in failed_checks {
-            // Reuse the warning if possible, because comparing with all names is slow.
-            let warning_key = (missing.join(" "), names.len());
-            if metrics.note.is_none() || metrics.warning_key != warning_key {
+            // Reuse the note if possible, because comparing with all names is slow.
+            let note_key = (missing.join(" "), names.len());
+            if metrics.note.is_none() || metrics.note_key != note_key {
                 metrics.note = Some(describe(&missing, &names));
-                metrics.warning_key = warning_key;
+                metrics.note_key = note_key;
             }
         }
     }

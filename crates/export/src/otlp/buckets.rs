@@ -2,11 +2,13 @@
 //!
 //! Bucket `i` holds the values in `(b^i, b^(i+1)]` with `b = 2^(2^-scale)`; Prometheus gives it the
 //! index `i + 1`. Buckets `2j` and `2j + 1` merge into bucket `j` of the next coarser scale, so the
-//! number of buckets can be halved without splitting a count. A point uses the finest scale at
-//! which the buckets from its first to its last non-empty one fit within the limit.
+//! number of buckets can be halved without splitting a count. A data point holds every bucket from
+//! the first non-empty one to the last. It uses the finest scale at which their number is within
+//! the encoder's bucket limit.
 //!
-//! The count of each OTLP bucket is the sum of a range of HDR buckets. Each scale has a table of
-//! these ranges. Tables are indexed by ordinal: an HDR bucket's position among all HDR buckets.
+//! The engine records values in HDR buckets, and the count of each OTLP bucket is the sum of a
+//! range of those. Each scale has a table of these ranges. Tables are indexed by ordinal: an HDR
+//! bucket's position among all HDR buckets.
 
 use crate::exponential::{self, TABLE_COUNT, table_index};
 use once_cell::race::OnceBox;

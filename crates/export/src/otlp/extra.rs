@@ -104,7 +104,7 @@ impl EndMarkers {
         self.summaries.extend(other.summaries);
     }
 
-    /// Removes the markers of the series that `layout` has.
+    /// Removes the markers of series that have reappeared in `layout`.
     pub(super) fn remove_live(&mut self, layout: &Layout) {
         self.retain(|name, kind, labels| {
             let family = layout.family(name).filter(|family| family.definition.kind == kind);

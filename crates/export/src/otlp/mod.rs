@@ -111,7 +111,8 @@ pub enum Temporality {
 pub struct OtlpEncoder {
     settings: Settings,
     encoding: Encoding,
-    /// The ID of the layout that `plan` was built for, or zero if the plan must be rebuilt.
+    /// The ID of the layout (a snapshot's list of series) that `plan` was built for, or zero if the
+    /// plan must be rebuilt.
     layout_id: u64,
     plan: RequestPlan,
     /// Remembers the last delivered snapshot, to compute deltas and to find series that have ended.
@@ -305,8 +306,8 @@ impl OtlpEncoder {
         self.cursor.rollback();
     }
 
-    /// Encodes `snapshot` and `markers`. By default, the markers are those of the series that have
-    /// ended since the last delivered snapshot.
+    /// Encodes `snapshot` and `markers`. If `markers` is `None`, writes a marker for each series
+    /// that has ended since the last delivered snapshot.
     fn encode_with_markers(
         &mut self,
         snapshot: &Snapshot,

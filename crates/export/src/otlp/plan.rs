@@ -63,8 +63,8 @@ pub(super) struct Point {
     pub(super) created_ns: u64,
 }
 
-/// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
-/// written for each snapshot.
+/// An OTLP encoding. Bytes that depend only on the layout (the set of series) are rendered once,
+/// and the rest are written for each snapshot.
 pub(super) trait Format {
     /// The prefix and suffix that enclose the `ResourceMetrics` messages of a request.
     const OPEN: &'static [u8] = b"";
@@ -204,8 +204,8 @@ fn point_bytes(labels: &Labels) -> usize {
     POINT_BYTES + labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES).sum::<usize>()
 }
 
-/// Splits points into non-empty chunks, one per metric. Each chunk fills at most about half of a
-/// `ResourceMetrics`, unless it is a single larger point.
+/// Splits points into non-empty chunks, one per metric. A `ResourceMetrics` is closed once it has
+/// `Sink::FULL` bytes. A chunk takes at most about half of that, unless a single point is larger.
 fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;

@@ -49,8 +49,8 @@ impl OtlpRequests {
         self.encoder.is_delta()
     }
 
-    /// Raises the bucket limit so far that no histogram loses precision to it. Use this if the
-    /// requests' exponential buckets are converted to explicit buckets afterwards.
+    /// Raises the bucket limit so that buckets are never merged. Use this if the requests'
+    /// exponential buckets are converted to explicit buckets afterwards.
     pub fn keep_all_buckets(&mut self) {
         // Even at the finest scale, all 64-bit values together span only about 2^14 buckets.
         self.encoder.settings.max_buckets = 1 << 16;
@@ -104,8 +104,8 @@ impl OtlpRequests {
     /// Reports whether the request at `index` of snapshot `generation` was delivered or lost.
     /// Requests must be delivered in order, but may be lost in any order.
     ///
-    /// The next requests repeat the end markers of a lost request. With delta temporality, they
-    /// also include its data.
+    /// If a request is lost, the next requests repeat its end markers (the points that mark series
+    /// as ended). With delta temporality, they also include its data.
     pub fn report_outcome(&mut self, generation: u64, index: usize, is_delivered: bool) {
         self.markers.report_outcome(generation, index, is_delivered);
         if !self.is_delta() {

@@ -1,4 +1,6 @@
 //! Keeps end markers until their requests have been delivered, and resends those that were lost.
+//!
+//! An end marker is a data point without a value, which tells the receiver that a series has ended.
 
 use super::Settings;
 use super::extra::EndMarkers;
@@ -6,25 +8,25 @@ use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked};
 use tachometer_engine::diagnostics::{Level, log_message};
 
-/// The number of snapshots whose markers may wait for an outcome. A protocol that wraps the OTLP
-/// protocol might never report one.
+/// The maximum number of snapshots whose markers wait to be reported as delivered or lost. A limit
+/// is needed because a push protocol that wraps `OtlpProtocol` might never report either outcome.
 const MAX_PENDING_SNAPSHOTS: usize = 1_000;
 
-/// The number of lost markers that one snapshot may resend. The limit rises to the number of series
-/// in the largest snapshot.
+/// The initial limit on the number of lost markers that are resent with one snapshot. If a snapshot
+/// has more series than the limit, the limit rises to that number.
 ///
 /// Without a limit, requests could grow during an outage until the receiver refuses them all.
-const MAX_RESENT_MARKERS: usize = 1_000;
+const INITIAL_RESEND_LIMIT: usize = 1_000;
 
 /// Decides which end markers are sent with each snapshot.
 #[derive(Debug)]
 pub(super) struct MarkerTracker {
-    /// The last encoded snapshot. It is never rolled back, because even a lost request may have
-    /// reached the receiver.
+    /// Remembers the last encoded snapshot. The cursor is never rolled back, because even a request
+    /// that is reported as lost may have reached the receiver.
     cursor: Cursor,
     /// The markers that may not have been delivered, oldest first.
     pending: Vec<PendingMarkers>,
-    max_resent: usize,
+    resend_limit: usize,
     has_warned: bool,
 }
 
@@ -44,7 +46,7 @@ impl MarkerTracker {
         MarkerTracker {
             cursor,
             pending: Vec::new(),
-            max_resent: MAX_RESENT_MARKERS,
+            resend_limit: INITIAL_RESEND_LIMIT,
             has_warned: false,
         }
     }
@@ -52,7 +54,7 @@ impl MarkerTracker {
     /// Returns the markers to send with `snapshot`: the lost ones, and those of the series that
     /// have ended since the previous call.
     pub(super) fn take_due(&mut self, snapshot: &Snapshot, settings: &Settings) -> EndMarkers {
-        // A series that has returned must not be ended. It gets a new marker if it ends again.
+        // Drop the marker of a series that has reappeared. It gets a new marker if it ends again.
         for pending in &mut self.pending {
             pending.markers.remove_live(&snapshot.columns().layout);
         }
@@ -60,8 +62,8 @@ impl MarkerTracker {
         for lost in self.pending.extract_if(.., |pending| pending.is_lost) {
             markers.append(lost.markers);
         }
-        self.max_resent = self.max_resent.max(snapshot.len());
-        if markers.truncate(self.max_resent) > 0 {
+        self.resend_limit = self.resend_limit.max(snapshot.len());
+        if markers.truncate(self.resend_limit) > 0 {
             self.warn_once();
         }
 
@@ -70,7 +72,8 @@ impl MarkerTracker {
         markers
     }
 
-    /// Records that `markers` are in the requests of snapshot `generation`, from `first_request` on.
+    /// Records that `markers` were sent with snapshot `generation`, in the request at index
+    /// `first_request` or in later ones.
     pub(super) fn track(&mut self, markers: EndMarkers, generation: u64, first_request: usize) {
         if !markers.is_empty() {
             self.pending.push(PendingMarkers {

@@ -106,7 +106,7 @@ impl HistogramPoint<'_> {
         Some(exemplars.iter().filter_map(|exemplar| {
             let time_ns = nanoseconds(exemplar.unix_time);
             let is_in_range = self.exemplars_after_ns.is_none_or(|after| time_ns > after);
-            is_in_range.then(|| (time_ns, exported_count(exemplar.value, self.unit), exemplar))
+            is_in_range.then(|| (time_ns, to_exported_unit(exemplar.value, self.unit), exemplar))
         }))
     }
 }
@@ -224,7 +224,7 @@ impl<F: Format> RequestWriter<'_, F> {
         match metric.kind {
             Kind::Counter => {
                 let increase = self.diff.counter(point.value_index);
-                let number = exported_count(increase.amount(), metric.unit);
+                let number = to_exported_unit(increase.amount(), metric.unit);
                 (Some(self.start_time(increase.change, point)), number)
             }
             Kind::FloatCounter => {
@@ -308,10 +308,11 @@ impl<F: Format> RequestWriter<'_, F> {
     }
 }
 
-/// Converts a count to the exported unit. A unit that needs scaling always gives a double, so that
-/// the stream's type does not change when a value happens to be a whole number of seconds.
+/// Converts a recorded integer to the exported unit. A unit that needs scaling always gives a
+/// double, so that the stream's type does not change when a value happens to be a whole number of
+/// seconds.
 #[inline]
-fn exported_count(count: u64, unit: Unit) -> Number {
+fn to_exported_unit(count: u64, unit: Unit) -> Number {
     match unit.divisor() {
         1 => count.into(),
         divisor => Number::Double(count as f64 / divisor as f64),

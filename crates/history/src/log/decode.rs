@@ -200,7 +200,7 @@ impl Decoder {
 
         let mut previous = -1;
         for _ in 0..input.count()? {
-            let number = self.read_number(input, &mut previous)?;
+            let number = self.read_series_number(input, &mut previous)?;
             let series = &mut self.series[number];
             if !std::mem::take(&mut series.is_present) {
                 return Err("a row removes an unknown series");
@@ -220,7 +220,7 @@ impl Decoder {
             return Err("a row changes more series than exist");
         }
         for _ in 0..change_count {
-            let number = self.read_number(input, &mut previous)?;
+            let number = self.read_series_number(input, &mut previous)?;
             let series = &mut self.series[number];
             if !series.is_present {
                 return Err("a row changes an unknown series");
@@ -248,7 +248,7 @@ impl Decoder {
     /// Reads a series number, which is stored as its distance from `previous + 1`, and updates
     /// `previous`. At the start of each list of series, `previous` must be -1.
     #[inline(always)]
-    fn read_number(
+    fn read_series_number(
         &self,
         input: &mut Input<'_>,
         previous: &mut i64,
@@ -259,7 +259,7 @@ impl Decoder {
         Ok(*previous as usize)
     }
 
-    /// Reads a series that was added or reset. `previous` is as for [`Decoder::read_number`].
+    /// Reads a series that was added or reset. See [`Decoder::read_series_number`] for `previous`.
     fn read_added(
         &mut self,
         payload: &[u8],
@@ -293,7 +293,7 @@ impl Decoder {
             row.named.push(NamedSeries { definition: index, labels, is_summary_sum });
             self.series.len() - 1
         } else {
-            self.read_number(input, previous)?
+            self.read_series_number(input, previous)?
         };
 
         let age_ms = i64::try_from(input.varint()?).map_err(|_| "a timestamp is too large")?;
@@ -311,7 +311,8 @@ impl Decoder {
         let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
         let mut start_time = self.time.saturating_sub(age_ms);
         if origin == Origin::New && age_ms > 0 {
-            // This is the series' first row, so its age counts from the time at which it was zero.
+            // A new series has a nonzero age only in a tier's very first row. That age counts from
+            // the time at which the series was zero, but the series still starts at this row.
             row.zero_time = Some(start_time);
             start_time = self.time;
         }

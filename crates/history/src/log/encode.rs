@@ -16,8 +16,8 @@
 //! | slowest | the [slowest operations](super::slowest), if there are any |
 //!
 //! The age of a series counts from its first row, so it is 0 for a new series. The exception is a
-//! tier's very first row: no earlier row shows when its new series were zero, so their age counts
-//! from that time, if it is known.
+//! tier's very first row, which has no earlier row to show when its new series were zero. There,
+//! the age of a new series counts from the time at which it was zero, if that time is known.
 //!
 //! The bucket bounds of a float histogram are part of its definition. Its counts and sum are stored
 //! as [`float_histogram`] describes.
@@ -283,7 +283,8 @@ impl Encoder {
             }
             let out = &mut self.added.bytes;
             let age_ms = match (origin, self.zero_time) {
-                // The zero precedes the row even if the clock has not advanced.
+                // Write at least 1 even if the clock has not advanced, because the decoder takes an
+                // age of 0 to mean that there is no zero time.
                 (Origin::New, Some(zero_time)) => self.time.saturating_sub(zero_time).max(1),
                 _ => self.time.saturating_sub(state.start_time),
             };

@@ -80,7 +80,8 @@ impl Log {
     /// Starts a row of `tier`. Returns `true` if the row is the first of a segment. The caller must
     /// then add all series to the row, including the unchanged ones.
     ///
-    /// `zero_time` is when the row's new series were zero. Only a tier's very first row has one.
+    /// `zero_time` is the time at which the row's new series had the value zero. It is `None`
+    /// except in a tier's very first row.
     pub(super) fn begin(&mut self, tier: usize, time: i64, zero_time: Option<i64>) -> bool {
         let encoder = &mut self.encoders[tier];
         let Some(starts_segment) = self.queue.admit_row(tier) else {

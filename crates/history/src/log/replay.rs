@@ -31,7 +31,7 @@ use tachometer_engine::columns::BucketDelta;
 /// Pending changes take at most the memory limit divided by this number.
 const PENDING_DIVISOR: usize = 8;
 
-/// The state of a series in the last row of a tier that was read.
+/// The state of a series in one tier, as of the last row replayed into that tier.
 #[derive(Clone, Debug, Default)]
 struct SeriesState {
     /// The cumulative counts of a histogram, without its pending deltas.

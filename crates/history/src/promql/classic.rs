@@ -123,7 +123,7 @@ impl ClassicSelector {
 /// The most recently read time range in milliseconds, and its rows.
 type CachedRows = (RangeInclusive<i64>, Arc<[Row]>);
 
-/// A histogram whose parts are read together.
+/// A stored histogram. Its derived series share it, so that its rows are decoded only once.
 struct Histogram {
     histogram: QuerySeries,
     /// The bounds in the recorded unit. Empty unless buckets are selected.

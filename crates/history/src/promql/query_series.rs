@@ -14,15 +14,17 @@ use tachometer_query::{Content, Distribution, Increase, Labels, STALE, Series};
 /// Limits the memory that a query spends on the histograms of one series before their total size is
 /// known. A first pass keeps this many bytes of histograms, and only measures the rest. If the
 /// total fits within the request's memory limit, a second pass builds the rest again.
-const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
+const MAX_FIRST_PASS_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
 pub(super) struct QuerySeries {
     pub(super) labels: Labels,
     pub(super) data: SeriesData,
-    /// The times of the synthetic [zero samples](super::zeros) that precede each start of the series.
+    /// The times of the synthetic [zero samples](super::zeros), which precede each start or restart
+    /// of the series.
     zeros: Vec<i64>,
-    /// The times of the samples, if they differ from the times of the rows.
+    /// Set for a scraped series. Its samples have the times of the scrapes, instead of the times of
+    /// the rows that store them.
     scrapes: Option<Scrapes>,
     /// A histogram's cumulative count at each time, computed on first use.
     counts: OnceLock<Vec<(i64, u64)>>,
@@ -66,8 +68,8 @@ impl QuerySeries {
             let Some(first) = samples.first() else { return };
             let first_slice = slices.partition_point(|slice| slice.last_time() < first.row_ms);
             let mut time_of = times_of(samples);
-            return self.data.for_each_cumulative(first_slice, add, |row, total| {
-                if let Some(time) = time_of(row) {
+            return self.data.for_each_cumulative(first_slice, add, |row_ms, total| {
+                if let Some(time) = time_of(row_ms) {
                     each(time, total);
                 }
             });
@@ -96,8 +98,8 @@ impl QuerySeries {
         let start = out.len();
         if !key.is_histogram() {
             let mut time_of = times_of(scrapes.within(from_ms, to_ms));
-            self.data.for_each_scalar(|row, value| {
-                out.extend(time_of(row).zip(value.map(|bits| key.exported(bits))));
+            self.data.for_each_scalar(|row_ms, value| {
+                out.extend(time_of(row_ms).zip(value.map(|bits| key.exported(bits))));
             });
         }
         out.extend(scrapes.stale_times(from_ms, to_ms).map(|time| (time, STALE)));
@@ -161,19 +163,19 @@ impl Series for QuerySeries {
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         // Stop building histograms once the request exceeds its memory limit. No error is returned
-        // here, because the evaluator reports the error when it charges for the result.
-        let mut has_capacity = true;
+        // here. The query fails later, when the evaluator counts the result towards the same limit.
+        let mut is_within_limit = true;
         let mut bytes = 0;
         let mut first_dropped_ms = None;
         let definition = &self.data.key.definition;
         let convert =
             |total: &HistogramTotal| distribution(total.populated(), total.sum, definition);
         self.for_each_cumulative(from_ms, to_ms, HistogramTotal::add, |time, total| {
-            if has_capacity {
+            if is_within_limit {
                 let histogram = convert(total);
-                has_capacity = charge(histogram.bytes()).is_ok();
+                is_within_limit = charge(histogram.bytes()).is_ok();
                 bytes += histogram.bytes();
-                if bytes <= UNMEASURED_HISTOGRAM_BYTES {
+                if bytes <= MAX_FIRST_PASS_BYTES {
                     out.push((time, Arc::new(histogram)));
                 } else {
                     first_dropped_ms.get_or_insert(time);
@@ -181,7 +183,7 @@ impl Series for QuerySeries {
             }
         });
 
-        if has_capacity && let Some(first_dropped_ms) = first_dropped_ms {
+        if is_within_limit && let Some(first_dropped_ms) = first_dropped_ms {
             self.for_each_cumulative(
                 first_dropped_ms,
                 to_ms,
@@ -238,7 +240,9 @@ impl Series for QuerySeries {
         let counts = self.counts.get_or_init(|| self.data.counts()).iter();
         if let Some(scrapes) = &self.scrapes {
             let mut time_of = times_of(scrapes.within(from_ms, to_ms));
-            out.extend(counts.filter_map(|(row, count)| Some((time_of(*row)?, *count as f64))));
+            out.extend(
+                counts.filter_map(|(row_ms, count)| Some((time_of(*row_ms)?, *count as f64))),
+            );
             return;
         }
         let in_range = counts.filter(|(time, _)| (from_ms..=to_ms).contains(time));

@@ -39,7 +39,7 @@ struct SelectedSeries {
     series_table: SeriesTable,
     /// The window of each entry, if the selection is read as histograms.
     windows: Vec<SlidingWindow>,
-    /// The memory of `windows` after the last read.
+    /// The size of `windows` in bytes, as of the last read.
     window_bytes: usize,
 }
 
@@ -182,12 +182,12 @@ impl SelectedSeries {
                 return None;
             }
         }
-        self.found(history, &store, has_data)
+        self.read_result(history, &store, has_data)
     }
 
     /// Builds the result of a read. Returns `None` if the selector also matches a histogram's
     /// classic series, such as `_bucket`.
-    fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<ReadResult> {
+    fn read_result(&self, history: &History, store: &Store, has_data: bool) -> Option<ReadResult> {
         let classic = history.classic_selector(store, &self.matchers, !has_data).ok()?;
         classic.is_none().then(|| ReadResult { series_table: self.series_table.clone(), has_data })
     }
@@ -204,7 +204,7 @@ impl Selection for BoundSelection {
         let store = history.store_for_latest(from_ms, to_ms);
         series.update(history, &store)?;
         let has_data = store.for_each_latest(&series.entries, from_ms, to_ms, each)?;
-        series.found(history, &store, has_data)
+        series.read_result(history, &store, has_data)
     }
 
     fn ends(
@@ -217,7 +217,7 @@ impl Selection for BoundSelection {
         let store = history.store();
         series.update(history, &store)?;
         let has_data = store.for_each_ends(&series.entries, from_ms, to_ms, each)?;
-        series.found(history, &store, has_data)
+        series.read_result(history, &store, has_data)
     }
 
     fn increases(
@@ -227,10 +227,10 @@ impl Selection for BoundSelection {
         each: &mut dyn FnMut(u32, HistogramIncrease<'_>),
     ) -> Option<ReadResult> {
         let BoundSelection { history, series } = self;
-        let found = series.increases(history, from_ms, to_ms, each);
+        let read_result = series.increases(history, from_ms, to_ms, each);
         // A read that fails may still have filled some windows.
         series.window_bytes = series.windows.iter().map(SlidingWindow::bytes).sum();
-        found
+        read_result
     }
 
     fn bytes(&self) -> usize {

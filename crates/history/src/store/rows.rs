@@ -1,7 +1,8 @@
 //! Adds rows to a tier.
 //!
 //! New values first go to the tier's [write buffer](super::staged), so the work is proportional to
-//! the number of series that changed.
+//! the number of series that changed. Rows in that buffer are called staged. Each scalar that
+//! changes gets a slot there, which holds its staged values until they are flushed to its column.
 
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
@@ -88,7 +89,7 @@ impl Store {
         defers_histograms
     }
 
-    /// Starts a row, which has all [active](super::staged) series.
+    /// Starts a row, which implicitly contains all [active](super::staged) series.
     pub(crate) fn begin_row(&mut self, tier: usize, time: i64) {
         self.flush_deferred(tier, usize::MAX);
         self.tiers[tier].push(time);

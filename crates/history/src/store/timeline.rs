@@ -17,8 +17,8 @@ use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_support::limits::HISTORY_GAP;
 
-/// The number of milliseconds by which snapshots can be ahead of the engine's time before readers
-/// see them shifted.
+/// Stored times are shifted for readers only if they are ahead of the engine's time by more than
+/// this many milliseconds.
 const TOLERANCE_MS: i64 = 10_000;
 
 #[derive(Debug, Default)]

@@ -200,7 +200,8 @@ fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Optio
     value
 }
 
-/// Reads a variable whose value is a number of milliseconds.
+/// Reads a variable whose value is a number of milliseconds. A duration below `MIN_PUSH_INTERVAL`
+/// is invalid.
 fn duration_variable(name: &str) -> Option<Duration> {
     let parse = |text: &str| text.parse().ok().map(Duration::from_millis);
     parse_variable(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))

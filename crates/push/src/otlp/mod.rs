@@ -18,8 +18,8 @@ use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 ///
 /// See [`Target::otlp`](super::Target::otlp) for how deltas and rejected points are handled.
 ///
-/// A protocol that wraps this one should pass on the outcome of every payload, so that lost
-/// markers for ended series are sent again.
+/// A protocol that wraps this one should tell it whether each payload was delivered or lost. The
+/// data points that mark series as ended can then be resent if they were lost.
 ///
 /// ```
 /// use tachometer::push::OtlpProtocol;

@@ -146,7 +146,7 @@ pub(super) struct ActiveAlerts {
 pub(super) struct AlertFilter<'a> {
     /// The maximum number of alerts of one rule in each cause.
     max_per_rule: usize,
-    /// Omits the alerts whose `group` label has another value.
+    /// If set, omits the alerts whose `group` label has a different value.
     group: Option<&'a str>,
 }
 
@@ -255,8 +255,8 @@ impl QueryHandler for Api {
     ) -> Result<Reply, ApiError> {
         let time_limit = self.settings.time_limit.min(timeout);
         let settings = Settings { time_limit, ..self.settings.clone() };
-        // The memory for parsing, evaluating and serializing this call counts towards the limit of
-        // `request`.
+        // `request` applies one memory limit to the parsing, evaluation and serialization of this
+        // call.
         let request = Request::new(settings, self.max_bytes, cancel_token);
         let mut context = request.clone().context();
         // Dashboard updates omit PromQL warnings, because the dashboard already receives them with

@@ -130,8 +130,8 @@ fn format_float(letter: char, verb: &Verb<'_>, value: f64) -> String {
     apply_sign_flag(verb, text)
 }
 
-/// Formats and pads an integer as a sign and a magnitude. Rust would print a negative number in
-/// two's complement.
+/// Formats and pads an integer as a sign and a magnitude. In hexadecimal, octal and binary, Rust
+/// would otherwise print a negative number in two's complement.
 fn format_integer(letter: char, verb: &Verb<'_>, value: i64) -> String {
     if value == 0 && verb.precision == Some(0) {
         return " ".repeat(verb.width);
