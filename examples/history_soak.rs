@@ -213,7 +213,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 std::thread::sleep(INTERVAL);
             }
         });
-        watch(&engine, &history, &queries, Duration::from_secs(seconds), report_interval)
+        report_and_check(&engine, &history, &queries, Duration::from_secs(seconds), report_interval)
     });
     let failures = failures.load(Ordering::Relaxed);
     if failures > 0 {
@@ -222,20 +222,20 @@ fn main() -> Result<(), Box<dyn Error>> {
     result
 }
 
-/// Prints status lines and checks the limits until `total` has elapsed.
-fn watch(
+/// Prints status lines and checks the limits until `run_time` has elapsed.
+fn report_and_check(
     engine: &Engine,
     history: &History,
     queries: &AtomicU64,
-    total: Duration,
+    run_time: Duration,
     report_interval: Duration,
 ) -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
     let mut earlier = engine.refresh();
     // The resident memory and the history's size at the end of the warm-up.
     let mut after_warm_up: Option<(usize, usize)> = None;
-    while start.elapsed() < total {
-        std::thread::sleep(report_interval.min(total.saturating_sub(start.elapsed())));
+    while start.elapsed() < run_time {
+        std::thread::sleep(report_interval.min(run_time.saturating_sub(start.elapsed())));
         let now = engine.refresh();
         let memory = resident_bytes()?;
         let history_bytes = history.bytes();
@@ -250,7 +250,7 @@ fn watch(
         if now.generation() == earlier.generation() + 1 {
             return Err("no generation was made but the one that was asked for".into());
         }
-        if start.elapsed() >= total / 3 {
+        if start.elapsed() >= run_time / 3 {
             let (before, history_before) = *after_warm_up.get_or_insert((memory, history_bytes));
             // Allow for the history's remaining capacity, plus a quarter for allocator overhead.
             let remaining_capacity = MAX_HISTORY_BYTES.saturating_sub(history_before);

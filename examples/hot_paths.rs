@@ -60,8 +60,9 @@ fn main() -> ExitCode {
     }
 }
 
-/// Calls `path` `n` times. `.ci/instructions` counts only what runs inside this function. It is
-/// generic, so each path is compiled separately and paths do not compete for registers.
+/// Calls `path` `n` times. `.ci/instructions` counts only what runs inside this function. Because
+/// the function is generic, each path is compiled separately and paths do not compete for
+/// registers.
 #[inline(never)]
 fn repeat(n: u64, path: impl FnMut(u64)) {
     (0..n).for_each(path);

@@ -1,6 +1,6 @@
 //! An event store built with axum, under load from clients over real connections. The `tower` layer
 //! records the store's HTTP metrics, and the request handlers record the rest. All of the metrics
-//! are ready-made ones from `tachometer::catalogue::event_store`.
+//! are ready-made ones from `tachometer::catalogue::event_store`, and have the prefix `allsource_`.
 //!
 //! `cargo run --release --example event_store --features axum -- --for 10s`
 //!
@@ -65,7 +65,7 @@ fn main() -> Result<(), Error> {
     check_http(&scrape, &counts)?;
     scrape.check_value("allsource_control_plane_http_requests_total", &[OVERVIEW, "200"], 1)?;
     check_store(&scrape, &counts)?;
-    check_names(&scrape)?;
+    check_every_metric_is_recorded(&scrape)?;
     println!("{} counts on the page are what the clients did", scrape.comparison_count());
     Ok(())
 }
@@ -175,7 +175,7 @@ fn check_store(scrape: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result
 }
 
 /// Checks that every metric of the store and of the control plane has recorded a nonzero value.
-fn check_names(scrape: &Scrape) -> Result<(), Error> {
+fn check_every_metric_is_recorded(scrape: &Scrape) -> Result<(), Error> {
     // At the end, no request is in flight and no client is subscribed.
     let is_expected_zero =
         |name: &&str| matches!(*name, "http_requests_in_flight" | "websocket_connections_active");

@@ -25,7 +25,7 @@ openraft::declare_raft_types!(
 type Meta = SnapshotMetaOf<Types>;
 type Membership = StoredMembershipOf<Types>;
 
-/// A log. Clones share their contents.
+/// The Raft log. Clones share their contents.
 #[derive(Clone, Debug, Default)]
 pub struct Log(Arc<Mutex<Entries>>);
 
@@ -96,7 +96,7 @@ impl RaftLogStorage<Types> for Log {
     }
 }
 
-/// The state machine, which holds a sum. Clones share it.
+/// The state machine, which holds a sum. Clones share the sum.
 #[derive(Clone, Debug, Default)]
 pub struct Machine(Arc<Mutex<State>>);
 

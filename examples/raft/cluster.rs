@@ -19,7 +19,7 @@ pub struct Cluster {
     pub nodes: BTreeMap<u64, ProbedNode<MemStorage>>,
     /// The nodes whose messages are lost, in both directions.
     pub isolated: BTreeSet<u64>,
-    /// Each node's probe, which records its metrics, and its storage. Both survive a restart.
+    /// The probe (which records the metrics) and the storage of each node. Both survive a restart.
     persistent: BTreeMap<u64, (Probe, MemStorage)>,
 }
 

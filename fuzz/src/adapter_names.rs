@@ -44,14 +44,15 @@ enum Name {
     Colliding(Colliding),
 }
 
-/// The separator between `a` and `b` in a name such as `a.b`, or a name that may be too long.
+/// A name that may collide with another. Except for `Long`, each variant selects the separator in
+/// a name such as `a.b`.
 #[derive(Arbitrary, Clone, Copy, Debug)]
 enum Colliding {
     Dot,
     Dash,
     Underscore,
     Blank,
-    /// A name of 240 to 279 bytes.
+    /// A name of 240 to 279 bytes, which may exceed the length limit.
     Long(u8),
 }
 

@@ -55,8 +55,8 @@ const BOUNDS: [Buckets; 6] = [
 
 /// Runs one input; panics if the engine and the oracle disagree.
 pub fn run(plan: &Plan) {
-    // Rarely choose a precision of three significant figures, which needs so many buckets that an
-    // input takes ten times as long.
+    // Only one input in eight uses three significant figures. That precision needs so many buckets
+    // that an input takes ten times as long.
     let figures = [1, 2, 1, 2, 1, 2, 1, 3][usize::from(plan.figures) % 8];
     let (unit, name) =
         if plan.is_nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };

@@ -2,8 +2,8 @@
 //! corrupted bytes must decode to ordered rows without a panic.
 //!
 //! The history stores a series in blocks, with one *row* for each point in time. A block of
-//! histograms has either the *plain* encoding, or the smaller *dense* one. A [`Part`] is a list of
-//! `(bucket index, count)` pairs, followed by the sum of the values.
+//! histograms has either the *plain* encoding, or the smaller *dense* one. A `SparseHistogram` is a
+//! list of `(bucket index, count)` pairs, followed by the sum of the values.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -52,8 +52,8 @@ pub enum Plan {
 pub fn run(plan: &Plan) {
     match plan {
         Plan::Histograms { figures, base, rows, dense, corruption } => {
-            let part = |increment: &Increment| part(*figures, increment);
-            let base = base.as_ref().filter(|_| *dense).map(part);
+            let convert = |increment: &Increment| to_sparse(*figures, increment);
+            let base = base.as_ref().filter(|_| *dense).map(convert);
             let mut next_row = 0;
             let mut numbered_rows = Vec::new();
             for (gap, increment) in rows {
@@ -61,7 +61,7 @@ pub fn run(plan: &Plan) {
                 if next_row as usize >= HISTORY_BLOCK_ROWS {
                     break;
                 }
-                numbered_rows.push((next_row, part(increment)));
+                numbered_rows.push((next_row, convert(increment)));
                 next_row += 1;
             }
             let packed =
@@ -69,7 +69,7 @@ pub fn run(plan: &Plan) {
             let Some(mut bytes) = packed else {
                 // Encoding may fail only if a count is too large for the dense encoding.
                 let has_huge_count =
-                    |part: &SparseHistogram| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
+                    |sparse: &SparseHistogram| sparse.0.iter().any(|bucket| bucket.1 > 1 << 30);
                 assert!(
                     base.iter().chain(numbered_rows.iter().map(|row| &row.1)).any(has_huge_count)
                 );
@@ -118,17 +118,17 @@ pub fn run(plan: &Plan) {
 /// Returns the sum of the rows.
 fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, SparseHistogram)>) -> SparseHistogram {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
-    for (_, part) in rows {
-        for (index, count) in &part.0 {
+    for (_, sparse) in rows {
+        for (index, count) in &sparse.0 {
             *buckets.entry(*index).or_insert(0) += count;
         }
-        sum = sum.wrapping_add(part.1);
+        sum = sum.wrapping_add(sparse.1);
     }
     (buckets.into_iter().collect(), sum)
 }
 
-/// Converts `increment` to a `Part`, without the buckets that are empty or out of range.
-fn part(figures: u8, increment: &Increment) -> SparseHistogram {
+/// Converts `increment`, leaving out the buckets that are empty or out of range.
+fn to_sparse(figures: u8, increment: &Increment) -> SparseHistogram {
     let small = increment.small_buckets.iter();
     let small = small.map(|&(index, count)| (u32::from(index) * 2, u64::from(count)));
     let counts: BTreeMap<u32, u64> = small.chain(increment.any_bucket).collect();

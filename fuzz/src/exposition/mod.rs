@@ -58,6 +58,7 @@ enum Type {
 }
 
 const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio];
+/// The name of the dynamic label of a `Type::Family`.
 const KEY: &str = "key";
 /// Bucket bounds, and whether they are valid: finite, not negative, strictly ascending.
 const BUCKETS: [(Buckets, bool); 9] = [

@@ -11,8 +11,10 @@
 //! progress. Updates that race with a snapshot are left to the loom models and stress tests.
 //!
 //! Process state persists between inputs, as in a real program, so errors in reusing slots and
-//! shards are found too. `TACHOMETER_FUZZ_FENCE=1` selects `Mode::Fence` instead of the operating
-//! system's memory barrier, so every update takes a different path.
+//! shards are found too.
+//!
+//! `TACHOMETER_FUZZ_FENCE=1` selects `Mode::Fence` instead of the operating system's memory
+//! barrier, which exercises a different code path for updates.
 
 mod family;
 mod instance;

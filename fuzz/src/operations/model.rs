@@ -1,4 +1,4 @@
-//! The oracle: a single-threaded model that adds values in maps.
+//! The oracle: a single-threaded model that keeps the expected value of each series in a map.
 //!
 //! An update counts immediately. A snapshot is incomplete if and only if a group of updates is
 //! open. Such a snapshot still includes the open group's updates. The engine holds updates back

@@ -1,4 +1,4 @@
-//! Measures with a counting allocator how much memory API calls use, and that they free it.
+//! Uses a counting allocator to check how much memory API calls use, and that they free it.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::{Read as _, Write as _};
@@ -85,7 +85,7 @@ fn history() -> (Engine, History) {
 }
 
 #[test]
-fn calls_stay_within_their_memory_limit_and_free_it() {
+fn api_calls_stay_within_their_memory_limit_and_do_not_leak() {
     run_isolated(|| {
         let (engine, history) = history();
         let history = Arc::new(history);
@@ -153,7 +153,7 @@ fn an_oversized_query_is_refused_before_it_allocates() {
         for (query, step, limit) in [
             // One operand fits, but not all of them.
             ("work_total + (work_total + (work_total + (work_total + work_total)))", 0.2, "memory"),
-            // Steps share the selected histograms, but each step needs memory for its own products.
+            // Steps share the selected histograms, but `* 2` creates new histograms at each step.
             ("sum(wait{key=~'key-[0-2]'} * 2)", 0.06, "memory"),
             ("sum(work_total)", 0.06, "points"),
             ("work_total", 0.15, "response"),
@@ -177,7 +177,7 @@ fn an_oversized_query_is_refused_before_it_allocates() {
 }
 
 /// Asserts that a large result stays in memory only as points, and is serialized while it is sent.
-/// This is not a separate test, because concurrent tests would distort the count.
+/// Call this in an isolated process, because concurrent tests would distort the count.
 fn assert_large_result_is_held_once(engine: &Engine, history: &Arc<History>) {
     let builder = Listener::builder().query(history.clone(), no_timeout());
     let listener = builder.bind(engine, "127.0.0.1:0").unwrap();

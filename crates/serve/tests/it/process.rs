@@ -27,7 +27,7 @@ fn serve() -> (Engine, Listener) {
 }
 
 #[test]
-fn dropping_in_a_forked_child_does_not_stop_the_listener() {
+fn dropping_the_listener_in_a_forked_child_does_not_stop_it_in_the_parent() {
     run_isolated(|| {
         let (_engine, listener) = serve();
         let mut client = Client::connect(listener.local_addr());

@@ -171,7 +171,7 @@ fn invalid_settings_are_refused() {
 }
 
 #[test]
-fn a_thousand_raft_groups_take_less_than_five_megabytes() {
+fn a_summed_scrape_of_a_thousand_raft_groups_is_under_five_megabytes() {
     let registry = Registry::new();
     let group = |number: u32| {
         let scope = registry.scope([("group", format!("orders/{number}"))]).unwrap();

@@ -14,8 +14,8 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry, Unit};
 const START: u64 = 1_700_000_009;
 const DAY: u64 = 86_400;
 
-/// Simulates a day and an hour of ten events per second, each lasting a millisecond. The last
-/// part of the result is the Unix time at the end, in seconds.
+/// Simulates 25 hours with ten events per second, each lasting a millisecond. Returns the engine,
+/// a responder that answers queries, and the end time in Unix seconds.
 fn simulate_day() -> (Engine, Responder, u64) {
     let registry = Registry::new();
     let done = registry.counter("done_total", "What was done.").unwrap();
@@ -51,7 +51,7 @@ fn data(responder: &Responder, path: &str) -> Value {
 }
 
 #[test]
-fn rates_have_values_over_every_range() {
+fn rates_with_an_automatic_window_have_a_value_at_every_step() {
     let (_engine, responder, now) = simulate_day();
     let assert_near = |text: &Value, expected: f64| {
         let value = text.as_str().map_or(text.as_f64(), |text| text.parse().ok()).unwrap();

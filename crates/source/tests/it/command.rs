@@ -112,8 +112,8 @@ fn timeout_kills_the_process_group() {
 #[cfg(target_os = "linux")]
 fn a_command_does_not_inherit_the_blocked_signals_of_its_thread() {
     // A shell may reset the mask itself, so run `sed` directly and let it read its own mask.
-    let program = ["-n", r#"s/^SigBlk:\s*\(.*\)/blocked{mask="\1"} 1/p"#, "/proc/self/status"];
-    let mut source = CommandSource::new("mask", "/bin/sed", program).unwrap();
+    let arguments = ["-n", r#"s/^SigBlk:\s*\(.*\)/blocked{mask="\1"} 1/p"#, "/proc/self/status"];
+    let mut source = CommandSource::new("mask", "/bin/sed", arguments).unwrap();
     let poll = move || source.poll(&limits(LONG_TIMEOUT)).unwrap();
     // `spawn_thread` blocks asynchronous signals on the new thread.
     let samples = tachometer_engine::runtime::spawn_thread("poll", poll).unwrap().join().unwrap();

@@ -30,7 +30,7 @@ fn number(samples: &Samples, name: &str) -> Option<f64> {
 }
 
 #[test]
-fn reads_a_fake_procfs() {
+fn usage_uptime_and_network_bytes_are_computed_from_procfs() {
     let root = fake_procfs("host");
     let mut host = HostSource::new("host").root(&root).node_id("n1");
     // Of the 200 ticks since the source was created, 100 are `idle` or `iowait`. The 60 ticks of
@@ -46,7 +46,7 @@ fn reads_a_fake_procfs() {
         samples.get("node_network_io_bytes_total", &labels).and_then(Sample::as_number)
     };
     assert_eq!((bytes("received"), bytes("sent")), (Some(71.0), Some(32.0)));
-    // A missing file omits its series. Only a missing `stat` fails the poll.
+    // If a file is missing, its series are omitted. Only a missing `stat` fails the poll.
     fs::remove_file(root.join("meminfo")).unwrap();
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_memory_usage"), None);

@@ -23,6 +23,7 @@ fn server(response: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> FakeServ
     FakeServer::with_handler("127.0.0.1:0", move |_, stream| response(stream))
 }
 
+/// The status line and headers of a response, without the empty line that ends them.
 const HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nConnection: close\r\n";
 
 #[test]

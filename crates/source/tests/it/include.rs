@@ -1,4 +1,5 @@
-//! Tests of `include` with the real `prometheus` and `prometheus-client` crates.
+//! Tests of `source::include`, which adds another library's text output to each snapshot. They use
+//! the real `prometheus` and `prometheus-client` crates.
 
 use prometheus::{CounterVec, Gauge, HistogramOpts, HistogramVec, IntCounter, Opts};
 use prometheus_client::encoding::text::encode;
@@ -38,8 +39,8 @@ fn series(format: PageFormat, exposition: &str) -> Vec<Series> {
     all
 }
 
-/// Returns an engine that includes the text in the mutex. Encoding fails while the mutex holds
-/// `None`.
+/// Returns an engine and a mutex. Each snapshot includes the metrics text that the mutex holds.
+/// While the mutex holds `None`, the `include` callback fails.
 fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
     let text = Arc::new(Mutex::new(Some("")));
     let shared_text = text.clone();
@@ -50,7 +51,7 @@ fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'stati
 }
 
 #[test]
-fn prometheus_keeps_its_types_and_buckets() {
+fn metrics_of_the_prometheus_crate_keep_their_types_and_buckets() {
     let (external, registry) = (prometheus::Registry::new(), Registry::new());
     let histogram = |name: &str, bounds: &[f64]| {
         let options = HistogramOpts::new(name, "Help.").buckets(bounds.to_vec());
@@ -101,7 +102,7 @@ fn prometheus_keeps_its_types_and_buckets() {
 }
 
 #[test]
-fn prometheus_client_keeps_its_types_and_buckets() {
+fn metrics_of_the_prometheus_client_crate_keep_their_types_and_buckets() {
     let mut external = prometheus_client::registry::Registry::with_prefix("node");
     let votes = Family::<Vec<(&str, &str)>, counter::Counter>::default();
     let height = gauge::Gauge::<i64>::default();

@@ -51,7 +51,7 @@ fn polled_snapshots_in(
     counts.iter().map(poll).collect()
 }
 
-/// Like [`polled_snapshots`], but for an included registry, with a snapshot every second.
+/// Like [`polled_snapshots`], but reads the counts with `source::include`, once per second.
 fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
     let next = Arc::new(Mutex::new(None));
     let current = next.clone();
@@ -70,8 +70,8 @@ fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snap
     counts.iter().map(snapshot_with).collect()
 }
 
-/// Returns the snapshots that a push target is sent: one in `every`, plus the last one. Each also
-/// has the final values of the series that were removed since the previous push.
+/// Returns the snapshots that a push target receives: one out of each `every` snapshots, plus the
+/// last. Each also has the final values of the series that were removed since the previous push.
 fn pushed_snapshots(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
     let mut removed = RemovedSeries::default();
     let mut preparer = SnapshotPreparer::default();
@@ -159,7 +159,7 @@ fn a_cumulative_target_gets_the_value_of_the_source() {
 }
 
 #[test]
-fn resumed_included_counter_has_no_increase() {
+fn an_included_counter_that_resumes_at_the_same_value_has_no_increase() {
     let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     let counts = [vec![Some(1_000); 20], vec![None, Some(1_000), Some(1_000)]].concat();

@@ -107,8 +107,8 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
         let s = Duration::from_secs;
         History::builder().tier(s(1), s(30)).tier(s(10), s(3_600)).directory(&directory)
     };
-    // The test runs for 400 s, and the fine tier spans only 30 s, so the query at 100 s is beyond
-    // that span. `n_total` grows by 20 per second and is scraped every 7 s.
+    // The test runs for 400 s, and the 1 s tier retains only 30 s, so the query at 100 s is outside
+    // that tier's retention. `n_total` grows by 20 per second and is scraped every 7 s.
     let check = |history: &History| {
         assert_near(query_at(history, 100.0, "irate(n_total[60s])"), 20.0);
         assert_near(query_at(history, 395.0, "irate(n_total[15s])"), 20.0);
@@ -151,7 +151,7 @@ fn a_rarely_scraped_series_stays_visible_beyond_the_lookback() {
 }
 
 #[test]
-fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
+fn the_first_failed_scrape_ends_the_series_and_sets_the_up_metric_to_zero() {
     let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     let settings = |job| every(5).label("job", job).up_metric(true);
@@ -265,7 +265,7 @@ fn a_counter_stays_a_counter_whatever_its_values() {
 }
 
 #[test]
-fn deltas_continue_across_a_counters_first_fraction() {
+fn deltas_continue_when_a_counter_becomes_fractional() {
     let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     let target = FakeTarget::new(&fixture, "a", every(1));
@@ -288,7 +288,7 @@ fn deltas_continue_across_a_counters_first_fraction() {
 }
 
 #[test]
-fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
+fn a_scraped_fraction_is_truncated_if_a_local_integer_counter_has_the_same_name() {
     let fixture = Fixture::new();
     fixture.registry.counter("n_total", "Local.").unwrap().add(1);
     let target = FakeTarget::new(&fixture, "a", every(1));
@@ -323,7 +323,7 @@ fn histograms_keep_the_bounds_of_all_targets() {
 }
 
 #[test]
-fn a_peer_cannot_send_unlimited_lists_of_bounds() {
+fn received_bucket_lists_beyond_the_limit_are_replaced_by_the_default_bounds() {
     let warnings = test_support::process::isolated_stderr(|| {
         let peer = Fixture::new();
         peer.registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.5])).histogram().unwrap();

@@ -271,7 +271,7 @@ fn concurrent_runs_never_corrupt_a_shared_file() {
 }
 
 #[test]
-fn only_float_metrics_need_version_2() {
+fn format_version_2_is_written_only_if_there_are_float_metrics() {
     let (dir, test) = (TempDir::new(), Collector::new());
     let write = || {
         let artifact = Artifact::builder("run").create(dir.file()).unwrap();

@@ -19,7 +19,7 @@ fn cluster() -> Collector {
 }
 
 #[test]
-fn cut_contains_only_its_own_updates_since_the_previous_cut() {
+fn cut_returns_only_the_updates_to_its_collector_since_the_previous_cut() {
     let (test, unrelated) = (cluster(), cluster());
     let recorded = test.cut();
     recorded.assert_counter("commits_total", &[], 12);

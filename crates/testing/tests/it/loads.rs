@@ -58,7 +58,7 @@ proptest! {
     }
 
     #[test]
-    fn clients_are_independent(seed: u64, number in 0..1_000u64) {
+    fn clients_do_not_affect_each_other(seed: u64, number in 0..1_000u64) {
         let load = ClosedLoop::new(seed, values(0), values(1));
         let alone: Vec<_> = load.client(number).take(20).collect();
         let (mut first, mut second) = (load.client(number), load.client(number + 1));
@@ -166,7 +166,7 @@ fn invalid_settings_are_rejected() {
 }
 
 #[test]
-fn streams_of_one_seed_are_different() {
+fn random_streams_differ_by_seed_name_and_number() {
     let first = |random: Random| random.clone().next_u64();
     let mut all: Vec<u64> =
         (0..1_000).map(|number| first(Random::stream(1, "client", number))).collect();

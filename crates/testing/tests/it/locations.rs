@@ -9,7 +9,8 @@ fn a_ratio_of_missing_counters_fails() {
     Collector::new().cut().assert_ratio(("errors_total", &[]), ("requests_total", &[]), ..=0.5);
 }
 
-/// Only the process-wide panic hook sees the location, so this reads a child's standard error.
+/// Only the process-wide panic hook sees the location, so this test runs the test above in a child
+/// process and reads the child's standard error.
 #[test]
 fn a_ratio_of_missing_counters_reports_the_caller() {
     let output = Command::new(std::env::current_exe().unwrap())

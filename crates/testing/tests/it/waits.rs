@@ -66,7 +66,7 @@ fn advance_until_moves_the_clock_until_the_condition_holds() {
             *done == 0
         });
     });
-    // The second wait saw the 101 values from 3,602 to 3,702, and lists only the first and the
+    // The second wait saw the 101 values from 3,602 to 3,702, and lists only the first few and the
     // last few.
     let lines: Vec<&str> = message.lines().collect();
     assert_eq!(

@@ -37,7 +37,7 @@ fn invalid_address_error_suggests_a_valid_one() {
 }
 
 #[test]
-fn stopping_closes_everything_at_once_and_frees_the_port() {
+fn stopping_closes_all_connections_at_once_and_frees_the_port() {
     // Run in a separate process: a child that another test spawns would inherit the listener's
     // socket, and keep it open until the child calls `exec`.
     run_isolated(|| {
@@ -121,7 +121,7 @@ fn scrapes_fail_after_the_engine_stops() {
 }
 
 #[test]
-fn dropping_the_engine_during_scrapes_returns_503() {
+fn concurrent_scrapers_get_503_once_the_engine_is_dropped() {
     for _ in 0..20 {
         let Fixture { engine, listener, .. } = Fixture::new();
         let address = listener.local_addr();

@@ -139,8 +139,8 @@ fn stalled_readers_hold_a_bounded_number_of_responses() {
 #[test]
 fn connections_over_the_limit_are_rejected_and_counted() {
     let _guard = lock_descriptors();
-    // The listener replaces a connection that has been idle for longer than the request time. Use a
-    // long request time to prevent that.
+    // The listener replaces a connection that has been idle for longer than `request_time`, the
+    // request timeout. Use a long timeout to prevent that.
     let fixture =
         Fixture::from_builder(Listener::builder().request_time(limits::HTTP_IDLE_TIMEOUT), true);
     let mut clients: Vec<_> =

@@ -123,7 +123,7 @@ fn unknown_paths_and_methods_get_helpful_errors() {
 }
 
 #[test]
-fn malformed_request_gets_400_and_closes() {
+fn malformed_request_gets_400_and_its_connection_is_closed() {
     let fixture = Fixture::new();
     let malformed: [&[u8]; 6] = [
         // The start of a TLS handshake.

@@ -299,7 +299,7 @@ fn events_endpoint_requires_rules_and_accepts_get_and_head() {
     let mut events = open(&protected, "Authorization: Bearer t0ken\r\n");
     fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");
-    // A responder cannot stream.
+    // A `Responder` returns each response whole, without a connection, so it cannot stream.
     let responder = fixture.builder().responder(&fixture.engine).unwrap();
     assert_eq!(responder.respond("GET", "/api/v1/events", []).status(), 501);
     assert_eq!(responder.respond("GET", "/api/v1/alerts", []).status(), 200);

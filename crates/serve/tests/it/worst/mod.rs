@@ -1,8 +1,9 @@
 //! Tests of `Worst`, which exports separate series only for the worst groups (values of the `group`
 //! label), and combines the other groups into a *remainder*.
 //!
-//! A selected group keeps its worst rank for the *hold* time. For the *handover* time after a group
-//! is selected or leaves, its counters stay constant and its updates count in the remainder.
+//! A group with its own series is *selected*. It is ranked by its worst value within the *hold*
+//! time. After a group enters or leaves the selection, its counters stay constant for the
+//! *handover* time, and its updates count in the remainder.
 
 mod model;
 mod pushes;
@@ -74,7 +75,7 @@ impl Process {
 }
 
 #[test]
-fn a_group_starts_at_zero_and_its_final_value_moves_to_a_new_series() {
+fn a_selected_group_counts_from_zero_and_its_final_value_moves_to_a_new_series() {
     let process = Process::start(Worst::new("group", 1).by("lag"));
     let [a, b] = ["a", "b"].map(|name| process.group(name));
     let jobs = [&a, &b].map(|scope| scope.counter("jobs_total", "Jobs.").unwrap());

@@ -10,7 +10,7 @@ use tachometer::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, Regist
 use test_support::random::Random;
 
 const SELECTED_GROUPS: usize = 3;
-/// How long a selected group keeps its worst rank.
+/// A selected group is ranked by its peak lag over this many seconds.
 const HOLD_SECONDS: u64 = 48;
 /// How long a group's counters stay constant after the group enters or leaves the selection.
 const HANDOVER_SECONDS: u64 = 10;

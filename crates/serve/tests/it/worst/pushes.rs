@@ -28,15 +28,15 @@ fn start(time: Duration) -> Process {
 fn push(
     process: &Process,
     targets: impl IntoIterator<Item = Target>,
-    fixture: u64,
+    steps: u64,
     mut receive: impl FnMut(),
 ) {
     let mut pusher = Pusher::builder(&process.engine);
-    for (at, target) in targets.into_iter().enumerate() {
-        pusher = pusher.target(at.to_string(), with_short_intervals(target));
+    for (index, target) in targets.into_iter().enumerate() {
+        pusher = pusher.target(index.to_string(), with_short_intervals(target));
     }
     let pusher = pusher.start().unwrap();
-    for step in 1..=fixture {
+    for step in 1..=steps {
         for group in 1..=GROUPS {
             let scope = process.group(if group == GROUPS { 100 + step } else { group });
             scope.counter("jobs_total", "Jobs.").unwrap().add(group);
@@ -134,7 +134,7 @@ fn prometheus_computes_the_true_totals_and_rates() {
         assert!(max_error(format!("sum(irate({name}[20s]))")) < 1e-9);
         // At each end of a series, `rate` extrapolates by up to one interval, which is an eighth of
         // this window. Two groups can end in one window, and each has under a tenth of the jobs.
-        // The product of these three numbers bounds the error.
+        // The relative error is therefore below 2 * 0.1 / 8.
         let error = max_error(format!("sum(rate({name}[2m]))"));
         println!("the largest error of the rate of {name} is {:.2} %", 100.0 * error);
         assert!(error < 2.0 * 0.1 / 8.0, "{error}");

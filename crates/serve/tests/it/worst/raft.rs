@@ -1,5 +1,6 @@
-//! How the Raft bundle ranks groups by default, and how its alerts behave if only the worst groups
-//! have their own series and the others are combined into a remainder.
+//! Exports of `RaftMetrics` in which only the worst Raft groups are *selected* to have their own
+//! series, and the others are combined into a *remainder*. The tests cover the default ranking of
+//! groups, and the alerts that come with `RaftMetrics`.
 
 use super::{Process, REMAINDER, Scrape, groups};
 use std::collections::BTreeSet;
@@ -24,14 +25,14 @@ const SLOW: u64 = 8;
 /// The group that is stopped, so that it has no leader and no alert.
 const STOPPED: u64 = 9;
 
-/// Returns the alerting and recording rules that come with the Raft bundle.
+/// Returns the alerting and recording rules that come with `RaftMetrics`.
 fn shipped_rules() -> RuleFile {
     RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap()
 }
 
-/// Simulates one node of all groups, and returns a scrape for every interval from time zero. The
-/// node leads the even groups, and each group changes its leader once. Before the faults begin,
-/// groups 0, 1 and 2 have the slowest commits.
+/// Simulates a node that belongs to every group, and returns a scrape for every interval from time
+/// zero. The node leads the even groups, and each group changes its leader once. Before the faults
+/// begin, groups 0, 1 and 2 have the slowest commits.
 fn simulate_scrapes(worst: Worst) -> Vec<Scrape> {
     let process = Process::start_at(worst, Duration::ZERO);
     let history = History::builder().start(&process.engine).unwrap();
