@@ -1,4 +1,7 @@
 //! The time to append a snapshot, and to reopen a persisted history.
+//!
+//! The history's fine tier stores a row for each snapshot, and its coarse tier one row per 15 s.
+//! Each tier compresses its rows in blocks of 240.
 
 use crate::fixture::{Fixture, Random, fixture_with};
 use std::path::Path;

@@ -38,7 +38,7 @@ pub struct Fixture {
 /// Starts an engine and a history. With a `directory`, the history is also written to disk.
 pub fn fixture_with(self_monitoring: bool, directory: Option<&Path>) -> Fixture {
     let registry = Registry::new();
-    // This time is a multiple of 15 s, the step of the coarse tier.
+    // This time is a multiple of 15 s, the interval between the history's long-term rows.
     let clock = ManualClock::at(Duration::from_secs(1_700_000_010));
     let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(self_monitoring);
     let engine = builder.start().expect("the registry has no other engine");

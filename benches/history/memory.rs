@@ -1,4 +1,6 @@
 //! The memory that a day of history takes, for each kind of series.
+//!
+//! A step is the 15 s between two snapshots.
 
 use crate::fixture::{MemoryUse, Random, fixture};
 use bench_workloads::fresh;

@@ -66,7 +66,7 @@ impl Printer<'_, '_> {
     }
 }
 
-macro_rules! numbers {
+macro_rules! impl_field_for_numbers {
     ($($number:ty)*) => { $(
         impl Field for Option<$number> {
             fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
@@ -75,7 +75,7 @@ macro_rules! numbers {
         }
     )* };
 }
-numbers!(f64 i64 u64);
+impl_field_for_numbers!(f64 i64 u64);
 
 impl Field for Option<String> {
     fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {

@@ -129,6 +129,7 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         poll_and_drop(followed.into_body(), polls);
         assert_eq!(outcome(&engine), expected, "{value} {steps:?}");
 
+        // The layer tracks axum's `Body` even without `follow_bodies`.
         for size in [None, Some(2)] {
             let (engine, layer) = set_up();
             let service =

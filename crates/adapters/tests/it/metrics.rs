@@ -70,7 +70,7 @@ fn updates_from_several_crates_are_exported() {
     }
 }
 
-/// Fractional values are not rounded to integers, as in other exporters for the `metrics` crate.
+/// Like other exporters for the `metrics` crate, the adapter does not round values to integers.
 #[test]
 fn fractions_are_kept_whatever_the_unit() {
     let (registry, recorder) = recorder();
@@ -145,7 +145,7 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
 }
 
 #[test]
-fn a_type_conflict_is_counted_and_does_not_panic() {
+fn type_conflicts_and_invalid_values_are_counted_without_a_panic() {
     let (registry, recorder) = recorder();
     registry.counter("native", "A counter of the program's own.").unwrap().add(3);
     metrics::with_local_recorder(&recorder, || {

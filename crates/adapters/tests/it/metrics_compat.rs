@@ -1,4 +1,5 @@
-//! `PrometheusCompat`, compared with the real `metrics-exporter-prometheus`.
+//! Tests `PrometheusCompat`, the mode in which the `metrics` adapter exports the same series as
+//! `metrics-exporter-prometheus` ("the exporter").
 
 use metrics::{Unit, counter, describe_histogram, gauge, histogram, with_local_recorder};
 use metrics_exporter_prometheus::{Matcher as ExporterMatcher, PrometheusBuilder};
@@ -318,7 +319,7 @@ fn an_expired_histogram_restarts_from_zero_through_an_old_handle() {
 }
 
 #[test]
-fn the_mean_is_right_from_the_first_value() {
+fn a_mean_computed_from_rates_includes_the_first_value() {
     for mode in all_modes() {
         let registry = Registry::new();
         let recorder = recorder(&registry, mode.clone());

@@ -26,10 +26,10 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new(idle: Duration) -> Self {
+    fn new(idle_timeout: Duration) -> Self {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let recorder = Recorder::new(&registry).unwrap().idle_timeout(idle);
+        let recorder = Recorder::new(&registry).unwrap().idle_timeout(idle_timeout);
         Fixture { registry, clock, engine, recorder }
     }
 
@@ -102,7 +102,6 @@ fn active_series_and_constant_gauges_do_not_expire() {
     });
 }
 
-/// A gauge keeps its value however long it is not updated.
 #[test]
 fn gauges_do_not_expire() {
     let test = Fixture::new(IDLE_TIMEOUT);
@@ -247,7 +246,7 @@ fn a_series_with_another_owner_does_not_expire() {
 }
 
 #[test]
-fn recorders_and_threads_are_independent_and_leak_nothing() {
+fn recorders_keep_separate_series_and_handles_outlive_their_recorder() {
     let tests: Vec<Fixture> = (0..20).map(|_| Fixture::new(IDLE_TIMEOUT)).collect();
     std::thread::scope(|scope| {
         for _ in 0..3 {
@@ -283,7 +282,7 @@ fn recorders_and_threads_are_independent_and_leak_nothing() {
 /// Creates more series in total than the process can store at once. This only succeeds if dropping
 /// a recorder frees the storage of its series.
 #[test]
-fn slots_of_recorders_that_were_dropped_are_used_again() {
+fn the_storage_of_a_dropped_recorder_is_reused() {
     run_isolated(|| {
         const SERIES: usize = 1_000;
         // `configure_small_arenas` lowers the process's series limit, and returns that limit.

@@ -59,7 +59,7 @@ fn every_kind_of_instrument_is_exported() {
 }
 
 #[test]
-fn counters_of_floats_are_float_counters() {
+fn f64_counters_are_exported_as_float_counters() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
     meter.f64_counter("euros").build().add(0.5, &[]);
@@ -338,7 +338,7 @@ fn a_dropped_registry_is_freed() {
 }
 
 #[test]
-fn boundaries_are_exported_in_the_exported_unit() {
+fn bucket_boundaries_are_converted_to_the_exported_unit() {
     use opentelemetry::metrics::MeterProvider as _;
     let registry = tachometer::Registry::new();
     let settings = tachometer::RegistrySettings::new().family_limit(2).buckets_of("forced", &[7.0]);

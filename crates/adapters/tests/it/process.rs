@@ -139,7 +139,7 @@ fn counters_match_the_kernel_over_many_snapshots() {
 }
 
 #[test]
-fn a_missing_value_has_no_series() {
+fn a_missing_proc_directory_exports_no_series() {
     run_isolated(|| {
         let registry = Registry::new();
         process::register_at(&registry, Path::new("/nonexistent/proc/self")).unwrap();

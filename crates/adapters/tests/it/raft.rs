@@ -94,7 +94,7 @@ impl Group {
 }
 
 #[test]
-fn a_healthy_cluster_records_the_expected_series() {
+fn a_healthy_cluster_reports_its_election_commits_and_traffic() {
     let mut group = Group::new();
     for id in ["1", "2", "3"] {
         for name in ["commit_index", "last_log_index", "last_applied", "log_entries"] {
@@ -277,7 +277,7 @@ fn sole_voter(storage: &raft::storage::MemStorage) -> raft::RawNode<raft::storag
 }
 
 #[test]
-fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
+fn work_that_bypasses_the_adapter_does_not_look_stalled() {
     let registry = Registry::new();
     let storage = raft::storage::MemStorage::new_with_conf_state(([1], []));
     let mut node = Probe::register(&registry).unwrap().follow(sole_voter(&storage));
@@ -369,7 +369,7 @@ impl<F: Fn()> raft::Storage for NotifyingStorage<F> {
 }
 
 #[test]
-fn a_read_of_the_storage_is_shown_in_progress() {
+fn a_storage_read_counts_as_a_ready_operation_in_progress() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     // The number of `ready` operations in progress during each read of the storage.

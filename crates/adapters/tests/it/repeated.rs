@@ -24,7 +24,7 @@ fn refused(snapshot: &Snapshot) -> u64 {
 }
 
 #[test]
-fn instruments_built_at_the_call_site_count_distinct_series() {
+fn rebuilding_an_instrument_does_not_use_up_its_series_limit() {
     for is_new_provider in [false, true] {
         let registry = Registry::new();
         let provider = MeterProvider::new(&registry).unwrap().limit(2);
@@ -110,7 +110,7 @@ fn a_histogram_of_floats_keeps_its_unit_whatever_it_records() {
 }
 
 #[test]
-fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() {
+fn a_rebuilt_observable_shows_the_newest_value_and_uses_bounded_memory() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     // Each callback holds a clone of `token`, so its reference count reveals leaked callbacks.

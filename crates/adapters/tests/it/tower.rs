@@ -90,6 +90,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
     const SAMPLED: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     let respond = service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(())) });
     let exemplar = "{trace_id=\"4bf92f3577b34da6a3ce929d0e0e4736\",span_id=\"00f067aa0ba902b7\"} ";
+    // An exemplar needs exactly one valid header with the "sampled" flag, which is the final `01`.
     for (headers, has_exemplar) in [
         (&[SAMPLED][..], true),
         (&[SAMPLED, SAMPLED], false),

@@ -23,7 +23,7 @@ pub struct Setup {
     pub load: Load,
     /// Whether nodes take snapshots and purge their logs.
     pub compacts: bool,
-    /// Whether a node continues while its log is written.
+    /// Whether a node keeps working while a write to its log is in progress.
     pub writes_in_background: bool,
     /// In tikv's `raft`, whether a leader without a quorum steps down. In openraft 0.10, whether
     /// pre-votes are enabled. openraft 0.9 ignores this setting.
@@ -67,7 +67,7 @@ pub enum NodeFault {
     Isolated,
     /// All messages to the node are lost, but its outgoing messages arrive.
     CannotReceive,
-    /// This many in a thousand of the node's outgoing messages are lost.
+    /// The node loses this many of every thousand messages that it sends.
     Lossy(u64),
     /// Messages to the node take 40 ms longer.
     SlowLink,

@@ -52,7 +52,7 @@ fn long_run() -> Vec<Episode> {
 }
 
 /// Runs a random scenario for each seed, on all CPU cores, and panics if any of them fails.
-fn random_runs<C: Cluster>() {
+fn check_random_runs<C: Cluster>() {
     let fails = |seed: &u64| {
         let (setup, episodes) = scenario::random(*seed);
         let findings = simulate::<C>(setup, &episodes);
@@ -72,7 +72,7 @@ fn random_runs<C: Cluster>() {
     assert_eq!(failed, [0; 0], "these seeds failed");
 }
 
-/// Declares a module for each Raft library. It has one test for each `name: setup, episodes;` line,
+/// Declares a module for each Raft library. It has one test per `name: setup, episodes;` entry,
 /// and a test of the random runs.
 macro_rules! for_each_library {
     ($($name:ident: $setup:expr, $episodes:expr;)*) => {
@@ -90,8 +90,8 @@ macro_rules! for_each_library {
             })*
 
             #[test]
-            fn random_runs() {
-                super::random_runs::<$cluster>();
+            fn random_runs_have_accurate_metrics_and_alerts() {
+                super::check_random_runs::<$cluster>();
             }
         }
     };
@@ -109,25 +109,41 @@ const DEFAULT_SETUP: Setup = Setup {
 for_each_library! {
     lag_does_not_grow_with_the_log: Setup { compacts: false, ..DEFAULT_SETUP }, long_run();
     a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown];
-    a_member_that_never_responds_is_silent: DEFAULT_SETUP, [MemberNeverStarts];
+    a_member_that_never_responds_is_reported_as_silent: DEFAULT_SETUP, [MemberNeverStarts];
     replacing_a_member_fires_no_alert: DEFAULT_SETUP, [ReplaceMember];
     an_idle_group_is_healthy: DEFAULT_SETUP, [Idle, Steady];
-    a_restart_changes_no_count: DEFAULT_SETUP, [RestartFollower, Steady, RestartLeader];
-    a_requested_snapshot_is_no_error: DEFAULT_SETUP, [RequestSnapshot];
-    lost_heartbeats_are_counted_under_reads: Setup { load: Load::Reads, ..DEFAULT_SETUP }, [ShortOutage];
-    a_hung_node_names_the_operation: Setup { voters: 1, ..DEFAULT_SETUP }, [HungDisk, HungApply];
-    an_isolated_leader_names_itself: Setup { load: Load::None, checks_quorum: false, ..DEFAULT_SETUP }, [LeaderIsolated];
-    slow_disks_delay_commits: Setup { writes_in_background: true, ..DEFAULT_SETUP }, [SlowDisks];
-    a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..DEFAULT_SETUP }, [ShortOutage, ReplaceMember, Steady];
-    occasional_losses_do_not_revive_an_outage: Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..DEFAULT_SETUP }, [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
-    one_delay_is_not_a_high_latency: DEFAULT_SETUP, [DiskStall, Steady, Steady, Steady, Steady];
-    a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP }, [RequestSnapshot, ReplaceMember, HungDisk];
+    counters_stay_accurate_across_restarts: DEFAULT_SETUP, [RestartFollower, Steady, RestartLeader];
+    a_requested_snapshot_is_not_counted_as_an_error: DEFAULT_SETUP, [RequestSnapshot];
+    lost_heartbeats_are_counted_under_reads:
+        Setup { load: Load::Reads, ..DEFAULT_SETUP },
+        [ShortOutage];
+    the_stall_alert_names_the_hung_operation:
+        Setup { voters: 1, ..DEFAULT_SETUP },
+        [HungDisk, HungApply];
+    alerts_name_an_isolated_leader_as_the_cause:
+        Setup { load: Load::None, checks_quorum: false, ..DEFAULT_SETUP },
+        [LeaderIsolated];
+    slow_disks_fire_the_commit_latency_alert:
+        Setup { writes_in_background: true, ..DEFAULT_SETUP },
+        [SlowDisks];
+    a_removed_peer_fires_no_alert:
+        Setup { seed: 5, voters: 5, ..DEFAULT_SETUP },
+        [ShortOutage, ReplaceMember, Steady];
+    occasional_losses_after_an_outage_fire_no_alert:
+        Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..DEFAULT_SETUP },
+        [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
+    one_disk_stall_fires_no_latency_alert:
+        DEFAULT_SETUP,
+        [DiskStall, Steady, Steady, Steady, Steady];
+    a_deposed_leader_times_its_last_commits:
+        Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP },
+        [RequestSnapshot, ReplaceMember, HungDisk];
 }
 
 /// openraft 0.9 is not tested. It has no pre-votes, so a follower that receives nothing keeps
 /// starting elections, which depose the leader.
 #[test]
-fn a_follower_that_only_sends_is_silent() {
+fn a_follower_that_cannot_receive_is_reported_as_silent() {
     let setup = Setup { load: Load::None, ..DEFAULT_SETUP };
     check::<tikv::Nodes>(setup, &[FollowerCannotReceive]);
     check::<open::Nodes<open::V0_10>>(setup, &[FollowerCannotReceive]);

@@ -159,7 +159,7 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
 }
 
 /// An alert that must fire during a fault.
-struct Expected<'a> {
+struct ExpectedAlert<'a> {
     /// The alert may have any of these names.
     names: &'a [&'a str],
     /// The alert must have all of these labels.
@@ -169,8 +169,8 @@ struct Expected<'a> {
 }
 
 /// Expects one of the alerts `names`, with `label` set to the node `id`, within `seconds`.
-fn expect<'a>(names: &'a [&'a str], label: &'a str, id: Id, seconds: u64) -> Expected<'a> {
-    Expected { names, labels: vec![(label, id.to_string())], seconds }
+fn expect<'a>(names: &'a [&'a str], label: &'a str, id: Id, seconds: u64) -> ExpectedAlert<'a> {
+    ExpectedAlert { names, labels: vec![(label, id.to_string())], seconds }
 }
 
 /// A simulation in progress.
@@ -316,7 +316,10 @@ impl<C: Cluster> Run<C> {
                 }
                 // Slow disks can also cause a leader change, so the alert may fire on any node.
                 let names = &["RaftCommitLatencyHigh"];
-                self.await_alerts(None, vec![Expected { names, labels: Vec::new(), seconds: 50 }]);
+                self.await_alerts(
+                    None,
+                    vec![ExpectedAlert { names, labels: Vec::new(), seconds: 50 }],
+                );
             }
             HungDisk | HungApply => {
                 let (node_fault, operation) = if episode == HungDisk {
@@ -358,7 +361,7 @@ impl<C: Cluster> Run<C> {
     fn reconfigure(&mut self, members: &mut Membership, roles: &[(Id, Option<bool>)]) {
         for (id, role) in roles {
             members.remove(id);
-            members.extend(role.map(|votes| (*id, votes)));
+            members.extend(role.map(|is_voter| (*id, is_voter)));
         }
         self.wait_until("a membership change", |run| {
             let is_done = run.cluster.leader().is_some_and(|(.., applied)| applied == *members);
@@ -380,13 +383,13 @@ impl<C: Cluster> Run<C> {
         }
         self.await_alerts(
             None,
-            vec![Expected { names: &["RaftLeaderFlapping"], labels: Vec::new(), seconds: 1 }],
+            vec![ExpectedAlert { names: &["RaftLeaderFlapping"], labels: Vec::new(), seconds: 1 }],
         );
     }
 
     /// Continues the current fault until all of `expected` have fired or are overdue, and for at
     /// least 12 s. If there is a `culprit`, the alerts must name that node alone as the cause.
-    fn await_alerts(&mut self, culprit: Option<Id>, mut expected: Vec<Expected<'_>>) {
+    fn await_alerts(&mut self, culprit: Option<Id>, mut expected: Vec<ExpectedAlert<'_>>) {
         self.is_faulty = true;
         let (episode, mut second) = (self.episode, 0);
         while second < 12 || !expected.is_empty() {
@@ -394,7 +397,7 @@ impl<C: Cluster> Run<C> {
             self.run_seconds(1);
             second += 1;
             let firing = self.monitor.alerts(Firing);
-            expected.retain(|Expected { names, labels, seconds }| {
+            expected.retain(|ExpectedAlert { names, labels, seconds }| {
                 let fires = firing.iter().any(|(name, alert_labels)| {
                     names.contains(name)
                         && labels

@@ -10,7 +10,7 @@ use tachometer::{History, Snapshot};
 
 /// Compares instant queries at the time of `snapshot` with the model's `state` at that time.
 pub fn check_latest(history: &History, snapshot: &Snapshot, state: &State) {
-    // Quantiles are in thousandths.
+    // `Part::Quantile` is in thousandths.
     const MEDIAN: Part = Part::Quantile(500);
     let expected = expected::for_state(state);
     let mut actual = Samples::default();

@@ -155,7 +155,8 @@ impl Run {
     }
 
     /// Lets the adapter's series expire. The snapshot in which a series disappears is not
-    /// specified, so the model drops each series when the snapshot does, or at the last snapshot.
+    /// specified, so the model drops a series as soon as a snapshot lacks it, and at the latest
+    /// after `EXPIRY_SNAPSHOTS` snapshots.
     fn expire(&mut self) {
         self.apply(Operation::Snapshot { seconds: 1, is_delivered: true });
         self.clock.advance(IDLE_TIMEOUT);

@@ -63,7 +63,7 @@ pub fn generate(random: &mut Random) -> Vec<Operation> {
             }
             24..28 if series.0.api == Api::DropIn => {
                 let snapshots = random.below(4);
-                // Each snapshot advances the clock by a second, and the operation takes two more.
+                // The operation takes two extra snapshots, and each snapshot adds a second.
                 elapsed_seconds += snapshots + 2;
                 Operation::RegisterAgain { series, snapshots }
             }

@@ -113,19 +113,19 @@ programs!(real_13, real13);
 programs!(real_14, real14);
 
 #[test]
-fn macros_register_the_same_metrics() {
+fn macros_register_the_same_metrics_as_the_original() {
     assert_eq!(ours_13::macros(), real_13::macros());
     assert_eq!(ours_14::macros(), real_14::macros());
 }
 
 #[test]
-fn timers_record_at_the_same_moments() {
+fn timers_record_at_the_same_moments_as_the_original() {
     assert_eq!(ours_13::timers(), real_13::timers());
     assert_eq!(ours_14::timers(), real_14::timers());
 }
 
 #[test]
-fn local_counters_flush_themselves_at_the_same_moments() {
+fn local_counters_flush_at_the_same_moments_as_the_original() {
     assert_eq!(ours_13::auto_flush(), real_13::auto_flush());
     assert_eq!(ours_14::auto_flush(), real_14::auto_flush());
 }
@@ -148,7 +148,7 @@ fn label_values_are_not_confused_with_their_concatenation() {
 }
 
 #[test]
-fn constant_labels_are_converted_with_into_or_else_to_string() {
+fn constant_labels_accept_both_into_string_and_display_types() {
     #[derive(Clone, Copy)]
     struct Leader;
     impl From<Leader> for String {

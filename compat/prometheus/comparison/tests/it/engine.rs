@@ -28,7 +28,7 @@ fn the_default_registries_are_included_automatically() {
 }
 
 #[test]
-fn names_types_and_buckets_are_kept() {
+fn snapshots_keep_the_names_types_and_buckets_of_metrics() {
     let (registry, engine) = included_registry();
     let spent = register_counter_with_registry!("spent", "Help.", registry).unwrap();
     let bounds = vec![0.5, 1.0];
@@ -237,7 +237,7 @@ fn an_excluded_collector_is_called_only_by_gather() {
 }
 
 #[test]
-fn a_blocked_collector_affects_only_its_own_series_and_is_named() {
+fn a_blocked_collector_is_reported_by_name_and_affects_only_its_own_series() {
     use tachometer_engine::runtime::EngineExt as _;
     static STATE: Mutex<f64> = Mutex::new(1.0);
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());

@@ -24,7 +24,7 @@ fn the_default_registry_describes_the_process() {
 }
 
 #[test]
-fn coarse_timers_record() {
+fn each_coarse_timer_records_one_observation() {
     let histogram = Histogram::with_opts(histogram_opts!("t", "Help.")).unwrap();
     histogram.start_coarse_timer().observe_duration();
     histogram.observe_closure_duration_coarse(|| ());

@@ -9,7 +9,7 @@ use tachometer_engine::columns::{Cursor, LabelSums, SnapshotExt as _, SumOver, T
 use tachometer_engine::runtime::EngineExt as _;
 
 #[test]
-fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
+fn resetting_and_refilling_a_metric_counts_only_the_net_increase() {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
     let clock = ManualClock::at(Duration::from_secs(1_000));

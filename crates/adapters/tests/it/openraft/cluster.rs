@@ -15,6 +15,7 @@ use test_support::{manual_engine, render_text};
 
 /// The parts of a node that are kept when the node restarts.
 pub struct DurableState {
+    /// Records the node's metrics.
     pub probe: Probe<Types>,
     pub log: Log,
     machine: Machine,
@@ -187,7 +188,7 @@ pub fn is_state(state: NodeState) -> impl Fn(f64) -> bool {
 /// Waits until the gauges of `id` match the node's own metrics.
 pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
     let index = |id: Option<openraft::LogId<u64>>| id.map_or(0, |id| id.index);
-    // The probes use the default `Contents`, which reports the size of the type for every entry.
+    // By default, a probe takes the size of every entry to be the size of the `Entry` type.
     let entry_bytes = size_of::<openraft::Entry<Types>>() as f64;
     cluster
         .wait_until(&format!("the gauges of {id} match"), || {

@@ -74,9 +74,8 @@ impl RaftLogStorage<Types> for CountingLog {
     }
 }
 
-/// A probe adds no reads of a large log at startup, and still reports its size.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_start_does_not_read_the_log() {
+async fn a_probe_reports_the_log_size_without_reading_the_log_at_startup() {
     const ENTRIES: u64 = 20_000;
     let registry = Registry::new();
     let engine = manual_engine(&registry);

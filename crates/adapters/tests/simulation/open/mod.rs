@@ -265,11 +265,15 @@ impl<V: Version> Cluster for Nodes<V> {
     fn propose_membership(&mut self, target_members: &Membership) {
         let Some((leader, _, members)) = self.leader() else { return };
         let ids = |members: &Membership, select: &dyn Fn(&Id, bool) -> bool| -> BTreeSet<Id> {
-            members.iter().filter(|(id, votes)| select(id, **votes)).map(|(id, _)| *id).collect()
+            members
+                .iter()
+                .filter(|(id, is_voter)| select(id, **is_voter))
+                .map(|(id, _)| *id)
+                .collect()
         };
         let added = ids(target_members, &|id, _| !members.contains_key(id));
         let removed_learners =
-            ids(&members, &|id, votes| !votes && !target_members.contains_key(id));
+            ids(&members, &|id, is_voter| !is_voter && !target_members.contains_key(id));
         // One command makes one kind of change. The caller repeats this call until the membership
         // equals `target_members`.
         let keeps_old_voters = members.len() == target_members.len();
@@ -278,7 +282,7 @@ impl<V: Version> Cluster for Nodes<V> {
         } else if !removed_learners.is_empty() {
             Command::RemoveLearners(removed_learners)
         } else {
-            Command::ReplaceVoters(ids(target_members, &|_, votes| votes), keeps_old_voters)
+            Command::ReplaceVoters(ids(target_members, &|_, is_voter| is_voter), keeps_old_voters)
         });
     }
 

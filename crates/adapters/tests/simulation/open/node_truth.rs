@@ -74,7 +74,7 @@ pub struct NodeTruth {
     campaign: Option<(u64, Duration)>,
     /// The votes that the node received in its last campaign, including its own.
     votes: u64,
-    /// When the node last asked for a pre-vote, unless it has heard from a leader or voted since.
+    /// When the node last asked for a pre-vote. Cleared when it votes or hears from a leader.
     pub pre_voted_at: Option<Duration>,
     /// When the node became the leader or resumed leading.
     leading_since: Option<Duration>,
@@ -205,7 +205,11 @@ impl NodeTruth {
         check.within("entries_committed_total", "", current, highest);
         check.equals("log_entries", "", disk.log.len() as u64);
         check.equals("log_bytes", "", (disk.log.len() * size_of::<V::Entry>()) as u64);
-        check.equals("cluster_size", "", members.values().filter(|votes| **votes).count() as u64);
+        check.equals(
+            "cluster_size",
+            "",
+            members.values().filter(|is_voter| **is_voter).count() as u64,
+        );
         self.check_roles(status, members, check);
         match &status.replication {
             // The status of a leader that has just been deposed is out of date.
@@ -276,7 +280,7 @@ impl NodeTruth {
     }
 
     fn check_roles(&self, status: &Status, members: &Membership, check: &mut Check<'_>) {
-        for (&id, &votes) in members {
+        for (&id, &is_voter) in members {
             let is_own_follower = id != status.id && status.is_leader;
             let responds = if is_own_follower {
                 self.responds(id, check.now).filter(|_| self.leads())
@@ -286,7 +290,7 @@ impl NodeTruth {
             let Some(responds) = responds else { continue };
             check.role(
                 id,
-                match votes {
+                match is_voter {
                     _ if !responds => NodeState::None,
                     _ if status.is_candidate && id == status.id => NodeState::Candidate,
                     _ if Some(id) == status.leader => NodeState::Leader,
@@ -320,7 +324,7 @@ impl NodeTruth {
                 id == status.id
                     || keeps_up(id) && self.responds(id, check.now).unwrap_or(if_unknown)
             };
-            members.iter().filter(|(id, votes)| **votes && is_in_sync(**id)).count() as f64
+            members.iter().filter(|(id, is_voter)| **is_voter && is_in_sync(**id)).count() as f64
         };
         let (min_in_sync, max_in_sync) = (in_sync(false), in_sync(true));
         check.within("isr_size", "", min_in_sync, max_in_sync);

@@ -76,7 +76,7 @@ impl<V: Version> Handle<V> {
 
 pub struct Log<V: Version> {
     pub handle: Handle<V>,
-    /// Present if `append` returns before the entries are durable.
+    /// Times background writes. It is `None` if an append waits until its entries are durable.
     pub timer: Option<AppendTimer>,
 }
 

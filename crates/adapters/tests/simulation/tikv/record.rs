@@ -37,7 +37,7 @@ pub struct NodeTruth {
     /// The expected values of counters and histograms, and a few counts that only checks use.
     pub tally: Tally,
     last_tick: Time,
-    /// The time of the first tick after the last pause, which is over a second without ticks.
+    /// The time of the first tick after the last pause. A pause is over a second without ticks.
     awake_since: Duration,
     /// The commit index when the node first started.
     initial_committed: u64,
@@ -167,6 +167,7 @@ impl NodeTruth {
             self.last_leader_term = term;
             self.tally.add("leader_changes_total", "", 1);
         }
+        // Without a leader, requests may go unanswered.
         if raft.leader_id == 0 {
             environment.disturb();
         }
@@ -313,7 +314,7 @@ impl NodeTruth {
         check.equals(
             "cluster_size",
             "",
-            self.members.values().filter(|votes| **votes).count() as u64,
+            self.members.values().filter(|is_voter| **is_voter).count() as u64,
         );
         // The adapter sets the other gauges on ticks, so they are exact only right after a tick.
         if self.last_tick.at == check.now {
@@ -409,11 +410,11 @@ impl NodeTruth {
         let is_recent = |time: &Time| self.last_tick.tick - time.tick <= ELECTION_TICKS;
         let responds =
             |id: Id| id == raft.id || self.last_responses.get(&id).is_some_and(is_recent);
-        for (&id, &votes) in &self.members {
+        for (&id, &is_voter) in &self.members {
             let is_candidate = matches!(raft.state, StateRole::Candidate | StateRole::PreCandidate);
             check.role(
                 id,
-                match votes {
+                match is_voter {
                     _ if self.leadership.is_some() && !responds(id) => NodeState::None,
                     _ if id == raft.leader_id => NodeState::Leader,
                     _ if id == raft.id && is_candidate => NodeState::Candidate,
@@ -434,13 +435,15 @@ impl NodeTruth {
             "",
             configs.map(|ids| stored_by_majority(ids, matched)).into_iter().fold(last, u64::min),
         );
+        // `isr_size` counts the in-sync voters: those that respond and lack at most 1,000 entries.
         let is_in_sync = |id: Id| {
             id == raft.id || responds(id) && matched(id) > 0 && last - matched(id) <= 1_000
         };
         check.equals(
             "isr_size",
             "",
-            self.members.iter().filter(|(id, votes)| **votes && is_in_sync(**id)).count() as u64,
+            self.members.iter().filter(|(id, is_voter)| **is_voter && is_in_sync(**id)).count()
+                as u64,
         );
         let mut largest_lag = 0.0;
         for &id in self.members.keys().filter(|id| **id != raft.id) {

@@ -56,7 +56,7 @@ fn long_and_non_ascii_titles_get_distinct_names() {
     assert_valid_and_distinct(&titles.into_iter().map(Dashboard::new).collect::<Vec<_>>());
 }
 
-macro_rules! titled {
+macro_rules! bundle_with_title {
     ($name:ident, $title:literal) => {
         tachometer::bundle! {
             /// A bundle with one alert.
@@ -73,11 +73,11 @@ macro_rules! titled {
     };
 }
 
-titled!(Spaced, "Order book");
-titled!(Hyphenated, "order-book");
-titled!(Fleet, "Fleet");
-titled!(Storage, "存储");
-titled!(Network, "网络");
+bundle_with_title!(Spaced, "Order book");
+bundle_with_title!(Hyphenated, "order-book");
+bundle_with_title!(Fleet, "Fleet");
+bundle_with_title!(Storage, "存储");
+bundle_with_title!(Network, "网络");
 
 #[test]
 fn files_that_are_generated_together_never_share_a_name() {

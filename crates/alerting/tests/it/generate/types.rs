@@ -16,8 +16,8 @@ fn tools_dir() -> std::path::PathBuf {
 type Mutation = fn(&mut Value);
 
 /// Returns a TypeScript program that declares the dashboards as typed constants. Each panel and its
-/// type-specific parts get separate constants, because the compiler reports their unknown keys only
-/// then. `types.ts` imports or defines the types of the constants.
+/// type-specific parts get separate constants, because the compiler would otherwise not report
+/// their unknown keys. `types.ts` imports or defines the types of the constants.
 fn program(dashboards: &[Value]) -> String {
     let mut program = include_str!("types.ts").to_owned();
     let mut declare = |name: &str, type_name: &str, value: &Value| {

@@ -1,5 +1,5 @@
-//! Health checks that return, time out, hang or panic, on their own threads or run manually, and
-//! their metrics.
+//! Tests health checks that return, time out, hang or panic, and the metrics about those checks.
+//! A check runs either on its own thread or when the test calls `run_checks`.
 
 use super::fixture::{component_of, issue_texts};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -108,7 +108,7 @@ fn node_is_not_ready_until_every_check_has_returned() {
 }
 
 #[test]
-fn panicking_check_is_failing() {
+fn panicking_check_is_counted_and_fails_its_component() {
     let (_registry, engine) = running_engine();
     let (send, receive) = channel::<Box<dyn std::any::Any + Send>>();
     let panics = move || match receive.recv() {
@@ -288,7 +288,8 @@ fn timeout_is_counted_in_a_later_snapshot() {
 
 #[test]
 fn forked_child_reports_failing_and_does_not_block() {
-    // The child would otherwise keep the sockets and file locks of other tests open.
+    // Run in a separate process, so that the forked child does not keep the sockets and file locks
+    // of other tests open.
     test_support::run_isolated(|| {
         let (_registry, engine) = running_engine();
         let (_sender, hanging_check) = blocking_check();

@@ -13,8 +13,8 @@ fn pairs(text: &str, separator: char, assignment: char) -> impl Iterator<Item = 
     text.split(separator).map(move |pair| pair.split_once(assignment).unwrap())
 }
 
-/// Returns the part that the field `name` holds. The field "value" holds `part`, which the caller
-/// derives from the line's metric name and labels.
+/// Returns the part of a series, such as its count or sum, that the field `name` holds. The field
+/// "value" holds `part`, which the caller derives from the line's metric name and labels.
 fn field_part(name: &str, part: Part) -> Part {
     match name {
         "value" => part,
@@ -46,7 +46,7 @@ pub fn text(body: &[u8]) -> Samples {
     }
     // OpenMetrics, whose body ends with `# EOF`, forbids negative numbers and NaN in a histogram or
     // summary. A metric that has such a number must be declared with another type.
-    let is_forbidden = |metric| {
+    let has_forbidden_number = |metric| {
         let mut metric_samples =
             samples.values.iter().filter(|(((owner, _), _), _)| *owner == metric);
         metric_samples.any(|((_, part), value)| match part {
@@ -58,7 +58,7 @@ pub fn text(body: &[u8]) -> Samples {
     };
     types.dedup();
     for (metric, declared_type) in types {
-        let has_usual_type = !(body.ends_with(b"# EOF\n") && is_forbidden(metric));
+        let has_usual_type = !(body.ends_with(b"# EOF\n") && has_forbidden_number(metric));
         assert_eq!(
             declared_type == metric.kind.prometheus_type(),
             has_usual_type,
