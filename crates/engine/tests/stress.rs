@@ -9,14 +9,14 @@
 //!   affected snapshots are marked incomplete, and nothing is lost once the thread resumes.
 //! - Memory is bounded by the number of concurrent threads, however much they record.
 //! - Large groups keep snapshots complete (`large_groups`).
-//! - Float metrics, reads through handles, and totals that pass between series are exact
+//! - Float metrics, reads through handles, and series that are registered again have exact totals
 //!   (`totals`).
 //!
 //! A *shard* is the storage in which one thread records, and a *cut* is the step of taking a
 //! snapshot that reads all shards.
 //!
-//! `TACHOMETER_STRESS_SECONDS` sets the duration of the tests that call `stress_duration`. The default
-//! is three seconds.
+//! `TACHOMETER_STRESS_SECONDS` sets the duration of the tests that call `stress_duration`. The
+//! default is three seconds.
 
 #[path = "stress/large_groups.rs"]
 mod large_groups;
@@ -150,17 +150,16 @@ thread_local! {
 }
 
 #[test]
-fn destructors_of_thread_locals_still_count() {
+fn updates_from_thread_local_destructors_are_counted() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     const THREADS: u64 = 300;
     for number in 0..THREADS {
         let handles = handles(&registry);
         let thread = std::thread::spawn(move || {
-            // Destructors run in reverse order of registration, so this destructor runs after the
-            // engine's in the even threads and before it in the odd ones. The engine registers its
-            // destructor at a thread's first update. Every third thread makes no update until
-            // `RecordOnDrop` runs.
+            // The engine registers its exit hook at a thread's first update. Even threads make that
+            // update before they register the destructor of `ON_EXIT`, and odd threads afterwards.
+            // Every third thread makes no update until `RecordOnDrop` runs.
             if number % 2 == 0 && number % 3 != 0 {
                 handles.counter.inc();
             }
@@ -183,7 +182,7 @@ fn destructors_of_thread_locals_still_count() {
 }
 
 #[test]
-fn a_group_that_outlives_its_threads_shard_still_counts() {
+fn a_group_that_is_closed_by_a_thread_local_destructor_is_counted() {
     run_isolated(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
@@ -192,8 +191,8 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
         for number in 0..THREADS {
             let thread = std::thread::spawn(move || {
                 if number % 2 == 0 {
-                    // Register this destructor first, so that it runs after the shard has been
-                    // released.
+                    // Register this destructor before the engine's exit hook. On platforms that run
+                    // the two in reverse order, the group then outlives the thread's shard.
                     OPEN_GROUP.with(|_| ());
                 }
                 let group = group();

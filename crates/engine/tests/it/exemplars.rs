@@ -135,7 +135,7 @@ fn families_and_groups_record_exemplars() {
         peers.handle(["b"]).record_with_exemplar(40, trace, span);
         let open = group();
         open.record_with_exemplar(&plain, 40, trace, span);
-        // Joins the group.
+        // An update through the handle also joins the open group.
         record(&plain, 80, 9);
     }
     let now = engine.refresh();

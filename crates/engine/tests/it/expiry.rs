@@ -3,7 +3,7 @@
 //!
 //! A series' *slot* is its position in each thread's storage, and is reused after the series
 //! expires. A reused slot shows nothing of its previous series. No update is lost, even from a
-//! thread that recorded in the slot before it was reused.
+//! thread that had recorded in the previous series.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

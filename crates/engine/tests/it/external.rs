@@ -97,12 +97,12 @@ fn the_applications_metrics_evict_external_series() {
     // Each registration below evicts an external series. The first has the same name as the series
     // that it evicts, but a different definition.
     registry.gauge("a_total", "Mine.").unwrap().set(1.0);
-    // The same name and labels. The external series of peer `y` stays.
+    // This counter has the name and labels of peer `x`'s series. The series of peer `y` stays.
     registry.metric("b_total", "From elsewhere.").label("peer", "x").counter().unwrap().add(1);
     // A histogram that exports `c_count`, and a callback gauge that takes the name `d`.
     registry.histogram("c", "Mine.").unwrap();
     registry.metric("d", "Mine.").label("peer", "x").gauge_from(|| 3.0).unwrap();
-    // The same name and labels, through a family.
+    // This family creates a series with the name and labels of an external one.
     let family = registry.metric("e_total", "From elsewhere.");
     let family = family.family::<Counter, 1>(["peer"]).unwrap();
     family.at(["x"]).add(2);
@@ -115,7 +115,7 @@ fn the_applications_metrics_evict_external_series() {
 }
 
 #[test]
-fn each_refusal_has_its_cause() {
+fn duplicate_conflicting_and_invalid_series_are_refused_with_their_cause() {
     let (registry, engine) = registry_and_engine();
     registry.metric("a_total", "Mine.").label("peer", "x").counter().unwrap().add(1);
     let series = [
@@ -159,7 +159,7 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
             [("a", CollectedValue::Histogram { buckets, sum, count: 3 * rounds })],
         )]
     };
-    // `is_app_first` means that the application's histogram precedes the external one.
+    // `is_app_first` means that the application's histogram is registered first.
     for (is_float, is_app_first) in [(false, false), (false, true), (true, false), (true, true)] {
         let (registry, engine) = registry_and_engine();
         let mut external = Collected::new(&registry);
@@ -382,7 +382,7 @@ fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
             let gauge = |n| family(&format!("level_{n}"), [("a", CollectedValue::Gauge(value))]);
             (0..200).map(gauge).collect::<Vec<_>>()
         };
-        let ends: Vec<_> = std::thread::scope(|scope| {
+        let child_exits: Vec<_> = std::thread::scope(|scope| {
             scope.spawn(|| {
                 let gauges = gauges(1.0);
                 while !is_done.load(Ordering::Relaxed) {
@@ -395,10 +395,10 @@ fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
                 publisher.publish(&gauges(2.0));
                 assert_eq!(manual_engine(&registry).refresh().gauge("level_7"), Ok(2.0));
             };
-            let ends = (0..10).map(|_| run_forked(child)).collect();
+            let child_exits = (0..10).map(|_| run_forked(child)).collect();
             is_done.store(true, Ordering::Relaxed);
-            ends
+            child_exits
         });
-        assert!(ends.iter().all(|end| *end == ChildExit::Returned), "{ends:?}");
+        assert!(child_exits.iter().all(|exit| *exit == ChildExit::Returned), "{child_exits:?}");
     });
 }

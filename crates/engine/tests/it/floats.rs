@@ -147,7 +147,7 @@ fn float_metrics_and_summaries_show_their_final_values_once() {
 }
 
 #[test]
-fn a_float_counter_can_have_a_fraction_in_only_some_scopes() {
+fn whole_and_fractional_series_of_one_float_counter_keep_their_values() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let [whole, fractional, later] = ["a", "b", "c"].map(|group| {
@@ -258,7 +258,7 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
     engine.refresh();
     spent.at(&["x"]).add(0.5);
     spent.remove(&["x"]);
-    // This runs at the start of the next snapshot, before its cut.
+    // This runs at the start of the next snapshot, before the updates are collected.
     registry.before_snapshots(move || scope.unregister());
     assert_exports(&engine, &[r#"spent_total{group="a",shop="x"} 0.75"#]);
     assert!(engine.refresh().is_empty());

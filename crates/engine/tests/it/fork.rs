@@ -84,7 +84,7 @@ fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
         metrics.record(50, 1 << 30);
         let engine = Engine::builder().registry(&metrics.registry).start().unwrap();
         metrics.check(&engine.refresh(), 50, 1 << 30);
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             let child_engine = Engine::builder()
                 .registry(&metrics.registry)
                 .start()
@@ -103,7 +103,7 @@ fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
             assert_eq!(last.counter("count_total").unwrap(), 24);
             assert_eq!(last.counter("fresh_total").unwrap(), 9);
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
         metrics.check(&engine.refresh(), 50, 1 << 30);
         metrics.record(0, 0);
         metrics.gauge.set(50.0);
@@ -122,18 +122,18 @@ fn a_child_of_a_child_starts_from_zero_again() {
         let metrics = Metrics::new();
         metrics.record(3, 10);
         let engine = manual_engine(&metrics.registry);
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             metrics.record(4, 20);
             let child_engine = manual_engine(&metrics.registry);
-            let end = run_forked(|| {
+            let exit = run_forked(|| {
                 metrics.record(5, 30);
                 metrics.check(&manual_engine(&metrics.registry).refresh(), 5, 30);
                 assert!(!child_engine.is_running() && !engine.is_running());
             });
-            assert_eq!(end, ChildExit::Returned);
+            assert_eq!(exit, ChildExit::Returned);
             metrics.check(&child_engine.refresh(), 4, 20);
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
         metrics.check(&engine.refresh(), 3, 10);
     });
 }
@@ -146,7 +146,7 @@ fn an_inherited_engine_never_blocks() {
         let engine = Engine::builder().registry(&metrics.registry).start().unwrap();
         let before = engine.refresh().generation();
         let mut engine = Some(engine);
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             metrics.record(1, 10);
             let engine = engine.take().expect("a copy of the parent's");
             assert!(!engine.is_running());
@@ -162,7 +162,7 @@ fn an_inherited_engine_never_blocks() {
             let child_engine = manual_engine(&metrics.registry);
             metrics.check(&child_engine.refresh(), 1, 10);
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
         let engine = engine.expect("only the child took it");
         assert!(engine.is_running());
         metrics.check(&engine.stop(), 5, 10);
@@ -177,7 +177,7 @@ fn a_group_can_be_open_across_a_fork() {
         open.add(&metrics.counter, 1);
         open.record(&metrics.histogram, 7);
         let open = std::cell::Cell::new(Some(open));
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             let open = open.take().expect("a copy of the parent's");
             // The group's earlier updates belong to the parent. The child closes its own copy.
             open.add(&metrics.counter, 10);
@@ -191,7 +191,7 @@ fn a_group_can_be_open_across_a_fork() {
                 assert!(now.histogram("values").unwrap().is_empty());
             }
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
         let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 3);
@@ -292,7 +292,7 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let metrics = Metrics::new();
         let open = std::cell::Cell::new(Some(group()));
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             let open = open.take().expect("a copy of the parent's");
             open.add(&metrics.counter, 10);
             drop(open);
@@ -301,7 +301,7 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
             assert!(now.is_complete(), "the group was closed");
             assert_eq!(now.counter("count_total").unwrap(), 10);
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
         let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 2);
@@ -320,7 +320,7 @@ fn a_child_does_not_inherit_request_memory() {
         parent_reservation.grow_to(1 << 20, 4).unwrap();
         assert_eq!(Reservation::default().grow_to(1, 4), Err(1 << 20), "the pool is exhausted");
         let mut parent_reservation = Some(parent_reservation);
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             assert_eq!(bytes(), 0);
             let mut child_reservation = Reservation::default();
             child_reservation.grow_to(512 << 10, 4).unwrap();
@@ -329,7 +329,7 @@ fn a_child_does_not_inherit_request_memory() {
             drop(child_reservation);
             assert_eq!(bytes(), 0);
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
         assert_eq!(bytes(), 1 << 20);
         drop(parent_reservation);
         assert_eq!(bytes(), 0);
@@ -449,14 +449,14 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
         gauge.add_to_integer_gauge(-7_i64 as u64);
         counter.add(3);
         manual_engine(&registry).refresh();
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             spent.at(&["north"]).add(0.5);
             assert_eq!(manual_engine(&registry).refresh().float_counter("spent").unwrap(), 0.5);
             let totals = Totals::of_all();
             assert_eq!((totals.number(&gauge), totals.number(&counter)), (-7.0, 0.0));
             assert_eq!((gauge.bits() as i64, counter.bits()), (-7, 0));
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
     });
 }
 
@@ -466,12 +466,12 @@ fn a_child_defers_callbacks_until_it_has_an_engine_of_its_own() {
     run_isolated(|| {
         let registry = Registry::new();
         let _engine = manual_engine(&registry);
-        let end = run_forked(|| {
+        let exit = run_forked(|| {
             when_running(&registry, || HAS_STARTED.store(true, Ordering::Relaxed));
             assert!(!HAS_STARTED.load(Ordering::Relaxed), "the parent's engine does not run here");
             let _child_engine = manual_engine(&registry);
             assert!(HAS_STARTED.load(Ordering::Relaxed));
         });
-        assert_eq!(end, ChildExit::Returned);
+        assert_eq!(exit, ChildExit::Returned);
     });
 }

@@ -202,7 +202,7 @@ fn check_first_uses(now: &Snapshot, round: usize, threads: u64) {
 }
 
 #[test]
-fn gauges_add_up_over_threads() {
+fn concurrent_additions_to_a_gauge_are_not_lost() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let level = registry.gauge("level", "Set and added to.").unwrap();
@@ -356,7 +356,7 @@ fn sampled_timers_of_different_rates_share_a_histogram() {
 }
 
 #[test]
-fn a_handle_outlives_its_registry() {
+fn a_handle_that_outlives_its_registry_does_not_affect_other_series() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let values = registry.histogram("values", "Values.").unwrap();

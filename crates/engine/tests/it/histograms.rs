@@ -36,7 +36,7 @@ fn a_zero_count_records_nothing() {
 /// Covers batches inside and outside a group, and batches of more than `BATCH_VALUES` values, which
 /// are recorded in several chunks.
 #[test]
-fn a_batch_equals_its_single_values() {
+fn recording_a_batch_equals_recording_its_values_one_by_one() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let mut random = Random::new(7);
@@ -262,7 +262,7 @@ proptest! {
     }
 
     #[test]
-    fn conversion_keeps_every_count(
+    fn conversion_to_and_from_hdrhistogram_keeps_every_count(
         values in prop::collection::vec(value(), 0..200),
         precision_index in 0..3usize,
     ) {
@@ -371,7 +371,7 @@ fn histograms_of_different_precision_do_not_mix() {
 }
 
 #[test]
-fn quantiles_handle_empty_histograms_and_invalid_ranks() {
+fn quantile_clamps_its_rank_and_is_none_for_nan_or_an_empty_histogram() {
     let (empty, _) = record_in_both(Precision::Two, &[]);
     assert_eq!(
         (empty.quantile(0.5), empty.min(), empty.max(), empty.mean()),

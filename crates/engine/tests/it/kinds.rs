@@ -128,7 +128,7 @@ bundle! {
 }
 
 #[test]
-fn a_bundle_has_state_sets() {
+fn a_state_set_can_be_a_field_of_a_bundle() {
     let registry = Registry::new();
     let node = Node::register(&registry).unwrap();
     node.role.set(Role::Leader);

@@ -192,7 +192,7 @@ fn recording_continues_when_an_engine_is_dropped() {
 /// The engine does not read the storage of an idle thread. Snapshots must still include that
 /// thread's earlier updates while other threads record, and its new updates once it resumes.
 #[test]
-fn idle_threads_are_in_every_snapshot() {
+fn updates_of_idle_threads_are_in_every_snapshot() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let histograms: Vec<Histogram> =
@@ -324,7 +324,7 @@ fn registries_are_independent() {
 }
 
 #[test]
-fn an_interval_of_any_length_works() {
+fn extreme_intervals_do_not_panic_the_engines_thread() {
     static PANICS: AtomicU64 = AtomicU64::new(0);
     let previous_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {

@@ -228,7 +228,7 @@ fn check_static_handles_without_slots(engine: &Engine) {
     assert_eq!(counts, [3 * 64, 64]);
 }
 
-/// An incorrect hand-written implementation, which `labels!` could not produce.
+/// A label whose index may be out of range, which `labels!` could not produce.
 #[derive(Clone, Copy)]
 struct OutOfRange(usize);
 

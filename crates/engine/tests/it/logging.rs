@@ -122,7 +122,7 @@ fn messages_go_to_the_log_crate() {
 }
 
 #[test]
-fn a_tracing_subscriber_takes_precedence() {
+fn a_tracing_subscriber_takes_precedence_over_the_log_crate() {
     without_stderr_output(|| {
         let (logger, log_lines) = Logger::new();
         log::set_logger(Box::leak(Box::new(logger))).unwrap();

@@ -90,9 +90,8 @@ fn slots_are_reused_between_enum_families_and_single_series() {
                 pair.at(Color::Blue).add(3);
             }
         };
-        // Use more than half of all slots each time, so that each phase must reuse the slots that
-        // the previous phase freed.
-        // `configure_small_arenas` limits the number of slots, and returns that number.
+        // `configure_small_arenas` limits the number of slots, and returns that number. Each phase
+        // uses more than half of them, so it must reuse the slots that the previous phase freed.
         let slots_per_phase = configure_small_arenas() / 2 + 1_000;
         for _ in 0..2 {
             let registry = Registry::new();

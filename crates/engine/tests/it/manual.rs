@@ -304,10 +304,10 @@ fn updates_from_threads_that_were_idle_for_many_snapshots_are_not_lost() {
     threads.into_iter().for_each(|thread| thread.join().unwrap());
 }
 
-/// A new snapshot reuses the memory of the histogram rows of dropped snapshots. That must not
-/// change a histogram, or its cumulative bucket counts, that a reader still holds.
+/// A new snapshot reuses the histogram memory of dropped snapshots. If a reader still holds a
+/// histogram or its cumulative bucket counts, they must not change.
 #[test]
-fn reusing_old_rows_does_not_change_retained_histograms() {
+fn reusing_snapshot_memory_does_not_change_retained_histograms() {
     use tachometer_engine::columns::SnapshotExt as _;
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));

@@ -22,7 +22,7 @@ fn lines(engine: &Engine, value: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_raft_peers_series_live_with_its_handles() {
+fn the_series_of_a_raft_peer_are_removed_with_its_last_handle() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry.scope([("group", "orders/0")]).unwrap()).unwrap();
     let engine = manual_engine(&registry);
@@ -108,7 +108,7 @@ fn series_recorded_by_label_are_removed_by_label() {
 }
 
 #[test]
-fn hotstuff_peer_and_validator_series_live_with_their_handles() {
+fn hotstuff_peer_and_validator_series_are_created_and_removed_with_their_handles() {
     let registry = Registry::new();
     let hotstuff = HotStuffMetrics::register(&registry).unwrap();
     let engine = manual_engine(&registry);

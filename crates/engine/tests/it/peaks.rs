@@ -8,7 +8,7 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::WAIT_TIMEOUT;
 use test_support::random::Random;
 
-/// The window of the peaks. A peak may outlast the window by a sixteenth, which is one second here.
+/// How long a peak is reported. It may remain for another sixteenth of this time, or one second.
 const WINDOW_SECONDS: u64 = 16;
 
 /// Starts an engine that exports a recent maximum for each histogram whose name matches the pattern

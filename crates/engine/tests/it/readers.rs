@@ -39,7 +39,7 @@ fn wait_for_returns_on_the_condition_or_the_timeout() {
 }
 
 #[test]
-fn a_condition_may_use_the_engine_itself() {
+fn the_condition_of_wait_for_may_refresh_the_engine() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let engine = manual_engine(&registry);

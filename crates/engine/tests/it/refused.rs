@@ -31,7 +31,7 @@ static BY_PEER: Family<Counter, 1> = Family::new("by_peer_total", "By peer.", ["
 static BY_NODE: Family<Counter, 1> = Family::new("by_peer_total", "By peer.", ["node"]);
 
 #[test]
-fn a_static_handle_that_is_refused_still_counts() {
+fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
     run_isolated(|| {
         let registry = Registry::global();
         let engine = manual_engine_with_own_metrics(registry);

@@ -87,7 +87,7 @@ fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
 }
 
 #[test]
-fn a_gauge_that_is_set_after_forget_stays() {
+fn setting_a_gauge_after_forget_cancels_its_removal() {
     // `snapshots` is the number of snapshots between `forget` and `set`.
     for (same_thread, snapshots) in [(true, 0), (false, 0), (true, 1), (false, 1), (true, 3)] {
         let registry = Registry::new();

@@ -151,7 +151,7 @@ fn an_ignored_setter_logs_one_warning() {
 }
 
 #[test]
-fn an_enum_family_keeps_series_that_it_shares_from_expiring() {
+fn series_shared_with_an_enum_family_do_not_expire() {
     // An enum family can share existing series only if they have neighbouring slots, in the order
     // of its variants. In a fresh process, the two series get such slots.
     run_isolated(|| {
@@ -239,7 +239,7 @@ fn an_index_out_of_range_records_in_no_series() {
 }
 
 #[test]
-fn a_slot_makes_only_a_handle_of_its_own_kind() {
+fn a_slot_converts_only_into_a_handle_of_its_own_kind() {
     let registry = Registry::new();
     let slot = tachometer_engine::adapter::register_slot(
         registry.metric("calls_total", "Calls."),

@@ -134,7 +134,7 @@ fn an_unregistered_series_displaces_no_operations() {
 }
 
 #[test]
-fn static_handles_have_stages() {
+fn stages_can_be_built_from_static_handles() {
     static TOTAL: Histogram = Histogram::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
     static STAGES: EnumFamily<Histogram, Stage> =
         EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);

@@ -24,7 +24,7 @@ fn series_of(snapshot: &Snapshot, group: &str) -> usize {
 }
 
 #[test]
-fn a_group_publishes_its_final_values_once_and_is_then_removed() {
+fn an_unregistered_group_publishes_its_final_values_once_and_is_then_removed() {
     let by_scope = |scope: &Registry, _: &RaftMetrics| scope.unregister();
     let by_bundle = |_: &Registry, raft: &RaftMetrics| raft.unregister();
     for unregister in [by_scope, by_bundle] {
@@ -59,7 +59,7 @@ fn dropping_handles_and_scopes_removes_nothing() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     RaftMetrics::register(&group(&registry, "a")).unwrap().commit_index.set(10.0);
-    // A view without labels unregisters nothing. A label with an empty value counts as absent.
+    // A scope without labels unregisters nothing. A label with an empty value counts as absent.
     registry.unregister();
     group(&registry, "").unregister();
     let exported = [(); 5].map(|()| engine.refresh().gauge("raft_commit_index").ok());
@@ -67,7 +67,7 @@ fn dropping_handles_and_scopes_removes_nothing() {
 }
 
 #[test]
-fn a_scope_includes_every_view_that_has_its_labels() {
+fn unregistering_a_scope_also_unregisters_every_scope_that_has_its_labels() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     for (node, name) in [("1", "a"), ("2", "a"), ("1", "b"), ("1", "ab")] {
@@ -154,7 +154,7 @@ fn a_name_is_free_once_its_last_series_is_removed() {
 }
 
 #[test]
-fn a_callback_is_called_once_more_and_dropped() {
+fn an_unregistered_callback_is_called_once_more_and_dropped() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let start = |queue: &Arc<Vec<u8>>| {
@@ -220,7 +220,7 @@ fn a_collector_stops_with_its_handle_or_its_scope() {
 }
 
 #[test]
-fn statics_stay_registered() {
+fn static_handles_still_record_after_unregister() {
     static JOBS: Counter = Counter::new("jobs_total", "Jobs.");
     static SENT: Family<Counter, 1> = Family::new("sent_total", "Sent.", ["peer"]);
     run_isolated(|| {

@@ -71,7 +71,8 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
         let histogram_at = |family: usize| families[family].metrics[0].histogram.clone().unwrap();
         (histogram_at(0), histogram_at(1))
     };
-    // Two exemplars fall in the 5 ms bucket, which exports the later one. One exceeds all bounds.
+    // Two exemplars fall in the 5 ms bucket, which exports the later one. The exemplar of 20 s
+    // exceeds all bounds.
     for value in [600, 2_600_000, 20_000_000_000] {
         record(&wait, value);
     }
@@ -230,8 +231,8 @@ fn classic_histogram_exemplars_are_sent_with_their_buckets() {
     }
 }
 
-/// An ID that is also a label value shares its symbol, and a request that is split drops the
-/// symbols that it does not use.
+/// Remote write 2.0 stores each string of a request once, as a *symbol*. An ID that is also a label
+/// value must share that value's symbol. After a split, each request has only the symbols it uses.
 #[test]
 fn symbols_are_not_duplicated_however_requests_are_split() {
     let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
@@ -273,7 +274,7 @@ fn symbols_are_not_duplicated_however_requests_are_split() {
 
 /// Polls `/api/v1/query_exemplars` until it returns all of `expected`. Each exemplar is paired with
 /// the number of milliseconds by which the encoder moved its timestamp. Returns the response body.
-fn wait_for(address: SocketAddr, query: &str, expected: &[(Exemplar, u64)]) -> String {
+fn wait_for_exemplars(address: SocketAddr, query: &str, expected: &[(Exemplar, u64)]) -> String {
     // The time range ends in the year 2100.
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     loopback::wait(|| {
@@ -323,7 +324,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     assert_eq!(expected.len(), 4);
     let scrape_target = ScrapeTarget::start(ProtobufEncoder::new(), move || engine.snapshot());
     let prometheus = Prometheus::with_arguments(Some(scrape_target.address), &[FEATURE_FLAG]);
-    let body = wait_for(prometheus.address(), "wait_seconds", &expected);
+    let body = wait_for_exemplars(prometheus.address(), "wait_seconds", &expected);
     assert_eq!(body.matches("span_id").count(), 4, "{body}");
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);
 }
@@ -386,7 +387,7 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
             (with_value(&third, 3_000_000), 0),
         ];
         let query = if classic { "wait_seconds_bucket" } else { "wait_seconds" };
-        let body = wait_for(address, query, &expected);
+        let body = wait_for_exemplars(address, query, &expected);
         assert_eq!(body.matches("span_id").count(), expected.len(), "{body}");
     }
     // No exemplar was rejected as out of order or as a duplicate: both runs stored all five.

@@ -93,7 +93,7 @@ fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
         record(&[11.0, 11.0, 99.0]),
         (json!([["0", "3", "0"], 121.0, 11.0, 99.0]), Some(99.0), 2)
     );
-    // HDR buckets cannot hold a negative value, so only the bucket of -1 is known.
+    // HDR buckets cannot hold a negative value, so -1 is known only to be at most the bound 10.
     assert_eq!(record(&[-1.0, 50.0]), (json!([["1", "1", "0"], 49.0, null, null]), None, 0));
     let (point, max, lines) = record(&[20.0, 200.0]);
     assert_eq!((point, lines), (json!([["0", "1", "1"], 220.0, 20.0, 200.0]), 2));

@@ -187,7 +187,7 @@ fn external_json(fields: &str) -> Vec<u8> {
 
 #[test]
 fn omitted_optional_fields_are_derived_and_invalid_fields_are_rejected() {
-    // Histogram 6 has two significant figures and ten recorded values.
+    // The histogram at index 6 has two significant figures and ten recorded values.
     let histogram = &histograms()[6];
     let hdr =
         base64::Engine::encode(&base64::engine::general_purpose::STANDARD, histogram.to_hdr_v2());

@@ -159,7 +159,7 @@ fn the_strict_parser_reads_float_metrics_with_any_values() {
         registry.metric("size", "").float_histogram(&[bound]).unwrap().record(value);
         registry.summary("wait", "", SummarySettings::new()).unwrap().record(value);
         let parsed = parse(render_openmetrics(&engine).as_bytes());
-        // With an invalid bound or sum, the histogram is instead split into `unknown` families.
+        // With a negative bound or an invalid sum, the histogram is split into `unknown` families.
         assert_eq!(parsed.families.contains_key("size"), bound > 0.0 && value > 0.0);
         assert_eq!(parsed.families["wait"].0, if value < 0.0 { "unknown" } else { "summary" });
     }

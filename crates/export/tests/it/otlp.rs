@@ -1,5 +1,5 @@
 //! OTLP requests, protobuf and JSON, decoded by `opentelemetry-proto` and compared with the
-//! snapshot, field by field.
+//! snapshot, field by field. `Receiver::receive` makes that comparison, and panics on a mismatch.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value as Number};

@@ -81,8 +81,8 @@ fn an_expired_series_is_ended_once_and_may_restart() {
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
             let mut receiver = receiver(temporality);
-            // Each of the four families gets a marker, except that delta counters and histograms
-            // get none.
+            // Each of the four families gets a marker. With delta temporality, the counter and the
+            // histogram get none.
             let expected_markers = if temporality == Temporality::Delta { 2 } else { 4 };
             // The number of markers in rounds 0 to 9, and in rounds 10 to 19.
             let mut ended = [0, 0];

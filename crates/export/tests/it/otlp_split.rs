@@ -1,4 +1,6 @@
 //! Tests the end markers of a cumulative snapshot that is split into several OTLP requests.
+//!
+//! An *end marker* is a point without a value (flag 1), which reports that a series was removed.
 
 use std::time::Duration;
 use tachometer::{ManualClock, OtlpEncoder, Registry};

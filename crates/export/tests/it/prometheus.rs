@@ -85,8 +85,9 @@ fn prometheus_reads_what_was_recorded() {
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("raft_commits_total{node=\"n1\"}", 100_000.0);
     prometheus.wait_for("raft_load_ratio", 0.625);
-    let escaped_odd = SPECIAL_CHARS.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-    prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{escaped_odd}\"}}"), -17.0);
+    let escaped_peer =
+        SPECIAL_CHARS.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{escaped_peer}\"}}"), -17.0);
 
     // The count, sum and buckets match the scrape response, and the quantiles follow from them.
     let (response, snapshot) = (node.scrape(), node.engine.snapshot());
@@ -158,7 +159,7 @@ fn prometheus_authenticates_and_accepts_compressed_responses() {
     let prometheus = Prometheus::scraping_with(listener.local_addr(), settings);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("raft_commits_total", 12.0);
-    // Prometheus always requests gzip. In the next scrape, it also selects a subset of the series.
+    // Prometheus always requests gzip. This second instance also selects a subset of the series.
     let builder = Listener::builder().bearer_token("t0ken");
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let settings = ", authorization: {credentials: t0ken}, \

@@ -278,7 +278,7 @@ fn a_removed_series_gets_one_staleness_marker() {
             assert!(stale_series(&all_series(&mut encoder, &snapshot_after(SECOND))).is_empty());
 
             // If an expired series is replaced by one with the same labels before the next request,
-            // there is no staleness marker. A native histogram instead gets the reset hint 1.
+            // there is no staleness marker. A native histogram instead reports a reset (hint 1).
             family.at(["x"]).record(7);
             all_series(&mut encoder, &snapshot_after(SECOND));
             assert_eq!(expire().select("idle", &[]).count(), 0);
@@ -305,7 +305,7 @@ fn clock_time(engine: &Engine) -> Duration {
 }
 
 #[test]
-fn falling_back_resends_the_markers_and_metadata() {
+fn falling_back_to_version_1_resends_staleness_markers_and_metadata() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
     let full = manual_engine_with_clock(&registry, &clock).refresh();
     let reduced = Registry::new();
@@ -326,6 +326,7 @@ fn falling_back_resends_the_markers_and_metadata() {
 #[test]
 fn responses_are_classified_as_the_specification_requires() {
     use RemoteWriteAnswer::*;
+    // The second argument of `answer` is whether the response reports how much was written.
     for version in [V1, V2] {
         for status in [200, 202, 204] {
             assert_eq!(version.answer(status, true), Written);

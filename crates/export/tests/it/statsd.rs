@@ -98,7 +98,7 @@ impl Receiver {
             ("g", _) => _ = self.gauges.insert(key, value),
             ("h" | "d" | "ms", _) => {
                 assert!(!has_sign, "Telegraf rejects signed values: {line:?}");
-                // Some servers round and others truncate.
+                // Some servers round `1 / rate` and others truncate it, so the results must agree.
                 assert_eq!((1.0 / rate) as u64, (1.0f64 / rate).round() as u64);
                 self.histograms.entry(key).or_default().push((value, (1.0 / rate) as u64));
             }

@@ -112,7 +112,7 @@ fn compare(
     }
 }
 
-/// Defines one test for each `name: check(directory, scenario);` line.
+/// Defines one test for each `name: check(directory, scenario);` entry.
 macro_rules! tests {
     ($($name:ident: $check:ident($directory:literal, $scenario:expr);)*) => {$(
         #[test]
@@ -123,19 +123,34 @@ macro_rules! tests {
 }
 
 tests! {
-    integer_lifecycle: check("integer/lifecycle", lifecycle::<Integers>);
-    integer_delivery: check("integer/delivery", delivery::<Integers>);
-    integer_delivery_pushed: check_pushed("integer/delivery-pushed", delivery::<Integers>);
-    float_lifecycle: check("float/lifecycle", lifecycle::<Floats>);
-    float_delivery: check("float/delivery", delivery::<Floats>);
-    float_delivery_pushed: check_pushed("float/delivery-pushed", delivery::<Floats>);
-    summary_lifecycle: check("summary/lifecycle", lifecycle::<Summaries>);
-    summary_delivery: check("summary/delivery", delivery::<Summaries>);
-    summary_delivery_pushed: check_pushed("summary/delivery-pushed", delivery::<Summaries>);
-    scraped_text: check("scraped/text", polled_text);
-    scraped_text_pushed: check_pushed("scraped/text-pushed", polled_text);
-    scraped_peer: check("scraped/peer", polled_peer);
-    scraped_peer_pushed: check_pushed("scraped/peer-pushed", polled_peer);
-    scraped_included: check("scraped/included", included);
-    scraped_included_pushed: check_pushed("scraped/included-pushed", included);
+    integer_lifecycle_matches_golden_files:
+        check("integer/lifecycle", lifecycle::<Integers>);
+    integer_delivery_matches_golden_files:
+        check("integer/delivery", delivery::<Integers>);
+    pushed_integer_delivery_matches_golden_files:
+        check_pushed("integer/delivery-pushed", delivery::<Integers>);
+    float_lifecycle_matches_golden_files:
+        check("float/lifecycle", lifecycle::<Floats>);
+    float_delivery_matches_golden_files:
+        check("float/delivery", delivery::<Floats>);
+    pushed_float_delivery_matches_golden_files:
+        check_pushed("float/delivery-pushed", delivery::<Floats>);
+    summary_lifecycle_matches_golden_files:
+        check("summary/lifecycle", lifecycle::<Summaries>);
+    summary_delivery_matches_golden_files:
+        check("summary/delivery", delivery::<Summaries>);
+    pushed_summary_delivery_matches_golden_files:
+        check_pushed("summary/delivery-pushed", delivery::<Summaries>);
+    scraped_text_matches_golden_files:
+        check("scraped/text", polled_text);
+    pushed_scraped_text_matches_golden_files:
+        check_pushed("scraped/text-pushed", polled_text);
+    scraped_peer_matches_golden_files:
+        check("scraped/peer", polled_peer);
+    pushed_scraped_peer_matches_golden_files:
+        check_pushed("scraped/peer-pushed", polled_peer);
+    included_registry_matches_golden_files:
+        check("scraped/included", included);
+    pushed_included_registry_matches_golden_files:
+        check_pushed("scraped/included-pushed", included);
 }

@@ -1,7 +1,7 @@
 //! Checks series that rarely change against a model that remembers every value.
 //!
-//! The series appear, change, end and return. They live longer than both tiers retain their rows
-//! (stored snapshots), and they are loaded from disk after restarts.
+//! The series appear, change, end and return. They outlive the rows (stored snapshots) of both
+//! tiers, and they are loaded from disk after restarts.
 
 use crate::log::fixture::{START, TempDir, flush, seconds};
 use std::collections::BTreeMap;

@@ -55,7 +55,8 @@ fn assert_increase(history: &History, second: u64, expected: f64) {
     }
 }
 
-/// The second of a row in the 15-second tier, which stores the last snapshot of each step.
+/// The time of a row (stored snapshot) in the 15-second tier, in seconds since `START`. That tier
+/// stores the last snapshot of each step.
 const COARSE_ROW: u64 = (START + 180).next_multiple_of(15) - 1 - START;
 
 #[test]

@@ -50,8 +50,8 @@ pub fn segments(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths.into_iter().map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect()
 }
 
-/// A builder with two tiers. The first keeps a snapshot per second for two minutes, and the second
-/// keeps a snapshot per five seconds for an hour.
+/// A builder with two tiers. The fine tier keeps one snapshot per second for two minutes, and the
+/// coarse tier keeps one every five seconds for an hour.
 pub fn builder(directory: &Path) -> HistoryBuilder {
     let builder = History::builder().directory(directory);
     builder.tier(seconds(1), seconds(120)).tier(seconds(5), seconds(3600))

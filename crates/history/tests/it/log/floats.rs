@@ -46,7 +46,7 @@ fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
     }
 }
 
-/// Runs a process that writes to `dir` for the 520 seconds after `first`, and returns its history.
+/// Runs a process that writes to `dir` for 520 seconds from second `first`. Returns its history.
 fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
     let mut random = Random::new(seed * 1_000 + first + 1);
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
@@ -255,7 +255,7 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
 #[test]
 fn samples_windows_and_rates_match_the_model() {
     // The numbers of checked windows without and with detail.
-    let mut windows = [0, 0];
+    let mut window_counts = [0, 0];
     // These seeds cover each set of bounds and each set of tiers.
     for seed in [0, 4, 8] {
         let (dir, mut model, mut random) = (TempDir::new(), Model::new(), Random::new(seed + 1));
@@ -268,7 +268,7 @@ fn samples_windows_and_rates_match_the_model() {
             for _ in 0..60 {
                 let from = random.below(end - 2);
                 let to = end.min(from + 2 + random.magnitude(10));
-                windows[usize::from(check_window(history, model, bounds, from, to))] += 1;
+                window_counts[usize::from(check_window(history, model, bounds, from, to))] += 1;
             }
             // Query consecutive times, so that the history reuses its cached windows. The first
             // window of 20 seconds starts just inside the finest tier.
@@ -285,5 +285,8 @@ fn samples_windows_and_rates_match_the_model() {
         assert!(reopened.damage().is_empty(), "{:?}", reopened.damage());
         check(&reopened, &model, 1_050);
     }
-    assert!(windows.iter().all(|count| *count > 30), "without and with detail: {windows:?}");
+    assert!(
+        window_counts.iter().all(|count| *count > 30),
+        "without and with detail: {window_counts:?}"
+    );
 }
