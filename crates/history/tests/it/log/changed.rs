@@ -84,10 +84,11 @@ fn queries_span_a_change_of_metric_definition() {
     ] {
         assert_eq!(evaluate(query, second), expected, "{query} at {second}");
     }
-    // The increase is 39 in 79 seconds, extrapolated by half a second at each end as in Prometheus.
-    let increase = evaluate("increase(help_total[2m])", 80);
-    assert!((39.0..41.0).contains(&increase), "{increase}");
-    assert_eq!(evaluate("increase(kind[2m])", 80), increase);
+    assert_eq!(evaluate("increase(help_total[2m])", 80), 40.0);
+    // `kind` starts as a gauge, so its first value is not an increase from zero. It rises by 39
+    // over 40 intervals, which is extrapolated by half an interval, as in Prometheus.
+    let increase = evaluate("increase(kind[2m])", 80);
+    assert!((increase - 39.0 * 40.5 / 40.0).abs() < 1e-9, "{increase}");
     let increase = evaluate("histogram_count(increase(same[2m]))", 80);
     assert!((39.0..41.0).contains(&increase), "{increase}");
     for changed in ["precise", "united_seconds"] {
