@@ -133,18 +133,14 @@ fn invalid_input_is_rejected_at_startup() {
         output(tacho("soak --for 1h --workload record --artifact").arg(&missing));
     assert_eq!(output.status.code(), Some(1));
     assert!(err.contains("nowhere/run.json") && err.contains("create it first"), "{err}");
-    for command in ["show", "diff"] {
-        let mut command = tacho(&format!("artifact {command}"));
-        let file = folder.path().join("broken.json");
-        std::fs::write(&file, "{\"format\":\"tachometer-artifact\",").expect("the file is written");
-        let (output, _, err) = self::output(command.arg(&file).arg(&file));
-        assert_ne!(output.status.code(), Some(0));
-        assert!(!err.contains("panicked"), "{err}");
-    }
     let file = folder.path().join("broken.json");
-    let (output, _, err) = self::output(tacho("artifact show").arg(&file));
-    assert_eq!(output.status.code(), Some(1));
-    assert!(err.contains("broken.json, line 1 column 32: EOF while parsing"), "{err}");
+    std::fs::write(&file, "{\"format\":\"tachometer-artifact\",").expect("the file is written");
+    for (command, files) in [("artifact show", vec![&file]), ("artifact diff", vec![&file, &file])]
+    {
+        let (output, _, err) = self::output(tacho(command).args(files));
+        assert_eq!(output.status.code(), Some(1), "{command}");
+        assert!(err.contains("broken.json, line 1 column 32: EOF while parsing"), "{err}");
+    }
 }
 
 /// Returns whether the artifact has counted at least one operation.
