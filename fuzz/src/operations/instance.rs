@@ -214,7 +214,6 @@ impl Instance {
 
     /// Expires idle family members, based on their values in the snapshot.
     pub fn expire(&mut self, snapshot: &Snapshot) {
-        let constant_label = (self.index == 1).then_some(NODE);
         let mut removed = Vec::new();
         for (family, spec) in self.families.iter_mut().zip(&FAMILIES) {
             let expired = family.expire(self.elapsed, |values| {
@@ -223,14 +222,12 @@ impl Instance {
                 Value::activity(found.next().expect("the snapshot matches the model").value)
             });
             for values in expired {
-                let all_labels = spec.keys.iter().copied().zip(values).chain(constant_label);
-                let mut labels: Vec<_> =
-                    all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
-                labels.sort();
-                removed.push((spec.name.to_owned(), labels));
+                let labels: Vec<_> = spec.keys.iter().copied().zip(values).collect();
+                removed.push((spec.name, labels));
             }
         }
-        for key in removed {
+        for (name, labels) in removed {
+            let key = self.key(name, &labels);
             self.series.remove(&key).expect("a member has a series");
             self.add_event(&key, Event::Expired);
         }
