@@ -454,7 +454,7 @@ fn short_lived_threads_do_not_accumulate_memory() {
 /// Only an optimized build makes a billion updates, because a debug build would take minutes.
 #[test]
 #[cfg(target_os = "linux")]
-fn many_records_take_no_memory() {
+fn memory_does_not_grow_with_updates() {
     run_isolated(|| {
         let records: u64 = if cfg!(debug_assertions) { 10_000_000 } else { 1_000_000_000 };
         let registry = Registry::new();

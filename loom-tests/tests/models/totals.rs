@@ -66,7 +66,7 @@ models! {
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     fails_without_the_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    weakened_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Shardless);
+    fails_without_the_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Shardless);
     fails_without_closing_the_gates: CloseGates, RACE, 2, counted_once(SCALARS, Counter, Warm);
     fails_if_ending_an_update_is_relaxed: Leave, RACE, 2, counted_once(SCALARS, Counter, Warm);
     fails_without_rechecking_the_epoch: Recheck, RACE, 2, counted_once(SCALARS, Counter, Idle);

@@ -108,7 +108,7 @@ fn locked_memory_stays_small() {
 }
 
 #[test]
-fn a_small_address_space_is_enough() {
+fn recording_works_in_a_small_address_space() {
     run_isolated(|| {
         let limit = libc::rlimit { rlim_cur: 8 * GIB, rlim_max: 8 * GIB };
         // A single malloc arena keeps the allocator's own reservations out of the test.
