@@ -56,8 +56,8 @@
 //!
 //! # Differences from Prometheus
 //!
-//! - In a range query, `predict_linear` over a range with `@` uses that same range at every step.
-//!   Prometheus 2.42 moves the range with the steps.
+//! - If `@` pins the window of `predict_linear`, every step of a range query uses that window.
+//!   Prometheus 2.42 moves the window with the steps.
 //! - `ln` and `log10` are correct for subnormal numbers.
 //! - Date and time functions return NaN for NaN, for infinity and for times beyond 100,000 years.
 //! - String literals can be enclosed in parentheses.
@@ -67,7 +67,8 @@
 //! - Start timestamps and the counter reset hints of histograms are not stored, so there are no
 //!   warnings about conflicting hints.
 //! - Unlike native histograms, tachometer's high dynamic range (HDR) histograms have no schema.
-//!   Adding two histograms with different precision merges only the buckets that overlap.
+//!   Adding two histograms with different precision merges the buckets that overlap, and keeps the
+//!   others unchanged.
 //!
 //! `crates/query/tests/it/different.rs` lists the remaining differences from Prometheus 2.42.
 //!

@@ -62,9 +62,9 @@ impl Alerting {
         let fingerprint = Fingerprint::read(&config.rules);
         let configured_builder = config.rule_manager().map_err(&in_rules)?;
 
-        // Configured rules replace the application's default rules, which replace the rules of the
-        // bundles. If configured rules apply, the bundles are watched only to log that their alerts
-        // are not evaluated.
+        // Use the configured rules if there are any, else the application's default rules, else the
+        // rules of the bundles. With configured rules, the bundles are watched only to log that
+        // their alerts are not evaluated.
         let watches_bundles = default_files.is_none();
         let evaluates_bundles = watches_bundles && configured_builder.is_none();
         let mut bundle_rules =

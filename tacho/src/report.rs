@@ -60,8 +60,7 @@ pub fn facts(snapshot: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
             snapshot.histogram(name).ok().and_then(|histogram| histogram.quantile_duration(0.99));
         histogram.map_or("none".to_owned(), format_duration)
     };
-    // A cut is the step that reads the shards (each thread's storage) for a snapshot, and a
-    // generation is one snapshot.
+    // "Cut" and "generation" both stand for a snapshot here; see `Fact::label`.
     let mut facts = vec![
         ("values in histograms", format_integer(count_histogram_values(snapshot))),
         ("series", format_integer(snapshot.len() as u64)),

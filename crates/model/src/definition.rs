@@ -17,9 +17,8 @@ use std::fmt;
 use tachometer_kernel::histogram::Shape;
 use tachometer_support::sync::Mutex;
 
-/// A float histogram's HDR buckets store values in billionths of its unit. If one of its bounds
-/// exceeds this value, the buckets store whole units instead, because billionths would soon
-/// overflow 64 bits.
+/// The largest bound for which a float histogram's HDR buckets store billionths of its unit. With a
+/// larger bound they store whole units, because billionths would soon overflow 64 bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
 /// Returns the unit of a float histogram's HDR buckets. These are the fine internal buckets that

@@ -12,7 +12,8 @@ use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_net::secret::Redactor;
 
 /// The result of sending a payload. `Ok` is a response that the target's
-/// [`Protocol`](super::Protocol) must still interpret. `Err` is a failure whose outcome is known.
+/// [`Protocol`](super::Protocol) must still interpret. `Err` is a failure that the transport has
+/// already classified.
 pub(super) type SendResult = Result<Response, Outcome>;
 
 #[derive(Debug, Default)]

@@ -17,8 +17,8 @@ use crate::text::duration;
 pub enum WorkloadKind {
     /// A three-node Raft cluster. Faults stop the leader or isolate a follower.
     Raft,
-    /// Four HotStuff replicas. One replica alternates between stopped and running, for the duration
-    /// of `--faults` each.
+    /// Four HotStuff replicas. One replica is repeatedly stopped for the `--faults` interval, and
+    /// then runs for the same time.
     #[value(name = "hotstuff")]
     HotStuff,
     /// The metrics engine alone. Short-lived threads record values, and the results are verified.

@@ -184,7 +184,8 @@ fn alert_row(alert: &Alert) -> Row<'_> {
 /// Draws the tab bar, scrolled to include the selected tab.
 fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
     // Start at the selected tab, and include earlier tabs while they fit. Each tab is followed by
-    // two spaces. 16 columns are left for the `‹` and the leftmost tab, which is not measured.
+    // two spaces. The loop does not count the width of the first visible tab, so reserve 16
+    // columns for that tab and the `‹`.
     let mut first = state.tab();
     let mut available = usize::from(width).saturating_sub(16);
     while first > 0 && view.tabs.get(first).is_some_and(|tab| tab.chars().count() + 2 < available) {
@@ -412,7 +413,7 @@ fn sparkline(points: &[Option<f64>]) -> String {
     let span = max_value - min_value;
     let bar = |value: f64| {
         let fraction = if span > 0.0 { (value - min_value) / span } else { 0.0 };
-        // 6 is the last index of `BARS`. The cast saturates, so the index stays in bounds.
+        // 6 is the last index of `BARS`. The cast turns NaN and negative values into 0.
         BARS[((fraction * 6.0).round() as usize).min(6)]
     };
     let cell = |point: &Option<f64>| match point {

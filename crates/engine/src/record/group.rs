@@ -18,16 +18,16 @@ use tachometer_kernel::record;
 /// through a plain handle, although the group's methods are faster. Groups can be nested: the inner
 /// group becomes part of the outer group.
 ///
-/// A gauge that is set in a group may be written only when the group closes. If several threads set
+/// Setting a gauge in a group might not take effect until the group closes. If several threads set
 /// the same gauge, close the group before releasing the lock that orders their writes. Several
 /// additions to the same gauge or float metric may be combined into one, which can change the
 /// rounding of the result.
 ///
-/// A group can have up to [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates without
-/// the risk of an incomplete snapshot. Close it quickly, and do not block while it is open. A
-/// snapshot waits for an open group until the [cut timeout](crate::EngineBuilder::cut_timeout), and
-/// is then marked incomplete. If a group is leaked with `std::mem::forget`, every later snapshot is
-/// incomplete. A group cannot be sent to another thread.
+/// Close a group quickly, and do not block while it is open. A snapshot waits for an open group
+/// until the [cut timeout](crate::EngineBuilder::cut_timeout), and is then marked incomplete. A
+/// group with more than [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates can also
+/// make a snapshot incomplete. If a group is leaked with `std::mem::forget`, every later snapshot
+/// is incomplete. A group cannot be sent to another thread.
 ///
 /// ```
 /// use tachometer::{Counter, Histogram, group};

@@ -144,7 +144,7 @@ pub(super) fn temporality_number(temporality: Temporality) -> u64 {
 const POINT_BYTES: usize = 64;
 /// An approximate upper bound on the size of an attribute, excluding its key and value.
 const ATTRIBUTE_BYTES: usize = 16;
-/// A typical upper bound on the size of a bucket count.
+/// One bucket's count usually encodes to at most this many bytes.
 const COUNT_BYTES: usize = 3;
 /// The approximate size of an explicit bucket (bound and count) or of a quantile and its value.
 const PAIR_BYTES: usize = 20;

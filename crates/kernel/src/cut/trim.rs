@@ -65,7 +65,7 @@ impl Trimmer {
         self.buffers.get_mut(&buffer.key()).map_or(0, |usage| std::mem::take(&mut usage.backlog))
     }
 
-    /// Releases the memory of free buffers that have been idle. If a buffer's thread has exited,
+    /// Releases the memory of idle buffers that no writer holds. If a buffer's thread has exited,
     /// all of the buffer's memory is released. Otherwise only the histogram storage is released,
     /// and nothing is released for a thread that was prepared with `Slots::prepare_thread`.
     pub(super) fn trim(&mut self, cut: u64) {

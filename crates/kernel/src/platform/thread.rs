@@ -229,8 +229,8 @@ pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     HOOK.try_with(|current| current.0.set((hook, token))).is_ok()
 }
 
-/// Returns `None`. On this platform the caller's thread-locals outlive the exit hook, so the caller
-/// never needs the token to restore them.
+/// Returns `None`. The token is only needed to restore thread-locals that were freed before the
+/// exit hook, which does not happen on this platform.
 #[cfg(any(miri, not(unix)))]
 pub(crate) fn exit_token() -> Option<usize> {
     None

@@ -55,6 +55,7 @@ fn a_lease_is_either_claimed_or_ended() {
         assert_eq!((lease.claim(), lease.peek(&access)), (Some(7), 7));
         lease.revoke();
         assert!(lease.peek(&access) as usize >= MAX_SCALARS);
+        // Claiming a revoked lease renews it, so the attempt to end it fails.
         assert_eq!((lease.claim(), lease.peek(&access), lease.end()), (Some(7), 7, false));
         lease.revoke();
         assert!(lease.end() && lease.end());
@@ -66,7 +67,7 @@ fn a_lease_is_either_claimed_or_ended() {
 }
 
 #[test]
-fn only_a_ready_route_passes_a_gate() {
+fn only_a_ready_route_allows_the_fast_path() {
     // A route is the word in which a handle stores its slot. A gate admits an update to the fast
     // path if the route's `scalar` or `histogram` value is a valid slot. The tag 0xA5 is arbitrary.
     let flags =

@@ -69,8 +69,8 @@ pub const RETAINED_BLOCKS: u64 = 10_000;
 /// The reported storage capacity. It is not enforced.
 pub const STORAGE_BYTES: u64 = 256 << 20;
 
-/// The maximum downtime of a replica. After this time, its peers must still have the blocks that it
-/// missed. The assertion below checks this for a rate of one block per 10 ms.
+/// The maximum downtime of a replica. Its peers must retain blocks for at least this long, so that
+/// it can catch up. The assertion below checks this for a rate of one block per 10 ms.
 pub const MAX_DOWNTIME: Duration = Duration::from_secs(60);
 
 const _: () = assert!(MAX_DOWNTIME.as_millis() / 10 < RETAINED_BLOCKS as u128);

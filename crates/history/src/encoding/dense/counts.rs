@@ -65,7 +65,7 @@ const fn probability(fraction: f64, observations: u32) -> Probability {
 pub(crate) const PHASES: usize = 3;
 /// An extra phase for buckets that have always been empty. It starts from Poisson probabilities and
 /// adapts separately.
-pub(crate) const ALWAYS_EMPTY: usize = PHASES;
+pub(crate) const NEVER_OBSERVED: usize = PHASES;
 /// The typical fraction `p` of each phase, and `-ln(1 - p)`.
 const PHASE_FRACTIONS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
@@ -179,7 +179,7 @@ impl CountModel {
     }
 
     /// Codes a count that lies in `range`. `expected` is in units of 2⁻¹⁶. `phase` is a result of
-    /// [`phase`], or [`ALWAYS_EMPTY`].
+    /// [`phase`], or [`NEVER_OBSERVED`].
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,

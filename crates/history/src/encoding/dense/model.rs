@@ -5,7 +5,7 @@
 //! it: the same functions do both, depending on the `Coder` that they are given.
 
 use crate::encoding::dense::counts::{
-    ALWAYS_EMPTY, CountModel, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, RATIOS, class,
+    CountModel, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NEVER_OBSERVED, NON_EMPTY, RATIOS, class,
 };
 use crate::encoding::dense::range::{Coder, Probability};
 use crate::encoding::dense::{
@@ -19,12 +19,12 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 /// The weight of one observed value.
 const VALUE_WEIGHT: u64 = 16;
 /// When a bucket's weight is predicted, its neighbours count as this many observed values.
-const NEIGHBOUR_WEIGHT: u64 = 12;
+const NEIGHBOUR_PSEUDOCOUNT: u64 = 12;
 /// The number of neighbours on each side.
 const NEIGHBOUR_RADIUS: usize = 8;
 /// The maximum weight of the values that precede a block, as a multiple of the weight of the
 /// block's own values.
-const MAX_BASE_WEIGHT: u64 = 2;
+const MAX_BASE_RATIO: u64 = 2;
 
 /// The adaptive model for the sub-block totals of one block.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub(super) struct TotalsModel {
     /// estimate of the average per sub-block, and is then set to each coded sub-block's total.
     expected_total: u64,
     /// Codes the count of a bucket.
-    counts: CountModel,
+    count_model: CountModel,
     /// The probabilities that a bucket group has any values.
     non_empty: [Probability; class(MIN_UNFLAGGED_COUNT) + 1],
     /// The probabilities that a bucket is the first non-empty one of its group.
@@ -67,7 +67,7 @@ impl TotalsModel {
         let mut observed = groups.expand(base.map_or(&[], |base| &base.buckets));
         let base_values: u64 = observed.iter().sum();
         // The upper bound keeps the fixed-point arithmetic below from overflowing.
-        let max_values = MAX_BASE_WEIGHT.saturating_mul(values).clamp(1, 1 << 38);
+        let max_values = MAX_BASE_RATIO.saturating_mul(values).clamp(1, 1 << 38);
         // The factor that limits the weight of the base, in units of 2⁻²⁰.
         let scale =
             if base_values > max_values { (max_values << 20) / base_values } else { 1 << 20 };
@@ -87,7 +87,7 @@ impl TotalsModel {
             total_weight: 0,
             totals: CountModel::new(),
             expected_total,
-            counts: CountModel::new(),
+            count_model: CountModel::new(),
             non_empty: NON_EMPTY[0],
             first_non_empty: FIRST_NON_EMPTY,
             sums: SumModel::new(),
@@ -119,7 +119,7 @@ impl TotalsModel {
             // A bucket with few observations is predicted mostly from the mean of its neighbours.
             // The factor 64 preserves fractional digits. Both branches compute the same formula,
             // but the second uses 128 bits to avoid an overflow.
-            let strength = NEIGHBOUR_WEIGHT * VALUE_WEIGHT;
+            let strength = NEIGHBOUR_PSEUDOCOUNT * VALUE_WEIGHT;
             let estimate = if mean.max(weight) < 1 << 28 {
                 mean * (strength + weight) * 64 / (strength + mean) + 1
             } else {
@@ -169,15 +169,15 @@ impl TotalsModel {
                 break;
             }
             let group_weight = u64::from(self.group_weights[group]);
-            // The share is computed per group, not per bucket, so it uses the weight that remains
-            // in the middle of the group.
+            // `share` is the expected count per unit of weight. It serves the whole group, so it
+            // uses the weight that remains in the middle of the group.
             let mut share = Share::new(values_left, weight_left - group_weight / 2);
             let expected = share.expected_count(group_weight);
 
             // A bucket group with few expected values starts with a flag for whether it has any.
             // The last group needs no flag, because it must hold all values that are left.
-            let mut is_empty_so_far = expected < MIN_UNFLAGGED_COUNT;
-            let has_flag = is_empty_so_far && group < last_group;
+            let mut seeks_first_value = expected < MIN_UNFLAGGED_COUNT;
+            let has_flag = seeks_first_value && group < last_group;
             let is_populated = &mut self.array.is_populated[group];
             if has_flag && !coder.bit(&mut self.non_empty[class(expected)], *is_populated) {
                 weight_left -= group_weight;
@@ -196,7 +196,7 @@ impl TotalsModel {
                 let is_last_bucket = index + 1 == GROUP_BUCKETS;
                 let count = if is_last_bucket && group == last_group {
                     values_left
-                } else if is_empty_so_far {
+                } else if seeks_first_value {
                     // The group has a value, so code whether this is its first non-empty bucket.
                     // The last bucket needs no such bit, because no other bucket is left.
                     let ratio = class(share.expected_count(weight_in_group))
@@ -204,8 +204,9 @@ impl TotalsModel {
                     let probability =
                         &mut self.first_non_empty[density_class][ratio.min(RATIOS - 1)];
                     if is_last_bucket || coder.bit(probability, *entry > 0) {
-                        let count = self.counts.code(coder, 0, predicted, 1..=values_left, *entry);
-                        is_empty_so_far = false;
+                        let count =
+                            self.count_model.code(coder, 0, predicted, 1..=values_left, *entry);
+                        seeks_first_value = false;
                         let values_after = values_left - count.min(values_left);
                         share = Share::new(values_after, weight_left - group_weight / 2);
                         count
@@ -213,8 +214,8 @@ impl TotalsModel {
                         0
                     }
                 } else {
-                    let phase = if observed[index] == 0 { ALWAYS_EMPTY } else { 0 };
-                    self.counts.code(coder, phase, predicted, 0..=values_left, *entry)
+                    let phase = if observed[index] == 0 { NEVER_OBSERVED } else { 0 };
+                    self.count_model.code(coder, phase, predicted, 0..=values_left, *entry)
                 };
                 *entry = count.min(values_left);
                 values_left -= *entry;
