@@ -19,7 +19,14 @@ PRELUDE = re.compile(
     "Ord|PartialEq|PartialOrd|Send|Sized|String|Sync|TryFrom|Unpin|Vec"
 )
 # Crates whose items users name through another crate.
-FACADES = {"alloc": "std", "core": "std", "serde_core": "serde", "axum_core": "axum"}
+FACADES = {
+    "alloc": "std",
+    "axum_core": "axum",
+    "core": "std",
+    "futures_core": "futures_util",
+    "openraft_rt": "openraft_0_10",
+    "serde_core": "serde",
+}
 
 
 def import_line(path: str) -> str:
@@ -41,7 +48,7 @@ def candidates(definition: ItemPath) -> list[str]:
 
 def generate(release: Release) -> dict[str, list[str]]:
     """Returns the checks for each configuration."""
-    library = Library(release.document())
+    library = Library(release.document(), release.renamed())
     # The first pass collects the items of other crates; the second knows their public paths.
     foreign: dict[Key, list[str]] = {}
 
@@ -76,7 +83,7 @@ def generate(release: Release) -> dict[str, list[str]]:
     absent = {line.split()[1] for line in release.rejected(imports, "none")}
     is_candidate: dict[str, Callable[[str], bool]] = {
         "none": lambda line: absent.isdisjoint(re.findall(r"\w+(?:::\w+)+", line)),
-        "openraft": lambda line: "tachometer::facade::openraft" in line,
+        "openraft": lambda line: bool(re.search(r"tachometer::facade::openraft\b", line)),
     }
     files = {}
     for configuration, wanted in is_candidate.items():

@@ -273,7 +273,9 @@ class Checks:
             if kind == "assoc_type":
                 own = printer.generics(item["generics"])
                 bounds = printer.bounds(item["bounds"]) or "Sized"
-                body = f"fn is<T: {bounds}>() {{}} is::<{path}{angled(own.names)}>()"
+                declared = angled([*own.parameters, f"T: {bounds}"])
+                given = angled([*own.types, path + angled(own.names)])
+                body = f"fn is{declared}() {{}} is::{given}()"
                 return [function(outer + own, "()", body)]
             type_ = replace(printer, elided=lambda: "'static").type(item["type"])
             return [function(outer, f"() -> {type_}", path)]
@@ -318,7 +320,10 @@ class Checks:
         lifetimes, constraints = [], []
         for member in (printer.crate.items[id_] for id_ in impl["items"]):
             if (item := member["inner"].get("assoc_type")) and not is_hidden(member):
-                names = printer.generics(item["generics"]).names
+                own = printer.generics(item["generics"])
+                if own.types:
+                    continue  # `for<...>` can only declare lifetimes.
+                names = own.names
                 lifetimes += names
                 constraints.append(
                     f"{member['name']}{angled(names)} = {printer.type(item['type'])}"

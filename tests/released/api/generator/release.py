@@ -84,6 +84,28 @@ class Release:
                 shutil.move(self.target / "doc" / f"{name.replace('-', '_')}.json", folder)
         return sorted(folder.iterdir())
 
+    def renamed(self) -> dict[str, str]:
+        """Maps the compiled file of each renamed dependency to the name that the checks use.
+
+        Rustdoc gives two versions of a crate the same name, so only their files tell them apart.
+        """
+        metadata = ["cargo", "metadata", "--format-version=1"]
+        output = subprocess.run(metadata, cwd=self.package, stdout=subprocess.PIPE, check=True)
+        graph = json.loads(output.stdout)["resolve"]
+        (root,) = (node for node in graph["nodes"] if node["id"] == graph["root"])
+        names = {dependency["pkg"]: dependency["name"] for dependency in root["deps"]}
+        result = self._cargo("check", "--message-format=json", RUSTC_BOOTSTRAP="1")
+        if result.returncode:
+            raise SystemExit(result.stderr)
+        return {
+            Path(file).name: name
+            for record in map(json.loads, result.stdout.splitlines())
+            if record["reason"] == "compiler-artifact"
+            and (name := names.get(record["package_id"]))
+            and name != record["target"]["name"]
+            for file in record["filenames"]
+        }
+
     def rejected(self, lines: Iterable[str], configuration: str) -> dict[str, str]:
         """Returns the lines that do not compile against the release, each with an error."""
         remaining = list(lines)

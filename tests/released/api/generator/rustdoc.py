@@ -35,7 +35,7 @@ def is_public(item: Json) -> bool:
 class Crate:
     """The JSON of one crate. IDs are only meaningful within it."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: Path, renamed: dict[str, str]) -> None:
         data = json.loads(file.read_text(encoding="utf-8"))
         if data["format_version"] != FORMAT_VERSION:
             raise SystemExit(
@@ -44,6 +44,10 @@ class Crate:
         self.items: dict[int, Json] = {int(id_): item for id_, item in data["index"].items()}
         self.paths: dict[int, Json] = {int(id_): path for id_, path in data["paths"].items()}
         self.root: int = data["root"]
+        for summary in self.paths.values():
+            crate = data["external_crates"].get(str(summary["crate_id"]))
+            if crate and (name := renamed.get(Path(crate["path"]).name)):
+                summary["path"][0] = name
 
     def key(self, id_: int) -> Key | None:
         summary = self.paths.get(id_)
@@ -64,8 +68,8 @@ class Definition:
 class Library:
     """The items that users can name, starting from the root of the `tachometer` crate."""
 
-    def __init__(self, files: Iterable[Path]) -> None:
-        self.crates = {file.stem: Crate(file) for file in files}
+    def __init__(self, files: Iterable[Path], renamed: dict[str, str]) -> None:
+        self.crates = {file.stem: Crate(file, renamed) for file in files}
         self.definitions: dict[Key, Definition] = {}
         for crate in self.crates.values():
             for id_, item in crate.items.items():
