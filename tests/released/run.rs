@@ -27,6 +27,7 @@ fn main() -> ExitCode {
         trial("7d59e481/features", || features::features_are_kept("7d59e481")),
         trial("018ab02/features", || features::features_are_kept("018ab02")),
         trial("7362652c/features", || features::features_are_kept("7362652c")),
+        trial("8fec224c/features", || features::features_are_kept("8fec224c")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

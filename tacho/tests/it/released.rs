@@ -77,6 +77,11 @@ fn commands_of_7362652c_are_accepted() {
     assert_accepted("7362652c/lists/commands.txt");
 }
 
+#[test]
+fn commands_of_8fec224c_are_accepted() {
+    assert_accepted("8fec224c/lists/commands.txt");
+}
+
 /// A child process that is killed on drop.
 struct KillOnDrop(Child);
 
@@ -96,6 +101,11 @@ fn an_archive_packed_by_018ab02_opens() {
 #[test]
 fn an_archive_packed_by_7362652c_opens() {
     assert_archive_opens("7362652c");
+}
+
+#[test]
+fn an_archive_packed_by_8fec224c_opens() {
+    assert_archive_opens("8fec224c");
 }
 
 /// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`

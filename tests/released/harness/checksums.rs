@@ -9,16 +9,18 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 9] = [
+const FROZEN: [&str; 11] = [
     "data",
     "lists",
     "programs",
     "surface",
     "018ab02",
     "7362652c",
+    "8fec224c",
     "api/src/release_7d59e481",
     "api/src/release_018ab02",
     "api/src/release_7362652c",
+    "api/src/release_8fec224c",
 ];
 
 pub fn frozen_files_are_unchanged() -> Result {

@@ -30,3 +30,12 @@ mod release_7362652c {
     #[cfg(feature = "all")]
     mod all;
 }
+
+#[rustfmt::skip]
+mod release_8fec224c {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}

@@ -1,0 +1,93 @@
+//! Instruments three `openraft` 0.10 nodes:
+//! `cargo run --example openraft_0_10 --features openraft-0-10`.
+//!
+//! `store` and `network` contain what any openraft application has. All of the instrumentation is
+//! in `start_node`. It registers a `Probe`, which holds one node's metrics, and uses the probe to
+//! wrap the node's network, log and state machine, and then the node itself.
+
+mod network;
+mod store;
+
+use network::{Network, Node};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::{Config, Raft, SnapshotPolicy};
+// This package depends on two versions of openraft. An application needs no such alias.
+use openraft_0_10 as openraft;
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use store::{Log, Machine, Types};
+use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::openraft_0_10::Probe;
+use tachometer::{Engine, Registry, TextEncoder};
+
+async fn start_node(id: u64, registry: &Registry, nodes: &Network) -> Result<Node, Box<dyn Error>> {
+    let config =
+        Config { snapshot_policy: SnapshotPolicy::LogsSinceLast(500), ..Config::default() };
+    let config = Arc::new(config.validate()?);
+    let (network, log, machine) = (nodes.clone(), Log::default(), Machine::default());
+
+    // This process has three nodes, so each node's metrics get labels. A single node needs none.
+    let registry = registry.scope([("group", "sums/0"), ("replica", &id.to_string())])?;
+    // openraft: elections, lag, commits, RPCs and snapshots
+    let probe = Probe::<Types>::register(&registry, id)?;
+    let (network, log) = (probe.network(network), probe.log(log));
+    let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
+    let raft = probe.follow(raft);
+
+    nodes.nodes().insert(id, raft.clone());
+    Ok(raft)
+}
+
+/// Writes `number` through `node`, or through the leader if that is another node. Returns the node
+/// that accepted the write.
+async fn write<'a>(
+    nodes: &'a [Node],
+    mut node: &'a Node,
+    number: u64,
+) -> Result<&'a Node, Box<dyn Error>> {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    // There is no leader at first, and leadership can change at any time.
+    while let Err(error) = node.client_write(number).await {
+        if error.forward_to_leader().is_none() || Instant::now() > deadline {
+            return Err(error.into());
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        let is_leader = |node: &&Node| node.metrics().borrow_watched().state.is_leader();
+        node = nodes.iter().find(is_leader).unwrap_or(node);
+    }
+    Ok(node)
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let (registry, network) = (Registry::new(), Network::default());
+    let engine = Engine::builder().registry(&registry).start()?;
+    let mut nodes = Vec::new();
+    for id in 1..=3 {
+        nodes.push(start_node(id, &registry, &network).await?);
+    }
+    nodes[0].initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
+    let mut leader = &nodes[0];
+    for number in 0..1_000 {
+        leader = write(&nodes, leader, number).await?;
+    }
+    let timeout = Some(Duration::from_secs(30));
+    leader.take_snapshot(SnapshotTrigger::Manual).await?;
+    leader.wait(timeout).metrics(|metrics| metrics.snapshot.is_some(), "a snapshot").await?;
+
+    // Print the Raft metrics, without comments, histogram buckets or tachometer's own metrics.
+    let mut text = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut text);
+    for line in String::from_utf8_lossy(&text).lines() {
+        if !line.starts_with('#') && !line.contains("_bucket{") && !line.starts_with("tachometer_")
+        {
+            println!("{line}");
+        }
+    }
+    for node in &nodes {
+        node.shutdown().await?;
+    }
+    Ok(())
+}
