@@ -1,0 +1,93 @@
+//! Answers the requests of clients, administrators and peers.
+
+use crate::machine::Machine;
+use crate::protocol::{Connection, Request, Types};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::{Raft, ReadPolicy, Snapshot};
+use serde_json::{Value, json, to_value};
+use std::error::Error;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::facade::openraft_0_10::{Plain, ProbedRaft, ProbedStateMachine};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
+
+/// The time after which a client's read or write fails.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Debug)]
+pub struct Server {
+    pub raft: ProbedRaft<Types, Machine>,
+    /// With `--plain-raft`, this gets the requests that the wrapper would count.
+    pub plain: Option<Raft<Types, ProbedStateMachine<Types, Machine, Plain>>>,
+    pub values: Machine,
+}
+
+impl Server {
+    pub async fn serve(self, listener: TcpListener) -> io::Result<()> {
+        let server = Arc::new(self);
+        loop {
+            let (stream, _) = listener.accept().await?;
+            tokio::spawn(server.clone().converse(stream));
+        }
+    }
+
+    /// Answers requests until the connection ends.
+    async fn converse(self: Arc<Self>, stream: TcpStream) -> io::Result<()> {
+        let mut connection = Connection::new(stream)?;
+        loop {
+            let response = match connection.receive().await {
+                Ok(request) => self.answer(request).await.map_err(|error| error.to_string()),
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.to_string()),
+                Err(error) => return Err(error),
+            };
+            connection.send(&response).await?;
+        }
+    }
+
+    async fn answer(&self, request: Request) -> Result<Value, Box<dyn Error + Send + Sync>> {
+        let raft = &self.raft;
+        Ok(match request {
+            Request::Put(put) => {
+                let written = match &self.plain {
+                    Some(plain) => timeout(CLIENT_TIMEOUT, plain.client_write(put)).await??,
+                    None => timeout(CLIENT_TIMEOUT, raft.client_write(put)).await??,
+                };
+                json!(written.log_id.index)
+            }
+            Request::Get(key) => {
+                timeout(CLIENT_TIMEOUT, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await??;
+                json!(self.values.get(&key))
+            }
+            Request::Status => self.status(),
+            Request::AddLearner(id) => json!(raft.add_learner(id, (), false).await?.log_id.index),
+            Request::SetVoters(ids) => {
+                json!(raft.change_membership(ids, false).await?.log_id.index)
+            }
+            Request::TransferLeader(id) => to_value(raft.trigger().transfer_leader(id).await?)?,
+            Request::TakeSnapshot => to_value(raft.trigger().snapshot().await?)?,
+            Request::Append(request) => to_value(match &self.plain {
+                Some(plain) => plain.append_entries(request).await?,
+                None => raft.append_entries(request).await?,
+            })?,
+            Request::Vote(request) => to_value(raft.vote(request).await?)?,
+            Request::PreVote(request) => to_value(raft.pre_vote(request).await?)?,
+            Request::TakeOver(request) => to_value(raft.handle_transfer_leader(request).await?)?,
+            Request::InstallSnapshot(vote, meta, snapshot) => {
+                to_value(raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)?
+            }
+        })
+    }
+
+    fn status(&self) -> Value {
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        json!({
+            "leader": metrics.current_leader,
+            "voters": Vec::from_iter(self.raft.voter_ids()),
+            "learners": Vec::from_iter(self.raft.learner_ids()),
+            "applied": metrics.last_applied.map(|id| id.index),
+            "purged": metrics.purged.map(|id| id.index),
+        })
+    }
+}

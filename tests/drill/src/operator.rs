@@ -1,0 +1,182 @@
+//! Reads what an operator can see: the HTTP APIs of the fleet and the nodes, and a webhook.
+
+use crate::proxy::Acceptor;
+use anyhow::Context as _;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+/// An alert in the API or in a notification.
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct Alert {
+    #[serde(alias = "status")]
+    pub state: String,
+    pub labels: BTreeMap<String, String>,
+    #[serde(default)]
+    pub annotations: BTreeMap<String, String>,
+}
+
+impl Alert {
+    pub fn label(&self, name: &str) -> &str {
+        self.labels.get(name).map_or("", String::as_str)
+    }
+
+    pub fn name(&self) -> &str {
+        self.label("alertname")
+    }
+
+    pub fn is_critical(&self) -> bool {
+        self.label("severity") == "critical"
+    }
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Diagnosis {
+    pub node: Option<String>,
+    pub instance: Option<String>,
+    pub cause: String,
+    pub text: String,
+}
+
+/// A firing row of `causes`, with its firing alerts.
+#[derive(Clone, Debug)]
+pub struct Row {
+    pub node: Option<String>,
+    pub diagnosis: Option<Diagnosis>,
+    pub alerts: Vec<Alert>,
+}
+
+/// What one dashboard shows.
+#[derive(Clone, Debug)]
+pub struct View {
+    pub health: String,
+    pub rows: Vec<Row>,
+}
+
+impl View {
+    pub fn read(address: SocketAddr) -> anyhow::Result<Self> {
+        Self::parse(&update(address)?)
+    }
+
+    fn parse(text: &str) -> anyhow::Result<Self> {
+        #[derive(Deserialize)]
+        struct Response {
+            data: Update,
+        }
+        #[derive(Deserialize)]
+        struct Update {
+            health: Health,
+            alerts: Vec<Alert>,
+            causes: Vec<Cause>,
+        }
+        #[derive(Deserialize)]
+        struct Health {
+            status: String,
+        }
+        #[derive(Deserialize)]
+        struct Cause {
+            node: Option<String>,
+            state: String,
+            diagnosis: Option<Diagnosis>,
+            alerts: Vec<usize>,
+        }
+        let Update { health, alerts, causes } = serde_json::from_str::<Response>(text)?.data;
+        let rows = causes.into_iter().filter(|cause| cause.state == "firing").map(|cause| {
+            let alerts = cause.alerts.iter().filter_map(|index| alerts.get(*index));
+            let alerts = alerts.filter(|alert| alert.state == "firing").cloned().collect();
+            Row { node: cause.node, diagnosis: cause.diagnosis, alerts }
+        });
+        Ok(Self { health: health.status, rows: rows.collect() })
+    }
+
+    pub fn alerts(&self) -> impl Iterator<Item = &Alert> {
+        self.rows.iter().flat_map(|row| &row.alerts)
+    }
+
+    /// Describes the view without its sentences, whose figures keep changing.
+    pub fn outline(&self) -> String {
+        let rows = self.rows.iter().map(|row| {
+            let mark = |alert: &Alert| if alert.is_critical() { "!" } else { "" };
+            let mut names: Vec<_> =
+                row.alerts.iter().map(|a| a.name().to_owned() + mark(a)).collect();
+            names.dedup();
+            let cause = row.diagnosis.as_ref().map(|diagnosis| format!(" {}", diagnosis.cause));
+            let node = row.node.as_deref().unwrap_or("-");
+            format!(" [{node}{}: {}]", cause.unwrap_or_default(), names.join(" "))
+        });
+        self.health.clone() + &rows.collect::<String>()
+    }
+}
+
+fn request(address: SocketAddr, path: &str) -> io::Result<TcpStream> {
+    let timeout = Duration::from_secs(3);
+    let mut stream = TcpStream::connect_timeout(&address, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes())?;
+    Ok(stream)
+}
+
+/// Returns the body of the response, whatever its status.
+pub fn get(address: SocketAddr, path: &str) -> anyhow::Result<String> {
+    let response = io::read_to_string(request(address, path)?)?;
+    Ok(response.split_once("\r\n\r\n").context("the response has no body")?.1.to_owned())
+}
+
+/// Returns the JSON of the first event in the dashboard's stream.
+pub fn update(address: SocketAddr) -> anyhow::Result<String> {
+    for line in BufReader::new(request(address, "/api/v1/live")?).lines() {
+        if let Some(json) = line?.strip_prefix("data: ") {
+            return Ok(json.to_owned());
+        }
+    }
+    anyhow::bail!("the dashboard sent no update")
+}
+
+/// Starts a webhook that calls `receive` for each firing alert.
+pub fn webhook(
+    address: SocketAddr,
+    receive: impl Fn(Alert) + Clone + Send + 'static,
+) -> anyhow::Result<Acceptor> {
+    #[derive(Deserialize)]
+    struct Message {
+        alerts: Vec<Alert>,
+    }
+    Acceptor::start(address, move |mut stream| {
+        let message: Message = serde_json::from_slice(&read_body(BufReader::new(&stream))?)?;
+        message.alerts.into_iter().filter(|alert| alert.state == "firing").for_each(&receive);
+        stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+    })
+}
+
+fn read_body(mut request: impl BufRead) -> io::Result<Vec<u8>> {
+    let mut length = 0;
+    for line in request.by_ref().lines() {
+        let line = line?.to_ascii_lowercase();
+        if line.is_empty() {
+            break;
+        } else if let Some(value) = line.strip_prefix("content-length:") {
+            length = value.trim().parse().map_err(io::Error::other)?;
+        }
+    }
+    let mut body = vec![0; length];
+    request.read_exact(&mut body)?;
+    Ok(body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_firing_rows_and_alerts_are_read() {
+        let text = r#"{"data": {"health": {"status": "failing"},
+            "alerts": [{"state": "pending", "labels": {"alertname": "A"}},
+                       {"state": "firing", "labels": {"alertname": "B", "severity": "critical"}}],
+            "causes": [{"node": "n1", "state": "pending", "alerts": [0]},
+                       {"node": "n2", "state": "firing", "alerts": [1, 0],
+                        "diagnosis": {"node": "2", "instance": null, "cause": "disk", "text": ""}}]}}"#;
+        assert_eq!(View::parse(text).unwrap().outline(), "failing [n2 disk: B!]");
+    }
+}

@@ -1,0 +1,127 @@
+//! Child processes that do not outlive the drill, and waits that an interrupt ends.
+
+use anyhow::{Context as _, bail, ensure};
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use std::{io, mem, ptr, thread};
+
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Makes SIGINT and SIGTERM fail all waits, so that each run cleans up.
+pub fn catch_interrupts() {
+    extern "C" fn note(_: libc::c_int) {
+        INTERRUPTED.store(true, Ordering::Relaxed);
+    }
+    for signal in [libc::SIGINT, libc::SIGTERM] {
+        // SAFETY: The handler only stores to an atomic.
+        unsafe { libc::signal(signal, note as *const () as libc::sighandler_t) };
+    }
+}
+
+pub fn is_interrupted() -> bool {
+    INTERRUPTED.load(Ordering::Relaxed)
+}
+
+pub fn sleep(seconds: f64) -> anyhow::Result<()> {
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+    while let Some(left) = end.checked_duration_since(Instant::now()) {
+        ensure!(!is_interrupted(), "interrupted");
+        thread::sleep(left.min(Duration::from_millis(500)));
+    }
+    Ok(())
+}
+
+/// Waits for up to a minute until `is_done`.
+pub fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) -> anyhow::Result<()> {
+    let start = Instant::now();
+    while !is_done() {
+        ensure!(start.elapsed().as_secs() < 60, "timed out waiting until {what}");
+        sleep(0.2)?;
+    }
+    Ok(())
+}
+
+/// The CPU seconds of `RUSAGE_SELF` or `RUSAGE_CHILDREN`.
+pub fn cpu_seconds(who: libc::c_int) -> f64 {
+    // SAFETY: `rusage` consists of integers, and the pointer to it is valid during the call.
+    let usage = unsafe {
+        let mut usage: libc::rusage = mem::zeroed();
+        libc::getrusage(who, &mut usage);
+        usage
+    };
+    [usage.ru_utime, usage.ru_stime].iter().map(|t| t.tv_sec as f64 + t.tv_usec as f64 / 1e6).sum()
+}
+
+/// A child that gets SIGKILL when this is dropped, or when the thread that started it ends.
+pub struct Process(Child);
+
+impl Process {
+    /// Starts `command`, and appends its output to `log`.
+    pub fn start(command: &mut Command, log: &Path) -> anyhow::Result<Self> {
+        let log = File::options().create(true).append(true).open(log)?;
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        // SAFETY: `prctl` is a plain system call, which is safe between `fork` and `exec`.
+        unsafe {
+            std::os::unix::process::CommandExt::pre_exec(command, || {
+                libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+                Ok(())
+            })
+        };
+        let child = command.spawn();
+        Ok(Self(child.with_context(|| format!("starting {}", command.get_program().display()))?))
+    }
+
+    pub fn has_exited(&mut self) -> bool {
+        !matches!(self.0.try_wait(), Ok(None))
+    }
+
+    pub fn pause(&self) {
+        // SAFETY: This call takes no pointer.
+        unsafe { libc::kill(self.0.id() as libc::pid_t, libc::SIGSTOP) };
+    }
+
+    /// Stops the thread called `name` while `meanwhile` runs. The other threads continue.
+    pub fn with_thread_stopped(
+        &self,
+        name: &str,
+        meanwhile: impl FnOnce() -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let has_name = |task: &fs::DirEntry| {
+            fs::read_to_string(task.path().join("comm")).is_ok_and(|comm| comm.trim() == name)
+        };
+        let task = fs::read_dir(format!("/proc/{}/task", self.0.id()))?.flatten().find(has_name);
+        let task = task.with_context(|| format!("the process has no thread called {name}"))?;
+        let thread: libc::pid_t = task.file_name().to_string_lossy().parse()?;
+        let trace = |request| {
+            let null = ptr::null_mut::<libc::c_void>();
+            // SAFETY: None of the requests below reads or writes this process's memory.
+            if unsafe { libc::ptrace(request, thread, null, null) } != 0 {
+                bail!("cannot trace the thread {name}: {}", io::Error::last_os_error());
+            }
+            Ok(())
+        };
+        trace(libc::PTRACE_SEIZE)?;
+        trace(libc::PTRACE_INTERRUPT)?;
+        // SAFETY: The pointer for the status may be null.
+        unsafe { libc::waitpid(thread, ptr::null_mut(), libc::__WALL) };
+        let result = meanwhile();
+        if let Err(error) = trace(libc::PTRACE_DETACH) {
+            // The thread has died. Its process cannot be reaped until its tracer has waited for it.
+            // SAFETY: As above.
+            unsafe { libc::waitpid(thread, ptr::null_mut(), libc::__WALL) };
+            return Err(error);
+        }
+        result
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // Both fail only if the child has already been reaped.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}

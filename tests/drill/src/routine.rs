@@ -1,0 +1,148 @@
+//! The routine operations, none of which may page.
+
+use crate::cluster::Cluster;
+use crate::operator;
+use crate::plan::{Fault, Kind};
+use crate::process::{sleep, wait_until};
+use crate::proxy::Flow;
+use crate::run::Recorder;
+use anyhow::{Context as _, bail, ensure};
+use serde_json::json;
+use std::time::{Duration, Instant};
+
+/// Performs the plan's operation, and returns for how many more seconds to watch for alerts.
+pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result<f64> {
+    let plan = cluster.plan;
+    let (subject, mut random) = (plan.subject, plan.random.clone());
+    let voters = || (0..plan.voters).map(|voter| plan.nodes[voter].id);
+    match plan.kind {
+        // In the variant, a leader hands over before it stops.
+        Kind::RollingRestart => {
+            let mut order: Vec<usize> = (0..plan.nodes.len()).collect();
+            random.shuffle(&mut order);
+            for node in order {
+                if plan.variant && cluster.leader()?.0 == node {
+                    cluster.make_leader((node + 1) % plan.voters)?;
+                }
+                recorder.note(format!("restart {}", plan.describe(node)));
+                cluster.inject(node, Fault::Kill)?;
+                sleep(1.0 + 2.0 * random.f64())?;
+                cluster.start_node(node)?;
+                cluster.wait_until_caught_up(node)?;
+                sleep(2.0 * random.f64())?;
+            }
+        }
+        // In the variant, the newcomer becomes a voter.
+        Kind::Join => {
+            sleep(10.0)?;
+            admit(cluster, recorder)?;
+            cluster.wait_until_caught_up(subject)?;
+            if plan.variant {
+                let voters: Vec<u64> = voters().chain([cluster.id(subject)]).collect();
+                cluster.ask_leader(&json!({ "set_voters": voters }))?;
+            }
+        }
+        Kind::Removal => {
+            let others: Vec<u64> = voters().filter(|id| *id != cluster.id(subject)).collect();
+            cluster.ask_leader(&json!({ "set_voters": others }))?;
+            recorder.set_outsider(Some(subject));
+            return Ok(30.0);
+        }
+        Kind::SnapshotTransfer => {
+            transfer_snapshot(cluster, recorder, Duration::from_secs(random.u64(14..=20)))?;
+            return Ok(10.0);
+        }
+        Kind::LeaderTransfer => {
+            cluster.make_leader(subject)?;
+            return Ok(20.0);
+        }
+        // The scrape is refused, or in the variant it times out.
+        Kind::FailedScrape => {
+            cluster.scrapes.set(if plan.variant { Flow::Lost } else { Flow::Closed });
+            wait_until("the fleet scrapes", || cluster.scrapes.has_blocked())?;
+            recorder.note("a scrape fails".to_owned());
+            // Also fail an immediate retry.
+            sleep(1.0)?;
+            cluster.scrapes.set(Flow::Open);
+        }
+        Kind::LateSnapshot => delay_snapshot(cluster, recorder, 6.0 + 1.5 * random.f64())?,
+        Kind::FleetRestart => {
+            cluster.fleet = None;
+            sleep(1.0 + 4.0 * random.f64())?;
+            cluster.start_fleet()?;
+            return Ok(20.0);
+        }
+        kind => bail!("{kind} is not a routine operation"),
+    }
+    Ok(15.0)
+}
+
+fn admit(cluster: &Cluster<'_>, recorder: &Recorder) -> anyhow::Result<()> {
+    recorder.set_outsider(None);
+    cluster.ask_leader(&json!({ "add_learner": cluster.id(cluster.plan.subject) }))?;
+    Ok(())
+}
+
+/// Makes a newcomer or a restarted member need a Raft snapshot. Sending it takes `duration`, or in
+/// the variant, installing it does.
+fn transfer_snapshot(
+    cluster: &mut Cluster<'_>,
+    recorder: &Recorder,
+    duration: Duration,
+) -> anyhow::Result<()> {
+    let (subject, is_new) = (cluster.plan.subject, cluster.plan.newcomer.is_some());
+    if !is_new {
+        cluster.inject(subject, Fault::Kill)?;
+    }
+    let (leader, committed) = cluster.leader()?;
+    wait_until("the leader has purged its log", || {
+        cluster.ask(leader, &json!("take_snapshot")).is_ok()
+            && cluster.status(leader, "purged") >= Some(committed)
+    })?;
+    // Keep the snapshot away until the node has opened its files, which must not be delayed.
+    let inbound = cluster.nodes[subject].inbound.clone();
+    inbound.set(Flow::Closed);
+    if !is_new {
+        cluster.start_node(subject)?;
+    }
+    if cluster.plan.variant {
+        cluster.set_file_fault(subject, "snapshot", &duration.as_millis().to_string())?;
+    }
+    let start = Instant::now();
+    inbound.set(if cluster.plan.variant { Flow::Open } else { Flow::SnapshotDelayed(duration) });
+    if is_new {
+        admit(cluster, recorder)?;
+    }
+    wait_until("the snapshot is installed", || {
+        cluster.status(subject, "applied") >= Some(committed)
+    })?;
+    ensure!(start.elapsed() >= duration, "the node caught up without a slow snapshot");
+    inbound.set(Flow::Open);
+    cluster.set_file_fault(subject, "snapshot", "0")?;
+    cluster.wait_until_caught_up(subject)
+}
+
+/// Makes the next snapshot of an engine late: that of the fleet, or in the variant that of a node
+/// whose last snapshot shows a moment without a leader.
+fn delay_snapshot(cluster: &Cluster<'_>, recorder: &Recorder, seconds: f64) -> anyhow::Result<()> {
+    let node = &cluster.nodes[cluster.plan.subject];
+    let process = if cluster.plan.variant {
+        let metrics = cluster.addresses.metrics(cluster.plan.subject);
+        node.inbound.set(Flow::Closed);
+        wait_until("the node reports that it has no leader", || {
+            let text = operator::get(metrics, "/metrics").unwrap_or_default();
+            text.lines().any(|line| line == "raft_current_leader -1")
+        })?;
+        &node.process
+    } else {
+        &cluster.fleet
+    };
+    process.as_ref().context("the process is not running")?.with_thread_stopped(
+        "tachometer",
+        || {
+            recorder.note(format!("the engine stops for {seconds:.1} s"));
+            node.inbound.set(Flow::Open);
+            sleep(seconds)
+        },
+    )
+}
