@@ -21,6 +21,7 @@ use run::Recorder;
 use score::Score;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant;
 use std::{env, thread};
@@ -104,8 +105,12 @@ fn run_and_print(plan: &Plan, args: &Args, programs: &Programs, slot: u16) -> Op
     result.ok()
 }
 
-fn main() -> anyhow::Result<()> {
-    let args = Args::parse();
+fn main() -> ExitCode {
+    let result = drill(&Args::parse()).inspect_err(|error| eprintln!("drill: {error:#}"));
+    if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn drill(args: &Args) -> anyhow::Result<()> {
     let plans = args.seeds.iter().cloned().flatten().map(Plan::new);
     let plans: Vec<Plan> =
         plans.filter(|plan| args.kind.is_empty() || args.kind.contains(&plan.kind)).collect();
@@ -114,7 +119,7 @@ fn main() -> anyhow::Result<()> {
         plans.iter().for_each(|plan| println!("{plan}"));
         return Ok(());
     }
-    let programs = Programs::find(&args)?;
+    let programs = Programs::find(args)?;
     process::catch_interrupts();
 
     let (start, queue, scores) = (Instant::now(), Mutex::new(plans.iter()), Mutex::new(Vec::new()));
@@ -123,7 +128,7 @@ fn main() -> anyhow::Result<()> {
         // Starting all clusters at once would starve them.
         let _ = process::sleep(0.5 * f64::from(slot));
         while let Some(plan) = next() {
-            let score = run_and_print(plan, &args, &programs, slot);
+            let score = run_and_print(plan, args, &programs, slot);
             scores.lock().unwrap().extend(score.map(|score| (plan.kind, score)));
         }
     };

@@ -63,9 +63,12 @@ impl Process {
     pub fn start(command: &mut Command, log: &Path) -> anyhow::Result<Self> {
         let log = File::options().create(true).append(true).open(log)?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        // SAFETY: `prctl` is a plain system call, which is safe between `fork` and `exec`.
+        // SAFETY: These are plain system calls, which are safe between `fork` and `exec`.
         unsafe {
             std::os::unix::process::CommandExt::pre_exec(command, || {
+                // Linux can share the CPUs between sessions. In one session, the nodes of all runs
+                // together would get no more than one busy process beside them.
+                libc::setsid();
                 libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
                 Ok(())
             })

@@ -70,25 +70,29 @@ impl Record {
         self.faults.iter().any(|(node, right)| named == [*node] && cause == Some(right))
     }
 
-    /// Returns the length of the longest period in which clients suffered, and when the last ended.
-    fn suffering(&self) -> (f64, f64) {
-        let mut writes: Vec<_> = self.bad_writes.iter().filter(|bad| bad.1 > self.began).collect();
+    /// Returns the length of the longest period in which clients suffered between two times, and
+    /// when the last such period ended.
+    fn suffering(&self, since: f64, until: f64) -> (f64, f64) {
+        let writes = self.bad_writes.iter().map(|(start, end)| (start.max(since), end.min(until)));
+        let mut writes: Vec<_> = writes.filter(|(start, end)| start < end).collect();
         writes.sort_by(|a, b| a.0.total_cmp(&b.0));
         let (mut longest, mut from, mut to) = (0.0_f64, 0.0, f64::NEG_INFINITY);
         for (start, end) in writes {
-            if *start > to + GAP {
-                from = start.max(self.began);
+            if start > to + GAP {
+                from = start;
             }
-            to = to.max(*end);
+            to = to.max(end);
             longest = longest.max(to - from);
         }
         (longest, to)
     }
 }
 
-/// A requirement on the monitoring.
+/// A requirement on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Check {
+    /// Clients do not suffer without a fault. Otherwise the machine is too busy for the drill.
+    Fair,
     /// Before the fault, the fleet is healthy and nothing pages.
     Before,
     /// At the end, the first row names a faulty node.
@@ -112,9 +116,9 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 10] = {
+    pub const ALL: [Self; 11] = {
         use Check::*;
-        [Before, Node, Cause, Innocent, OneRow, Pages, Quorum, Warns, Quiet, Outsider]
+        [Fair, Before, Node, Cause, Innocent, OneRow, Pages, Quorum, Warns, Quiet, Outsider]
     };
 }
 
@@ -147,7 +151,7 @@ fn require(holds: bool, otherwise: &str) -> Result<(), String> {
 impl Score {
     pub fn new(record: &Record, now: f64) -> Self {
         let began = record.began;
-        let (suffered, last_suffered) = record.suffering();
+        let (suffered, last_suffered) = record.suffering(began, now);
         let pages = record.notifications.iter().filter(|(_, alert)| alert.is_critical());
         let (early_pages, pages): (Vec<_>, Vec<_>) = pages.partition(|(at, _)| *at < began);
         let page_names = || pages.iter().map(|(_, alert)| alert.name());
@@ -170,13 +174,16 @@ impl Score {
         score.judge_outsider(record);
 
         let is_outage = suffered >= OUTAGE || record.quorum_lost.is_some();
-        if is_outage {
-            score.verdicts.insert(Check::Pages, require(!pages.is_empty(), "no page"));
-        } else if record.faults.is_empty() {
+        let is_starved =
+            record.suffering(0.0, began).0 >= BLIP || (is_outage && record.faults.is_empty());
+        score.verdicts.insert(Check::Fair, require(!is_starved, "use fewer jobs"));
+        if record.faults.is_empty() {
             let samples = record.samples.iter().filter(|sample| sample.at >= began);
             let alerts = samples.flat_map(|sample| sample.view.alerts());
             let critical = alerts.filter(|alert| alert.is_critical()).map(Alert::name);
             score.verdicts.insert(Check::Quiet, unless(critical.chain(page_names())));
+        } else if is_outage {
+            score.verdicts.insert(Check::Pages, require(!pages.is_empty(), "no page"));
         } else if record.faults.len() == 1 && suffered < BLIP {
             score.verdicts.insert(Check::Warns, unless(page_names()));
         }

@@ -181,3 +181,12 @@ fn the_fleet_is_healthy_before_the_fault() {
     degraded.samples[0].view.health = "degraded".to_owned();
     assert_eq!(degraded.passes(Check::Before), Some(false));
 }
+
+#[test]
+fn clients_that_suffer_without_a_fault_make_a_run_unfair() {
+    assert_eq!(Record::kill().suffers(16, 1.0).passes(Check::Fair), Some(true));
+    assert_eq!(Record::routine().suffers(5, 1.0).passes(Check::Fair), Some(true));
+    assert_eq!(Record::routine().suffers(16, 1.0).passes(Check::Fair), Some(false));
+    let early = Record { began: 20.0, ..Record::kill() }.suffers(10, 1.0);
+    assert_eq!(early.passes(Check::Fair), Some(false));
+}
