@@ -71,7 +71,7 @@ pub struct Cluster<'a> {
     pub addresses: Addresses,
     pub nodes: Vec<Node>,
     pub fleet: Option<Process>,
-    /// The fleet's requests to the subject of a failed scrape.
+    /// The fleet's requests to the plan's subject, in the kinds that disturb them.
     pub scrapes: Arc<Valve>,
     programs: &'a Programs,
     directory: &'a Path,
@@ -172,7 +172,8 @@ impl<'a> Cluster<'a> {
     }
 
     fn scrape_address(&self, node: usize) -> SocketAddr {
-        if self.plan.kind == Kind::FailedScrape && node == self.plan.subject {
+        let is_proxied = matches!(self.plan.kind, Kind::FailedScrape | Kind::LateSnapshot);
+        if is_proxied && node == self.plan.subject {
             self.addresses.scrape_proxy()
         } else {
             self.addresses.metrics(node)

@@ -69,6 +69,7 @@ impl Process {
                 // Linux can share the CPUs between sessions. In one session, the nodes of all runs
                 // together would get no more than one busy process beside them.
                 libc::setsid();
+                #[cfg(target_os = "linux")]
                 libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
                 Ok(())
             })
@@ -87,6 +88,7 @@ impl Process {
     }
 
     /// Stops the thread called `name` while `meanwhile` runs. The other threads continue.
+    #[cfg(target_os = "linux")]
     pub fn with_thread_stopped(
         &self,
         name: &str,
@@ -118,6 +120,15 @@ impl Process {
             return Err(error);
         }
         result
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    pub fn with_thread_stopped(
+        &self,
+        _: &str,
+        _: impl FnOnce() -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        bail!("only Linux can stop a single thread")
     }
 }
 

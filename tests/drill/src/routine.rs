@@ -133,6 +133,8 @@ fn delay_snapshot(cluster: &Cluster<'_>, recorder: &Recorder, seconds: f64) -> a
             let text = operator::get(metrics, "/metrics").unwrap_or_default();
             text.lines().any(|line| line == "raft_current_leader -1")
         })?;
+        // Let the rules see a periodic snapshot of that.
+        sleep(1.3)?;
         &node.process
     } else {
         &cluster.fleet
@@ -142,7 +144,14 @@ fn delay_snapshot(cluster: &Cluster<'_>, recorder: &Recorder, seconds: f64) -> a
         || {
             recorder.note(format!("the engine stops for {seconds:.1} s"));
             node.inbound.set(Flow::Open);
-            sleep(seconds)
+            let start = Instant::now();
+            if cluster.plan.variant {
+                // A scrape takes its own snapshot, so one scrape must be held up too.
+                cluster.scrapes.set(Flow::Lost);
+                wait_until("the fleet scrapes", || cluster.scrapes.has_blocked())?;
+                cluster.scrapes.set(Flow::Open);
+            }
+            sleep((seconds - start.elapsed().as_secs_f64()).max(0.0))
         },
     )
 }
