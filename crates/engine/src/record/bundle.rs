@@ -225,7 +225,7 @@ impl Fields {
 /// - After `=>`, methods of [`declare::Series`](crate::declare::Series) declare the question that
 ///   the metric answers, its panel and its alerts.
 /// - A heading such as `"Memory":` before a field starts a new section of the bundle's dashboard.
-/// - A field can have `#[cfg(…)]` after its doc comment.
+/// - After its doc comment, a field can have `#[cfg(…)]`, and the struct `#[non_exhaustive]`.
 /// - A `derived` block after the struct declares series that recording rules compute from other
 ///   series.
 ///
@@ -270,7 +270,7 @@ impl Fields {
 /// ```
 #[macro_export]
 macro_rules! bundle {
-    ($(#[doc = $about:literal])* $vis:vis struct $bundle:ident($prefix:literal $(, $title:literal)? $(; beside $($sibling:ty),+)?) {
+    ($(#[doc = $about:literal])* $(#[non_exhaustive $($nothing:tt)?])? $vis:vis struct $bundle:ident($prefix:literal $(, $title:literal)? $(; beside $($sibling:ty),+)?) {
         $($($section:literal:)?
           $(#[doc = $help:literal])+
           $(#[cfg($($cfg:tt)+)])*
@@ -284,6 +284,7 @@ macro_rules! bundle {
           $(=> $($derived_method:ident($($derived_argument:expr),* $(,)?)),+)?;)+
     })?) => {
         $(#[doc = $about])*
+        $(#[non_exhaustive $($nothing)?])?
         #[derive(Clone, Debug)]
         $vis struct $bundle {
             $($(#[doc = $help])+ $(#[cfg($($cfg)+)])* $field_vis $field: $type,)+
