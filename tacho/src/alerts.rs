@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics};
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
 use tachometer::config::{AlertConfig, Config, RulesConfig};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 
@@ -18,7 +18,11 @@ const MAX_EVENTS: usize = 1_000;
 
 /// Returns the built-in Raft rules.
 pub fn built_in_rules() -> anyhow::Result<Vec<RuleFile>> {
-    let bundles = [RaftMetrics::declaration(), RaftOperationMetrics::declaration()];
+    let bundles = [
+        RaftMetrics::declaration(),
+        RaftOperationMetrics::declaration(),
+        RaftConditionMetrics::declaration(),
+    ];
     Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
 }
 

@@ -44,10 +44,9 @@ bundle! {
                plots("fleet_target_up", "{{instance}}"),
                alert(Alert::when("FleetTargetDown", "fleet_target_up < 1")
                    .hold(Duration::from_secs(3))
-                   .severity(Severity::Critical)
                    .component("fleet")
                    .summary("{{ $labels.instance }} is down")
-                   .description("Scrapes of {{ $labels.instance }} have been failing for 3 s.")
+                   .description("Scrapes of {{ $labels.instance }} are failing.")
                    .action("Check that its process is running and its listener responds. The FleetTargetProblem alert \
                             and tachometer_source_problem show why scrapes fail.")),
                alert(Alert::when("FleetTargetProblem", "tachometer_source_problem > 0")
@@ -59,7 +58,8 @@ bundle! {
         /// Whether a target's series have ended and it has had no successful scrape for three intervals: 1 or 0.
         pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"])
             => asks("Which targets have no recent data?"), titled("Stale targets"),
-               alert(Alert::when_beyond("FleetTargetStale", "fleet_target_stale", Bound::Above(0.0))
+               // A Raft group reports a lost quorum itself, for as long as one voter can be scraped.
+               alert(Alert::when("FleetTargetStale", "fleet_target_stale > 0 unless fleet_target_redundant == 1")
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("fleet")

@@ -30,7 +30,11 @@ use tachometer_engine::declare::Bundle;
 /// ```
 #[inline]
 pub fn declarations() -> Vec<Bundle> {
-    let mut all = vec![raft::RaftMetrics::declaration(), raft::RaftOperationMetrics::declaration()];
+    let mut all = vec![
+        raft::RaftMetrics::declaration(),
+        raft::RaftOperationMetrics::declaration(),
+        raft::RaftConditionMetrics::declaration(),
+    ];
     all.extend(hotstuff2::HotStuffMetrics::declarations());
     all.extend([
         event_store::EventStoreMetrics::declaration(),

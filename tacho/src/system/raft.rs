@@ -87,8 +87,6 @@ impl System for Cluster {
                 one_in: sample_every,
                 row: Some(CLIENT_WRITE),
             },
-            SampledLatency { latency: "log append", one_in: SAMPLE_EVERY, row: Some(LOG_APPEND) },
-            SampledLatency { latency: "apply", one_in: SAMPLE_EVERY, row: Some(APPLY) },
             SampledLatency {
                 latency: "append_entries",
                 one_in: SAMPLE_EVERY,

@@ -217,6 +217,11 @@ impl AppendHistory {
         if !self.preexisting.is_empty() && index < self.preexisting.end {
             return self.started_at;
         }
+        self.appended_since_start(index)
+    }
+
+    /// Like [`AppendHistory::appended_at`], but skips the entries that were in the log at startup.
+    pub fn appended_since_start(&self, index: u64) -> Option<Stamp> {
         let position = self.runs.partition_point(|run| run.end() <= index);
         let run = self.runs.get(position)?;
         Some(if index <= run.first { run.first_at } else { run.last_at })

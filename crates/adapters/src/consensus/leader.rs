@@ -51,6 +51,7 @@ impl Leader<'_> {
             let replicated_index = matched.unwrap_or(assumed_index);
             let lag = self.last_index.saturating_sub(replicated_index);
             peer.publish_progress(matched, replicated_index + 1, lag, self.append_history);
+            peer.set_voter(is_voter);
             largest_lag = largest_lag.max(lag);
             in_sync_replicas +=
                 u32::from(is_voter && is_responsive && matched.is_some() && lag <= MAX_IN_SYNC_LAG);

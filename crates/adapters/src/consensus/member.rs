@@ -1,11 +1,12 @@
 //! The series of one member of a Raft group.
 
 use super::append_history::AppendHistory;
+use super::link::Link;
 use super::response_timer::ResponseTimer;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftMetrics};
+use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics};
 use tachometer_engine::{Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
@@ -22,12 +23,16 @@ pub(crate) struct Member {
 
 /// The series and the replication progress of a member other than this node.
 pub(crate) struct Peer {
+    name: String,
     pub metrics: PeerMetrics,
+    pub link: Link,
     /// How long this node, as the leader, has waited for a response from the peer.
     pub response_timer: Arc<ResponseTimer>,
     /// Whether this node is the peer's leader. Accesses are relaxed, because the flag only decides
     /// what is exported.
     is_our_follower: AtomicBool,
+    /// Whether the peer votes, as its leader last saw. Relaxed, like `is_our_follower`.
+    is_voter: AtomicBool,
     progress: Mutex<Progress>,
 }
 
@@ -55,7 +60,10 @@ impl Member {
     /// their label value.
     pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString) -> &Peer {
         self.peer.get_or_init(|| Peer {
+            name: name.to_string(),
             metrics: metrics.peer(&name.to_string()),
+            link: Link::new(),
+            is_voter: AtomicBool::new(false),
             response_timer: Arc::new(ResponseTimer::new()),
             is_our_follower: AtomicBool::new(false),
             progress: Mutex::default(),
@@ -74,6 +82,7 @@ impl Peer {
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self) {
         self.response_timer.restart();
+        self.link.restart();
         // Discard the saved append time, because another leader may have replaced that entry.
         self.progress.lock().oldest_missing = None;
     }
@@ -100,6 +109,19 @@ impl Peer {
             Progress { matched, oldest_missing: missing_since.map(|time| (first_missing, time)) };
         let age = Duration::from_nanos(missing_since.map_or(0, Stamp::elapsed_ns));
         self.publish(true, matched.unwrap_or(0), lag, age);
+    }
+
+    pub fn is_voter(&self) -> bool {
+        self.is_voter.load(Ordering::Relaxed)
+    }
+
+    pub fn set_voter(&self, is_voter: bool) {
+        self.is_voter.store(is_voter, Ordering::Relaxed);
+    }
+
+    /// Sets the series of the link to the peer. Called before each metrics snapshot.
+    pub fn publish_link(&self, metrics: &RaftConditionMetrics) {
+        self.link.publish(metrics, &self.name, self.is_our_follower.load(Ordering::Relaxed));
     }
 
     /// Resets the gauges of [`Peer::publish_progress`] when this node is not the peer's leader.

@@ -7,9 +7,13 @@ use super::member::{Member, Peer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{ConfigChange, NodeState, RaftMetrics};
-use tachometer_engine::Counter;
 use tachometer_engine::adapter::wall_time;
+use tachometer_engine::{Counter, Stamp};
 use tachometer_support::sync::{Mutex, RwLock};
+
+/// Shorter waits for a quorum are not charged to a follower, which keeps that search off the path
+/// of ordinary commits.
+const MIN_QUORUM_WAIT_NS: u64 = 5_000_000;
 
 /// The known members of this node's Raft group.
 pub(crate) struct Members<Id> {
@@ -72,6 +76,33 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     pub fn for_each_peer(&self, f: impl Fn(&Peer)) {
         for peer in self.list.read().iter().filter_map(|(_, member)| member.peer.get()) {
             f(peer);
+        }
+    }
+
+    /// Charges the wait for the commit of `index`, from `since` until `now`, to the follower whose
+    /// acknowledgement completed the quorum.
+    #[inline]
+    pub fn charge_quorum_wait(&self, index: u64, since: Stamp, now: Stamp) {
+        if now.ns_since(since) >= MIN_QUORUM_WAIT_NS {
+            self.charge_last_needed_follower(index, since);
+        }
+    }
+
+    #[cold]
+    fn charge_last_needed_follower(&self, index: u64, since: Stamp) {
+        let members = self.list.read();
+        let peers = members.iter().filter_map(|(_, member)| member.peer.get());
+        let voters = peers.filter(|peer| peer.is_voter());
+        let needed = voters.clone().count().div_ceil(2);
+        let acks = voters.filter_map(|peer| Some((peer.link.acknowledged_at(index)?, peer)));
+        let is_needed = |(at, _): &(Stamp, &Peer)| {
+            acks.clone().filter(|(other, _)| other < at).count() < needed
+        };
+        // The commit can be much later than the acknowledgement, if the leader itself was busy.
+        if let Some((at, peer)) = acks.clone().filter(is_needed).max_by_key(|(at, _)| *at)
+            && at.ns_since(since) >= MIN_QUORUM_WAIT_NS
+        {
+            peer.link.add_quorum_wait(at.ns_since(since));
         }
     }
 

@@ -7,7 +7,9 @@
 )]
 
 pub(crate) mod append_history;
+pub(crate) mod condition;
 pub(crate) mod leader;
+pub(crate) mod link;
 pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod operations;

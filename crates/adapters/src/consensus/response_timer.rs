@@ -59,14 +59,17 @@ impl ResponseTimer {
     }
 
     /// Like [`Self::on_response`], for a call that began at `started`. On a busy leader, this
-    /// usually avoids the clock read and the stores.
+    /// usually avoids the clock read and the stores. Returns the duration of the call in
+    /// nanoseconds, if the clock was read.
     #[inline]
-    pub fn on_response_to_call(&self, started: Stamp) {
+    pub fn on_response_to_call(&self, started: Stamp) -> Option<u64> {
         let is_already_reset = self.has_responded() && self.waited_ns.load(Relaxed) == 0;
         if !is_already_reset || started.ns_since(self.counted_at()) > RESOLUTION_NS {
             self.on_response();
+            Some(self.counted_at().ns_since(started))
         } else {
             self.close_request();
+            None
         }
     }
 

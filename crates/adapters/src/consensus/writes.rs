@@ -6,14 +6,68 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_catalogue::raft::WriteStage;
-use tachometer_engine::{StageTimer, Stamp};
+use tachometer_engine::{Counter, EnumFamily, StageTimer, Stages, Stamp};
+use tachometer_support::sync::Mutex;
 
 /// The maximum number of batches that are tracked for one node.
 const MAX_BATCHES: usize = 4_096;
 
 /// The capacity to which the list of batches shrinks when it is cleared.
 const IDLE_CAPACITY: usize = 16;
+
+/// When a write was proposed, and when each of its stages ended. A stage can occur twice, and one
+/// that ends before its predecessor takes no time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WriteTimes {
+    proposed_at: Stamp,
+    ends: [(WriteStage, Stamp); 6],
+}
+
+/// Records the stages of all writes, and separately those of the slowest write between two metrics
+/// snapshots. Sums over all writes can hide the cause of the few slow ones.
+#[derive(Debug)]
+pub(crate) struct WriteRecorder {
+    stages: Stages<WriteStage>,
+    /// The duration of `slowest`, for reading without the lock. Relaxed: it is only written under
+    /// the lock, and a stale value at worst omits one write from a statistic.
+    slowest_ns: AtomicU64,
+    slowest: Mutex<Option<WriteTimes>>,
+}
+
+impl WriteRecorder {
+    pub fn new(stages: Stages<WriteStage>) -> WriteRecorder {
+        WriteRecorder { stages, slowest_ns: AtomicU64::new(0), slowest: Mutex::default() }
+    }
+
+    /// Records the write of the entry at `index`.
+    #[inline]
+    pub fn record(&self, times: WriteTimes, index: u64) {
+        let mut timer = StageTimer::start_at(times.proposed_at);
+        for (stage, end) in times.ends {
+            timer.end_stage_at(stage, end);
+        }
+        let duration_ns = self.stages.finish(timer, index).as_nanos() as u64;
+        if duration_ns > self.slowest_ns.load(Ordering::Relaxed) {
+            let mut slowest = self.slowest.lock();
+            if self.slowest_ns.fetch_max(duration_ns, Ordering::Relaxed) < duration_ns {
+                *slowest = Some(times);
+            }
+        }
+    }
+
+    /// Adds the stages of the slowest write since the last call to `counters`.
+    pub fn publish_slowest(&self, counters: &EnumFamily<Counter, WriteStage>) {
+        let mut slowest = self.slowest.lock();
+        self.slowest_ns.store(0, Ordering::Relaxed);
+        let Some(WriteTimes { proposed_at: mut start, ends }) = slowest.take() else { return };
+        for (stage, end) in ends {
+            counters.at(stage).add(end.ns_since(start));
+            start = start.max(end);
+        }
+    }
+}
 
 /// Consecutive entries that were appended together.
 #[derive(Clone, Debug)]
@@ -44,29 +98,24 @@ impl Batch {
     /// Writing the log can overlap replication. The overlap normally counts as `LogWrite`. If the
     /// entry was applied before it was durable on this node, the client did not wait for the log,
     /// so the overlap counts as `Replication`.
-    pub fn stage_times(
-        &self,
-        proposed_at: Stamp,
-        log_ticks: u64,
-        now: Stamp,
-    ) -> StageTimer<WriteStage> {
+    pub fn stage_times(&self, proposed_at: Stamp, log_ticks: u64, now: Stamp) -> WriteTimes {
         // `applied_at` may be unset, because a state machine can respond to a client before it has
         // applied the whole batch.
         let applied_at = self.applied_at.unwrap_or(now);
-        let mut timer = StageTimer::start_at(proposed_at);
         // The time that the log spent on earlier entries between the proposal and the append.
         let earlier_write_ticks = self.log_ticks.saturating_sub(log_ticks);
         let waiting_ended =
             Stamp::from_bits(self.appended_at.to_bits().saturating_sub(earlier_write_ticks));
-        timer.end_stage_at(WriteStage::Waiting, waiting_ended);
-        timer.end_stage_at(WriteStage::LogWrite, self.appended_at);
-        if let Some(durable_at) = self.durable_at.filter(|durable_at| *durable_at <= applied_at) {
-            timer.end_stage_at(WriteStage::LogWrite, durable_at);
-        }
-        timer.end_stage_at(WriteStage::Replication, self.committed_at.unwrap_or(applied_at));
-        timer.end_stage_at(WriteStage::Apply, applied_at);
-        timer.end_stage_at(WriteStage::Response, now);
-        timer
+        let durable_at = self.durable_at.filter(|durable_at| *durable_at <= applied_at);
+        let ends = [
+            (WriteStage::Waiting, waiting_ended),
+            (WriteStage::LogWrite, self.appended_at),
+            (WriteStage::LogWrite, durable_at.unwrap_or(self.appended_at)),
+            (WriteStage::Replication, self.committed_at.unwrap_or(applied_at)),
+            (WriteStage::Apply, applied_at),
+            (WriteStage::Response, now),
+        ];
+        WriteTimes { proposed_at, ends }
     }
 }
 
@@ -157,8 +206,9 @@ impl Batches {
         self.set_time(end, |batch| &mut batch.durable_at, now);
     }
 
-    /// Called when the entries up to and including `index` are committed.
-    pub fn on_committed(&mut self, index: u64, now: Stamp) {
+    /// Called when the entries up to and including `index` are committed. Returns since when the
+    /// last of these entries had waited only for followers, if it is tracked.
+    pub fn on_committed(&mut self, index: u64, now: Stamp) -> Option<Stamp> {
         let mut end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
         // Split a batch that is only partly committed, so that each part has its own time.
         if self.list.len() < MAX_BATCHES
@@ -170,7 +220,10 @@ impl Batches {
             end += 1;
             self.list.insert(end, rest);
         }
+        let last = self.list.range(..end).next_back().filter(|batch| batch.committed_at.is_none());
+        let waiting_since = last.map(|batch| batch.durable_at.unwrap_or(batch.appended_at));
         self.set_time(end, |batch| &mut batch.committed_at, now);
+        waiting_since
     }
 
     /// Called when the entries up to and including `index` are applied.
@@ -207,7 +260,7 @@ impl Batches {
 
     /// Like [`Batches::on_applied`], for adapters that cannot tell when a client write ends.
     /// Removes each applied batch and calls `finish` with its stages and last index.
-    pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
+    pub fn drain_applied(&mut self, index: u64, finish: impl Fn(WriteTimes, u64)) {
         if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
             let now = Stamp::now();
             self.on_applied(index, now);

@@ -24,7 +24,7 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
     /// `append` has returned. Such a log should time its appends with an
     /// [`AppendTimer`](super::AppendTimer).
     pub fn times_itself(mut self) -> Self {
-        self.hooks.sampler = None;
+        self.hooks.times_itself = true;
         self
     }
 }

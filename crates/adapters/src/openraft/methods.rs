@@ -65,7 +65,7 @@ macro_rules! log_methods {
 macro_rules! snapshot_methods {
     ($inner:ident, $hooks:ident) => {
         async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-            let build = self.$hooks.start_snapshot_build(Stamp::now());
+            let build = self.$hooks.snapshot_build(self.$hooks.start_build());
             ProbedSnapshotBuilder { builder: self.$inner.get_snapshot_builder().await, build }
         }
 

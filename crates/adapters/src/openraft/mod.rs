@@ -43,7 +43,8 @@
 //!
 //! # Cost
 //!
-//! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. Handles are cached, so no
+//! Every append and apply is timed. Every RPC is counted, and one append-entries RPC in
+//! [`SAMPLE_EVERY`] is timed. Handles are cached, so no
 //! hook looks up labels. An append takes a per-node lock and reads the clock twice. A probe that is
 //! [`off`](Probe::off) costs one branch per hook.
 

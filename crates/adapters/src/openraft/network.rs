@@ -14,7 +14,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::{OptionalSend, RaftTypeConfig, Snapshot, Vote};
+use openraft::{OptionalSend, RaftLogId as _, RaftTypeConfig, Snapshot, Vote};
 use std::error::Error;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Rpc, RpcError};
@@ -83,7 +83,11 @@ where
         let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
         connection.count_append_sent(bytes);
         let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl(), weight);
+        let last_index = request.entries.last().map(|entry| entry.get_log_id().index);
         let response = self.link.append_entries(request, option).await;
+        if let (Ok(AppendEntriesResponse::Success), Some(index)) = (&response, last_index) {
+            connection.peer().link.on_acknowledged(index);
+        }
         finish_call::<C, K, _, _>(call, &response);
         response
     }

@@ -7,7 +7,6 @@ use super::translate::{self, AppliedState, StorageResult, index_of};
 use crate::openraft_common::{MachineHooks, debug_wrapper};
 use openraft::storage::RaftStateMachine;
 use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta};
-use tachometer_engine::Stamp;
 
 /// A state machine wrapper that records applied entries and Raft snapshots. Created by
 /// [`Probe::state_machine`](super::Probe::state_machine).

@@ -10,7 +10,6 @@ use openraft::storage::{LogState, RaftStorage};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Snapshot, SnapshotMeta, Vote};
 use std::fmt::Debug;
 use std::ops::RangeBounds;
-use tachometer_engine::Stamp;
 
 /// A `RaftStorage` wrapper that records appends, votes, purges, applied entries and Raft snapshots.
 /// Created by [`Probe::storage`](super::Probe::storage).

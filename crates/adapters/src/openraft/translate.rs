@@ -3,7 +3,9 @@
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
 use crate::consensus::members::Roles;
-use crate::openraft_common::{Append, Apply, MachineHooks, ProbeState, Report, Status, Vote};
+use crate::openraft_common::{
+    Append, Apply, MachineHooks, ProbeState, Report, Status, Vote, classify_failure,
+};
 use openraft::entry::RaftPayload;
 use openraft::error::Fatal;
 use openraft::{
@@ -79,6 +81,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         last_log_index: metrics.last_log_index.unwrap_or(0),
         // openraft 0.9 does not report the commit index in its metrics.
         committed: 0,
+        flushed: None,
         last_applied: index_of(&metrics.last_applied).unwrap_or(0),
         snapshot_index: index_of(&metrics.snapshot).unwrap_or(0),
         purged_index: index_of(&metrics.purged).unwrap_or(0),
@@ -103,8 +106,11 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, K: Contents<C>>(
         // closes the channel, so this order cannot miss the error.
         let is_closed = metrics.has_changed().is_err();
         let metrics = metrics.borrow();
-        let has_failed = !matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped));
-        Report { has_failed, status: if is_closed { None } else { status(&metrics) } }
+        let failure = match &metrics.running_state {
+            Ok(()) | Err(Fatal::Stopped) => None,
+            Err(error) => Some(classify_failure(&error.to_string())),
+        };
+        Report { failure, status: if is_closed { None } else { status(&metrics) } }
     };
     update_gauges_from::<C, K>(state, raft.config(), identity, read);
 }

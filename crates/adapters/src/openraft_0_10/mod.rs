@@ -46,7 +46,8 @@
 //!
 //! # Cost
 //!
-//! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. An append takes a per-node
+//! Every append and apply is timed. Every RPC is counted, and one append-entries RPC in
+//! [`SAMPLE_EVERY`] is timed. An append takes a per-node
 //! lock and reads the clock twice. An append-entries stream allocates when it is opened, and takes
 //! a lock of its own for each request and response. A probe that is [`off`](Probe::off) costs one
 //! branch per hook.

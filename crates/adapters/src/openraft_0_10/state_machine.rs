@@ -9,7 +9,6 @@ use openraft_0_10::storage::{EntryResponder, RaftStateMachine};
 use openraft_0_10::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 use openraft_0_10::{OptionalSend, RaftSnapshotBuilder, RaftTypeConfig};
 use std::io;
-use tachometer_engine::Stamp;
 
 /// A state machine wrapper that records applied entries and Raft snapshots. Created by
 /// [`Probe::state_machine`](super::Probe::state_machine).
@@ -68,13 +67,13 @@ where
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Self::SnapshotBuilder> {
-        let started = Stamp::now();
+        let build = self.hooks.start_build();
         let builder = self.machine.try_create_snapshot_builder(force).await?;
-        Some(ProbedSnapshotBuilder { builder, build: self.hooks.start_snapshot_build(started) })
+        Some(ProbedSnapshotBuilder { builder, build: self.hooks.snapshot_build(build) })
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        let build = self.hooks.start_snapshot_build(Stamp::now());
+        let build = self.hooks.snapshot_build(self.hooks.start_build());
         ProbedSnapshotBuilder { builder: self.machine.get_snapshot_builder().await, build }
     }
 

@@ -66,6 +66,7 @@ impl<Id, K> AppendStream<Id, K> {
 
     /// Called for each successful response, with the index of the last entry that it acknowledges.
     pub fn on_acknowledged(&self, index: Option<u64>) {
+        self.connection().peer().link.on_acknowledged(index.unwrap_or(0));
         let mut pending = self.pending.lock();
         while let Some((last_index, request)) = pending.requests.front_mut() {
             let last_index = *last_index;

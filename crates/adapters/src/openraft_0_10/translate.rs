@@ -3,7 +3,7 @@
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
 use crate::consensus::members::Roles;
-use crate::openraft_common::{ProbeState, Report, Status, Vote};
+use crate::openraft_common::{ProbeState, Report, Status, Vote, classify_failure};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
 use openraft_0_10::errors::{Fatal, RPCError};
@@ -59,7 +59,10 @@ pub(super) fn classify_error<C: RaftTypeConfig>(
 }
 
 /// Converts openraft's metrics. Returns `None` if the node has stopped.
-fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeId>> {
+fn status<C: RaftTypeConfig>(
+    metrics: &RaftMetrics<C>,
+    flushed: Option<u64>,
+) -> Option<Status<C::NodeId>> {
     let stored = &*metrics.membership_config;
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
@@ -75,6 +78,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
         leader: metrics.current_leader.clone(),
         last_log_index: metrics.last_log_index.unwrap_or(0),
         committed: index(&metrics.local_committed),
+        flushed,
         last_applied: index(&metrics.last_applied),
         snapshot_index: index(&metrics.snapshot),
         purged_index: index(&metrics.purged),
@@ -99,15 +103,20 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     let metrics = raft.metrics();
     // All receivers of one channel borrow the same value, so its address identifies the node.
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
+    let log_progress = raft.watch_log_progress();
     let read = move || {
+        let flushed = log_progress.get().and_then(|point| index_of::<C>(&point.last_log_id));
         // Poll `changed` twice, because a receiver reports a closed channel only after it has seen
         // the last value.
         let mut metrics = metrics.clone();
         let _ = metrics.changed().now_or_never();
         let is_closed = matches!(metrics.changed().now_or_never(), Some(Err(_)));
         let metrics = metrics.borrow_watched();
-        let has_failed = !matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped));
-        Report { has_failed, status: if is_closed { None } else { status::<C>(&metrics) } }
+        let failure = match &metrics.running_state {
+            Ok(()) | Err(Fatal::Stopped) => None,
+            Err(error) => Some(classify_failure(&error.to_string())),
+        };
+        Report { failure, status: if is_closed { None } else { status::<C>(&metrics, flushed) } }
     };
     update_gauges_from::<C, K>(state, raft.config(), identity, read);
 }

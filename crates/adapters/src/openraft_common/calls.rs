@@ -97,9 +97,18 @@ impl<Id, K> Connection<Id, K> {
     pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
         if request.rpc == Rpc::AppendEntries && request.weight == UNTIMED && result.is_ok() {
             self.appends_succeeded.inc();
-            self.response_timer.on_response_to_call(request.started);
+            self.on_response(&request);
         } else {
             self.finish_slow(request, result);
+        }
+    }
+
+    #[inline]
+    fn on_response(&self, request: &Request) {
+        if let Some(duration_ns) = self.response_timer.on_response_to_call(request.started)
+            && request.rpc == Rpc::AppendEntries
+        {
+            self.peer().link.on_round_trip(duration_ns);
         }
     }
 
@@ -110,7 +119,7 @@ impl<Id, K> Connection<Id, K> {
         match result {
             Ok(()) => {
                 counters.ok.inc();
-                self.response_timer.on_response_to_call(request.started);
+                self.on_response(&request);
                 if let Some(weight) = request.weight {
                     let durations = self.state.metrics.rpc_duration.at(request.rpc);
                     durations.record_n(request.started.elapsed_ns(), weight.get().into());

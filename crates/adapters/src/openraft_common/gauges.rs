@@ -6,6 +6,7 @@
 use super::NodeId;
 use super::state::{ProbeState, id_as_gauge_value};
 use crate::consensus::NO_LEADER;
+use crate::consensus::condition::{Failure, Leading, Standing};
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use crate::consensus::member::Peer;
 use crate::consensus::members::Roles;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
+use tachometer_engine::Stamp;
 
 /// The minimum time without a response after which a leader considers a peer down.
 const MIN_PEER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -26,8 +28,8 @@ const PRE_VOTE_TIMEOUTS: u32 = 3;
 
 /// One reading of a node's metrics channel.
 pub(crate) struct Report<Id> {
-    /// Whether an error has stopped the node.
-    pub has_failed: bool,
+    /// Set if an error has stopped the node.
+    pub failure: Option<Failure>,
     /// `None` if the node has stopped.
     pub status: Option<Status<Id>>,
 }
@@ -40,6 +42,8 @@ pub(crate) struct Status<Id> {
     pub leader: Option<Id>,
     pub last_log_index: u64,
     pub committed: u64,
+    /// The index of the last entry that the log has reported as durable, if that is known.
+    pub flushed: Option<u64>,
     pub last_applied: u64,
     pub snapshot_index: u64,
     pub purged_index: u64,
@@ -71,7 +75,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         move || {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
-            state.operations.set_failed(report.has_failed);
+            state.operations.set_failed(report.failure.is_some());
+            state.condition.set_failure(report.failure);
             let Some(mut status) = report.status else {
                 state.publish_stopped();
                 return false;
@@ -99,6 +104,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     fn publish_stopped(&self) {
         self.elections.on_stopped();
         self.members.publish_stopped(&self.metrics);
+        self.condition.on_stopped();
+        self.condition.publish(&self.members, Duration::ZERO);
     }
 
     /// Sets all gauges from `status`, and counts the newly committed entries. `counted_index` is
@@ -122,8 +129,41 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let voters = status.roles.values().filter(|is_voter| **is_voter).count();
         metrics.cluster_size.set(voters as f64);
         self.publish_members(status, peer_timeout);
-        self.publish_followers(status, peer_timeout);
+        let quorum_acked_index = self.publish_followers(status, peer_timeout);
         self.members.publish_last_responses();
+        self.publish_condition(status, quorum_acked_index, peer_timeout);
+    }
+
+    /// `quorum_acked_index` is set if this node is the leader.
+    fn publish_condition(
+        &self,
+        status: &Status<Id>,
+        quorum_acked_index: Option<u64>,
+        peer_timeout: Duration,
+    ) {
+        let silence = |id: &Id| match self.members.get_or_register(&self.metrics, id).peer.get() {
+            Some(peer) if is_responsive(peer, peer_timeout) => None,
+            peer => Some(peer.map(|peer| peer.response_timer.duration()).unwrap_or_default()),
+        };
+        let last_index = status.last_log_index;
+        self.condition.update(&Standing {
+            id: &self.node,
+            is_listed: status.roles.contains_key(&self.node),
+            voter_sets: &status.voter_sets,
+            has_leader: status.leader.is_some(),
+            leading: quorum_acked_index.map(|quorum_acked_index| Leading {
+                silence: &silence,
+                last_index,
+                quorum_acked_index,
+            }),
+        });
+        let history = self.append_history.lock();
+        let unflushed_since =
+            status.flushed.and_then(|index| history.appended_since_start(index + 1));
+        drop(history);
+        let unflushed_age = Duration::from_nanos(unflushed_since.map_or(0, Stamp::elapsed_ns));
+        self.condition.set_unflushed_age(unflushed_age);
+        self.condition.publish(&self.members, self.operations.longest_delay());
     }
 
     /// Sets the state of each member. `status` gives the state of this node and names the leader.
@@ -155,12 +195,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
-    fn publish_followers(&self, status: &Status<Id>, peer_timeout: Duration) {
+    /// On a leader, returns the highest index that a quorum has.
+    fn publish_followers(&self, status: &Status<Id>, peer_timeout: Duration) -> Option<u64> {
         let roles = &status.roles;
         let members = self.members.all();
         let peers = members.iter().filter_map(|(id, member)| Some((id, member.peer.get()?)));
         let Some(replication) = &status.replication else {
-            return publish_no_followers(&self.metrics, peers.map(|(_, peer)| peer));
+            publish_no_followers(&self.metrics, peers.map(|(_, peer)| peer));
+            return None;
         };
         let last_index = status.last_log_index;
         let matched = |id: &Id| replication.get(id).copied().flatten();
@@ -189,7 +231,23 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             is_responsive: is_responsive(peer, peer_timeout),
         });
         leader.publish(&self.metrics, followers);
+        Some(leader.quorum_acked_index)
     }
+}
+
+/// Classifies a fatal error by its message, because openraft keeps the subject of a storage error
+/// private. The message of such an error has the form `when Write Logs: SOURCE`.
+pub(crate) fn classify_failure(message: &str) -> Failure {
+    let Some(subject) = message.strip_prefix("when ").and_then(|rest| rest.split(' ').nth(1))
+    else {
+        return Failure::Other;
+    };
+    let is_machine =
+        ["Apply", "StateMachine", "Snapshot"].iter().any(|name| subject.starts_with(name));
+    let disk_errors =
+        ["No space left", "no storage space", "quota", "Input/output error", "Read-only file"];
+    let is_disk_error = disk_errors.iter().any(|text| message.contains(text));
+    if is_machine && !is_disk_error { Failure::StateMachine } else { Failure::Disk }
 }
 
 fn is_responsive(peer: &Peer, peer_timeout: Duration) -> bool {
@@ -210,6 +268,20 @@ fn quorum_index<N>(voter_sets: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fatal_error_is_classified_by_its_subject_and_source() {
+        for (message, expected) in [
+            ("when Write Logs: checksum mismatch in Snapshot", Failure::Disk),
+            ("when Write Vote: Input/output error (os error 5)", Failure::Disk),
+            ("when Write StateMachine: unknown command", Failure::StateMachine),
+            ("when Write Apply(LogId { index: 4 }): unknown command", Failure::StateMachine),
+            ("when Write Snapshot(None): No space left on device (os error 28)", Failure::Disk),
+            ("panicked", Failure::Other),
+        ] {
+            assert_eq!(classify_failure(message), expected, "{message}");
+        }
+    }
 
     #[test]
     fn the_quorum_index_needs_a_majority_of_every_config() {

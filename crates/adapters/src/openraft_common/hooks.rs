@@ -1,34 +1,31 @@
 //! Records the operations of openraft's log and state machine.
 //!
 //! The wrappers around the application's storage call these hooks, which record into the node's
-//! [`ProbeState`]. Only a sample of the appends and applies is timed.
+//! [`ProbeState`].
 
-use super::calls::SampleWeight;
+use super::NodeId;
 use super::contents::Commit;
 use super::elections::Vote;
 use super::state::{ProbeState, state_if_recording};
 use super::writes::ClientWrites;
-use super::{NodeId, SAMPLE_EVERY};
 use crate::consensus::members::Roles;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
-use tachometer_engine::{Histogram, Operation, Operations, Sampler, Stamp};
+use tachometer_engine::{Histogram, Operation, Operations, Stamp};
 
 /// The hooks that a log wrapper calls. They do nothing if the probe is off. `K` is the
 /// application's implementation of `Contents`.
 pub(crate) struct LogHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
-    /// Chooses the appends to time. `None` if the probe is off or the log times its own appends.
-    pub sampler: Option<Sampler>,
+    /// Whether the log times its own appends, because it makes entries durable in the background.
+    pub times_itself: bool,
     /// Whether `on_state_read` has been called.
     is_state_read: bool,
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
-        let sampler = shared.is_some().then(|| Sampler::one_in(SAMPLE_EVERY));
-        Self { shared, sampler, is_state_read: false }
+        Self { shared, times_itself: false, is_state_read: false }
     }
 
     /// Called at startup with the indexes of the last purged entry and the last entry. Later calls
@@ -77,7 +74,9 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn on_committed(&self, index: u64) {
         let Some(shared) = &self.shared else { return };
         shared.set_commit_index(index);
-        shared.client_writes.on_committed(index);
+        if let Some((since, now)) = shared.client_writes.on_committed(index) {
+            shared.members.charge_quorum_wait(index, since, now);
+        }
         if shared.has_proposal_times || shared.is_paused() {
             return;
         }
@@ -105,15 +104,14 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     #[inline]
     pub fn start_append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = state_if_recording(&self.shared)?;
+        // Only a leader sends entries, so a node that appends has one.
+        shared.elections.end_pre_vote();
         Some(Append {
             shared,
-            weight: self.sampler.as_mut().and_then(Sampler::draw),
             write: shared.log_writes.start(),
             started: Stamp::now(),
-            number: shared.client_writes.next_append(),
-            // There is no sampler if the log times its own appends, which it does only if it makes
-            // entries durable in the background.
-            is_durable_on_return: self.sampler.is_some(),
+            number: shared.client_writes.next_append(shared.elections.is_leader()),
+            is_durable_on_return: !self.times_itself,
             first_index: None,
             entry_count: 0,
             bytes: 0,
@@ -137,7 +135,6 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 /// An append in progress.
 pub(crate) struct Append<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    weight: SampleWeight,
     /// Counts the append as in progress until it is dropped.
     write: Operation<'a>,
     started: Stamp,
@@ -164,14 +161,15 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     pub fn finish(self) {
         let Append { shared, started, entry_count, .. } = self;
         drop(self.write);
-        if let Some(weight) = self.weight {
-            shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
+        let durable_at = self.is_durable_on_return.then(Stamp::now);
+        if let Some(durable_at) = durable_at {
+            shared.metrics.log_append_duration.record(durable_at.ns_since(started));
         }
         let Some(first) = self.first_index else { return };
         shared.append_history.lock().append(first, entry_count, self.bytes, started);
         if let Some(number) = self.number {
             let indexes = first..first + entry_count;
-            shared.client_writes.on_appended(number, indexes, started, self.is_durable_on_return);
+            shared.client_writes.on_appended(number, indexes, started, durable_at);
         }
     }
 }
@@ -182,7 +180,6 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 pub struct AppendTimer {
     /// `None` if the probe is off.
     metrics: Option<AppendMetrics>,
-    sampler: Sampler,
 }
 
 #[derive(Debug)]
@@ -199,18 +196,17 @@ impl AppendTimer {
             log_writes: state.log_writes.clone(),
             client_writes: state.client_writes.clone(),
         });
-        AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
+        AppendTimer { metrics }
     }
 
-    /// Marks the start of an append, which then counts as in progress. One in [`SAMPLE_EVERY`]
-    /// appends is timed.
+    /// Marks the start of an append, which then counts as in progress.
     #[inline]
     pub fn start(&mut self) -> Appending {
         let Some(AppendMetrics { durations, log_writes, client_writes }) = &self.metrics else {
             return Appending(None);
         };
         Appending(Some(BackgroundAppend {
-            histogram_if_timed: self.sampler.draw().map(|weight| (durations.clone(), weight)),
+            durations: durations.clone(),
             tracked_append: client_writes.current_append().map(|n| (client_writes.clone(), n)),
             write: log_writes.start().into_owned(),
         }))
@@ -224,39 +220,35 @@ pub struct Appending(Option<BackgroundAppend>);
 #[derive(Debug)]
 struct BackgroundAppend {
     write: Operation<'static>,
-    /// The histogram of append durations and the sampling weight, if this append is timed.
-    histogram_if_timed: Option<(Histogram, NonZeroU32)>,
+    durations: Histogram,
     /// The tracker of the node's client writes, and the sequence number of this append. `None` if
     /// no client write was in progress when the append started.
     tracked_append: Option<(Arc<ClientWrites>, u64)>,
 }
 
 impl Appending {
-    /// Marks the entries as durable, and records the duration if this append was sampled. Call this
-    /// when the log's durability guarantee is met, such as after `fsync`.
+    /// Marks the entries as durable, and records the duration. Call this when the log's
+    /// durability guarantee is met, such as after `fsync`.
     #[inline]
     pub fn durable(self) {
-        let Some(BackgroundAppend { write, histogram_if_timed, tracked_append }) = self.0 else {
+        let Some(BackgroundAppend { write, durations, tracked_append }) = self.0 else {
             return;
         };
         if let Some((writes, number)) = tracked_append {
             writes.on_durable(number);
         }
-        if let Some((histogram, weight)) = histogram_if_timed {
-            histogram.record_n(write.stop().as_nanos() as u64, weight.get().into());
-        }
+        durations.record_duration(write.stop());
     }
 }
 
 /// The hooks that a state machine wrapper calls. They do nothing if the probe is off.
 pub(crate) struct MachineHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
-    sampler: Sampler,
 }
 
 impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
-        Self { shared, sampler: Sampler::one_in(SAMPLE_EVERY) }
+        Self { shared }
     }
 
     /// Called at startup with the last applied index and the membership of the state machine.
@@ -271,16 +263,15 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     #[inline]
     pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = state_if_recording(&self.shared)?;
-        let weight = self.sampler.draw();
         let is_leader = shared.elections.is_leader();
         let committed_at = (is_leader && shared.has_proposal_times).then(Stamp::now);
         Some(Apply {
             shared,
-            weight,
             apply: shared.applies.start(),
             is_leader,
             committed_at,
             commands: 0,
+            direct_commands: 0,
             last_index: None,
         })
     }
@@ -290,11 +281,16 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         Some(self.shared.as_ref()?.snapshot_installs.start())
     }
 
-    /// Starts timing the creation of a Raft snapshot whose builder was requested at `started`.
-    pub fn start_snapshot_build(&self, started: Stamp) -> SnapshotBuild<Id, K> {
+    /// Starts the creation of a Raft snapshot, before its builder is requested.
+    pub fn start_build(&self) -> Option<Operation<'static>> {
+        Some(self.shared.as_ref()?.snapshot_builds.start().into_owned())
+    }
+
+    /// Called with the result of `start_build` once the snapshot is going to be built.
+    pub fn snapshot_build(&self, build: Option<Operation<'static>>) -> SnapshotBuild<Id, K> {
         let shared = self.shared.clone();
         let trigger = shared.as_ref().and_then(|shared| shared.next_snapshot_trigger.lock().take());
-        SnapshotBuild { shared, started, trigger: trigger.unwrap_or(SnapshotTrigger::Size) }
+        SnapshotBuild { shared, build, trigger: trigger.unwrap_or(SnapshotTrigger::Size) }
     }
 
     /// Records the installation of a Raft snapshot that ends at `last_index`. The snapshot's
@@ -323,13 +319,14 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
 /// A batch of entries that is being applied.
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    weight: SampleWeight,
     apply: Operation<'a>,
     /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
     /// The time of the commit. Set only on a leader whose entries have proposal timestamps.
     committed_at: Option<Stamp>,
     commands: u64,
+    /// The commands of the writes that did not pass through the wrapper of `Raft`.
+    direct_commands: u64,
     last_index: Option<u64>,
 }
 
@@ -346,7 +343,11 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         let shared = self.shared;
         self.last_index = Some(index);
         if self.is_leader {
-            self.commands += commands(&shared.contents);
+            let commands = commands(&shared.contents);
+            self.commands += commands;
+            if shared.client_writes.is_direct_write(index) {
+                self.direct_commands += commands;
+            }
         }
         if let Some(at) = self.committed_at {
             proposed_at(&shared.contents, &Commit::new(&shared.metrics.commit_latency, at));
@@ -360,35 +361,33 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn finish(self) {
-        let Apply { shared, weight, apply, commands, last_index, .. } = self;
+        let Apply { shared, apply, commands, direct_commands, last_index, .. } = self;
         if let Some(last_index) = last_index {
-            shared.client_writes.on_applied(last_index);
+            shared.client_writes.on_applied(last_index, direct_commands, &shared.metrics);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);
         }
-        if let Some(weight) = weight {
-            let duration = apply.stop().as_nanos() as u64;
-            shared.metrics.apply_duration.record_n(duration, weight.get().into());
-        }
+        shared.metrics.apply_duration.record_duration(apply.stop());
     }
 }
 
 /// A Raft snapshot that is being built.
 pub(crate) struct SnapshotBuild<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
-    started: Stamp,
+    /// `None` if the probe is off, or the snapshot is finished.
+    build: Option<Operation<'static>>,
     trigger: SnapshotTrigger,
 }
 
 impl<Id, K> SnapshotBuild<Id, K> {
     /// Records the finished snapshot. `bytes` returns its size, if that is known.
-    pub fn finish(&self, bytes: impl FnOnce(&K) -> Option<u64>) {
-        let Some(shared) = &self.shared else { return };
+    pub fn finish(&mut self, bytes: impl FnOnce(&K) -> Option<u64>) {
+        let (Some(shared), Some(build)) = (&self.shared, self.build.take()) else { return };
         let bytes = bytes(&shared.contents);
         let group = tachometer_engine::group();
         group.add(shared.metrics.snapshots_created.at(self.trigger), 1);
-        group.record(&shared.metrics.snapshot_create_duration, self.started.elapsed_ns());
+        group.record(&shared.metrics.snapshot_create_duration, build.stop().as_nanos() as u64);
         if let Some(bytes) = bytes {
             group.record(&shared.metrics.snapshot_size, bytes);
         }

@@ -21,7 +21,7 @@ pub use hooks::{AppendTimer, Appending};
 
 pub(crate) use calls::{ALWAYS_TIMED, Call, Connection, Request, UNTIMED};
 pub(crate) use elections::Vote;
-pub(crate) use gauges::{Report, Status};
+pub(crate) use gauges::{Report, Status, classify_failure};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
 pub(crate) use state::{ProbeState, state_if_recording};
 pub(crate) use updater::{MaybeSend, ThreadBound};
@@ -30,10 +30,10 @@ pub(crate) use writes::ClientWrite;
 use std::fmt::Display;
 use std::num::NonZeroU32;
 
-/// The sampling interval for timing appends, state machine applies and append-entries RPCs.
+/// The sampling interval for timing append-entries RPCs.
 ///
-/// One in `SAMPLE_EVERY` operations is timed. Its duration is recorded `SAMPLE_EVERY` times, to
-/// represent the untimed operations too.
+/// One in `SAMPLE_EVERY` RPCs is timed. Its duration is recorded `SAMPLE_EVERY` times, to represent
+/// the untimed RPCs too.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// The trait bounds that both versions of openraft place on the ID of a node.

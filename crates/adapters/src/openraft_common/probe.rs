@@ -88,8 +88,13 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
 
     /// Returns the metric handles, so that the application can record events that the probe cannot
     /// observe. Returns `None` if the probe is [off](Probe::off).
+    ///
+    /// From this call on, the application must count the proposals that do not pass through
+    /// [`ProbedRaft::client_write`](super::ProbedRaft::client_write).
     pub fn metrics(&self) -> Option<&RaftMetrics> {
-        Some(&self.shared.as_ref()?.metrics)
+        let shared = self.shared.as_ref()?;
+        shared.client_writes.leave_counting_to_the_application();
+        Some(&shared.metrics)
     }
 
     /// Wraps a network to record its RPCs.

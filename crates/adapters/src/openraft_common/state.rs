@@ -7,8 +7,11 @@ use super::updater::GaugeUpdates;
 use super::writes::ClientWrites;
 use crate::consensus::NO_LEADER;
 use crate::consensus::append_history::AppendHistory;
+use crate::consensus::condition::Condition;
 use crate::consensus::members::{Members, Roles, count_changes};
-use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
+use crate::consensus::operations::{
+    APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_BUILD, SNAPSHOT_INSTALL,
+};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -42,8 +45,10 @@ pub(crate) struct ProbeState<Id, K> {
     pub append_history: Mutex<AppendHistory>,
 
     pub metrics: RaftMetrics,
-    pub operations: NodeOperations<3>,
+    pub operations: NodeOperations<4>,
+    pub condition: Condition,
     pub snapshot_installs: Operations,
+    pub snapshot_builds: Operations,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
@@ -70,9 +75,15 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         has_proposal_times: bool,
     ) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
-        let (operations, [log_writes, applies, snapshot_installs]) =
-            NodeOperations::register(registry, [LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let client_writes = Arc::new(ClientWrites::new(operations.write_stages()?));
+        let (operations, [log_writes, applies, snapshot_installs, snapshot_builds]) =
+            NodeOperations::register(
+                registry,
+                [LOG_WRITE, APPLY, SNAPSHOT_INSTALL, SNAPSHOT_BUILD],
+            )?;
+        let recorder = operations.write_recorder()?;
+        let condition = Condition::register(registry, recorder.clone())?;
+        condition.identify(&node);
+        let client_writes = Arc::new(ClientWrites::new(recorder));
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         // Register the series of this node itself.
@@ -83,7 +94,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             operations,
             log_writes,
             applies,
+            condition,
             snapshot_installs,
+            snapshot_builds,
             node,
             contents,
             has_proposal_times,
@@ -110,6 +123,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.gauge_updates.stop(|| self.metrics.unregister());
         self.collector.unregister();
         self.operations.unregister();
+        self.condition.unregister();
     }
 
     #[inline]

@@ -71,15 +71,17 @@ mod requests;
 
 pub use node::ProbedNode;
 
+use crate::consensus::condition::Condition;
 use crate::consensus::members::Members;
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAPSHOT_INSTALL};
+use crate::consensus::writes::WriteRecorder;
 use observer::{Observer, RetainedState};
 use raft::{RawNode, Storage};
 use std::sync::Arc;
-use tachometer_catalogue::raft::{RaftMetrics, WriteStage};
+use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::Unregister as _;
 use tachometer_engine::adapter::add_weak_collector;
-use tachometer_engine::{Collector, Error, Operations, Registry, Stages};
+use tachometer_engine::{Collector, Error, Operations, Registry};
 use tachometer_support::sync::Mutex;
 
 /// The metrics of one node. See the [module documentation](self).
@@ -92,21 +94,30 @@ pub struct Probe {
     /// The proposal timeout in Raft ticks, or `None` for the default.
     proposal_timeout: Option<u64>,
     shared: Arc<Shared>,
+    /// The callback that runs [`Shared::publish`] before each metrics snapshot.
+    collector: Collector,
 }
 
 /// The state of a probe that outlives a restart of its node.
 struct Shared {
     retained: Mutex<RetainedState>,
-    members: Arc<Members<u64>>,
-    /// The callback that sets the time of each peer's last response before each metrics snapshot.
-    collector: Collector,
+    members: Members<u64>,
+    condition: Condition,
     operations: NodeOperations<4>,
     /// Tracks the `Ready`s that are not advanced yet, and the calls into `RawNode` in progress.
     readies: Operations,
     log_writes: Operations,
     applies: Operations,
     snapshot_installs: Operations,
-    write_stages: Stages<WriteStage>,
+    writes: Arc<WriteRecorder>,
+}
+
+impl Shared {
+    /// Sets the series that depend on time, which passes even if the node does not tick.
+    fn publish(&self) {
+        self.members.publish_last_responses();
+        self.condition.publish(&self.members, self.operations.longest_delay());
+    }
 }
 
 tachometer_engine::debug! { Probe { proposal_timeout } }
@@ -124,20 +135,20 @@ impl Probe {
         metrics.current_leader.set(crate::consensus::NO_LEADER);
         let (operations, [readies, log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let members = Arc::<Members<u64>>::default();
-        let collector = add_weak_collector(registry, &members, Members::publish_last_responses);
-        let shared = Shared {
-            write_stages: operations.write_stages()?,
+        let writes = operations.write_recorder()?;
+        let shared = Arc::new(Shared {
+            condition: Condition::register(registry, writes.clone())?,
+            writes,
             retained: Mutex::default(),
-            members,
-            collector,
+            members: Members::default(),
             operations,
             readies,
             log_writes,
             applies,
             snapshot_installs,
-        };
-        Ok(Probe { metrics, proposal_timeout: None, shared: Arc::new(shared) })
+        });
+        let collector = add_weak_collector(registry, &shared, Shared::publish);
+        Ok(Probe { metrics, proposal_timeout: None, shared, collector })
     }
 
     tachometer_engine::setters! {
@@ -156,8 +167,9 @@ impl Probe {
     /// Unregisters the probe's series, for example when its group moves to another node. The series
     /// end as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {
-        self.shared.collector.unregister();
-        self.shared.members.publish_last_responses();
+        self.collector.unregister();
+        self.shared.publish();
+        self.shared.condition.unregister();
         self.shared.operations.unregister();
         self.metrics.unregister();
     }

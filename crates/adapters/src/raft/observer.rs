@@ -16,7 +16,7 @@ use elections::{Campaign, ElectionState, Leadership};
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::util::entry_approximate_size;
 use raft::{INVALID_ID, LightReady, Raft, Ready, SnapshotStatus, StateRole, Storage};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rejection, Rpc, RpcError};
@@ -68,6 +68,8 @@ pub(super) struct Observer {
     tick: u64,
     members: BTreeMap<u64, TrackedMember>,
     roles: Roles<u64>,
+    /// The sets of voters that belong to `roles`. During a joint change, the outgoing set is first.
+    voter_sets: Vec<BTreeSet<u64>>,
     /// The election state when it was last checked for changes.
     last_election_state: ElectionState,
     campaign: Option<Campaign>,
@@ -95,6 +97,12 @@ pub(super) struct Observer {
 
 fn roles_of<T: Storage>(raft: &Raft<T>) -> Roles<u64> {
     raft.prs().iter().map(|(id, _)| (*id, raft.prs().conf().voters().contains(*id))).collect()
+}
+
+fn voter_sets_of<T: Storage>(raft: &Raft<T>) -> Vec<BTreeSet<u64>> {
+    let membership = raft.prs().conf().to_conf_state();
+    let sets = [membership.voters_outgoing, membership.voters].into_iter();
+    sets.filter(|voters| !voters.is_empty()).map(BTreeSet::from_iter).collect()
 }
 
 fn bytes_of(entries: &[Entry]) -> u64 {
@@ -139,6 +147,7 @@ impl Observer {
             retained.nodes_started += 1;
             retained.nodes_started
         };
+        probe.shared.condition.identify(&raft.id);
         let mut observer = Observer {
             probe,
             start_number,
@@ -146,6 +155,7 @@ impl Observer {
             tick: 0,
             members: BTreeMap::new(),
             roles: roles_of(raft),
+            voter_sets: voter_sets_of(raft),
             last_election_state: ElectionState {
                 term: raft.term,
                 role: StateRole::Follower,
@@ -253,7 +263,12 @@ impl Observer {
         if is_append {
             return peer.metrics.append_entries_received.inc();
         }
-        member.requests.on_received(message, metrics, &peer.metrics);
+        if let Some(duration_ns) = member.requests.on_received(message, metrics, &peer.metrics) {
+            peer.link.on_round_trip(duration_ns);
+        }
+        if kind == MessageType::MsgAppendResponse && !message.reject && message.term == raft.term {
+            peer.link.on_acknowledged(message.index);
+        }
         if let Some(campaign) = &mut self.campaign
             && kind == MessageType::MsgRequestVoteResponse
             && message.term == campaign.term
@@ -285,6 +300,7 @@ impl Observer {
     /// Called when the membership may have changed.
     pub(super) fn on_reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let old_roles = std::mem::replace(&mut self.roles, roles_of(raft));
+        self.voter_sets = voter_sets_of(raft);
         count_changes(&self.probe.metrics, &old_roles, &self.roles);
         self.record_changes(raft);
         self.publish(raft);
@@ -388,7 +404,10 @@ impl Observer {
             metrics.entries_committed.add(log.committed.saturating_sub(*last_counted_commit));
             *last_counted_commit = log.committed.max(*last_counted_commit);
             if !self.batches.is_empty() {
-                self.batches.on_committed(log.committed, Stamp::now());
+                let now = Stamp::now();
+                if let Some(since) = self.batches.on_committed(log.committed, now) {
+                    self.probe.shared.members.charge_quorum_wait(log.committed, since, now);
+                }
             }
         }
         self.commit_index = log.committed;
@@ -435,9 +454,9 @@ impl Observer {
         for (_, apply) in self.unapplied.drain(..done_count) {
             self.probe.metrics.apply_duration.record_duration(apply.stop());
         }
-        let stages = &self.probe.shared.write_stages;
+        let writes = &self.probe.shared.writes;
         self.batches
-            .drain_applied(raft.raft_log.applied, |timer, index| _ = stages.finish(timer, index));
+            .drain_applied(raft.raft_log.applied, |times, index| writes.record(times, index));
         self.publish_indexes(raft);
     }
 
@@ -469,6 +488,8 @@ impl Drop for Observer {
         // If the probe already follows a newer node, the gauges belong to that node.
         if self.probe.shared.retained.lock().nodes_started == self.start_number {
             self.probe.shared.members.publish_stopped(&self.probe.metrics);
+            self.probe.shared.condition.on_stopped();
+            self.probe.shared.publish();
         }
     }
 }

@@ -85,13 +85,14 @@ impl Requests {
         self.by_key.insert((key, self.last_number));
     }
 
-    /// If `message` responds to a pending request, counts that request as successful.
+    /// If `message` responds to a pending request, counts that request as successful. Returns the
+    /// round-trip time in nanoseconds, if it is known.
     pub(super) fn on_received(
         &mut self,
         message: &Message,
         metrics: &RaftMetrics,
         peer: &PeerMetrics,
-    ) {
+    ) -> Option<u64> {
         let (number, is_exact_match) = match message.get_msg_type() {
             MessageType::MsgAppendResponse => match self.find_append_by_index(message) {
                 Some(number) => (Some(number), true),
@@ -103,15 +104,17 @@ impl Requests {
             MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
             MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
-            _ => return,
+            _ => return None,
         };
-        let Some(number) = number else { return };
-        let Some(request) = self.remove(number) else { return };
+        let number = number?;
+        let request = self.remove(number)?;
         peer.requests(request.key.rpc()).ok.inc();
-        if is_exact_match {
+        is_exact_match.then(|| {
             self.last_matched = self.last_matched.max(number);
-            metrics.rpc_duration.at(request.key.rpc()).record(request.sent_at.elapsed_ns());
-        }
+            let duration_ns = request.sent_at.elapsed_ns();
+            metrics.rpc_duration.at(request.key.rpc()).record(duration_ns);
+            duration_ns
+        })
     }
 
     /// Returns the sequence number of the append whose index `response` echoes.

@@ -15,6 +15,7 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
         &[
             ("RaftMetrics", &["Node and cluster", "Elections", "Commits", "Quorum"]),
             ("RaftOperationMetrics", &[]),
+            ("RaftConditionMetrics", &[]),
             ("ConsensusMetrics", &[]),
             ("PerformanceMetrics", &[]),
             ("StateMetrics", &[]),

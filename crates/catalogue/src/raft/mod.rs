@@ -25,7 +25,8 @@
 //! ```
 //!
 //! [`RaftOperationMetrics`] adds the time that writes spend in each stage, the operations in
-//! progress, and an alert for a stuck node.
+//! progress, and an alert for a stuck node. [`RaftConditionMetrics`] adds the alerts for a lost
+//! quorum and for failing or slow writes. The Raft adapters record all three bundles.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
 //! groups, and combines all other groups into one remainder. `Worst` first selects the groups
@@ -38,10 +39,12 @@
 //! of groups, use `RaftMetrics::register_as` to select
 //! [`Precision::One`](tachometer_engine::Precision::One), which has an eighth as many buckets.
 
+mod condition;
 mod labels;
 mod operations;
 mod peer;
 
+pub use condition::RaftConditionMetrics;
 pub use labels::{
     ConfigChange, Direction, ElectionResult, NodeState, Outcome, Rejection, Rpc, RpcError,
     SnapshotTrigger, WriteStage,
@@ -49,6 +52,7 @@ pub use labels::{
 pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
 
+use condition::{slow_writes_description, unless_served};
 use labels::NODE_STATES;
 use std::time::Duration;
 use tachometer_engine::Combine::{Min, Omit, Sum};
@@ -88,7 +92,6 @@ bundle! {
                // The commit index stands in for the whole bundle: if its last sample is stale, the
                // other rules are evaluating stale data too.
                alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
-                   .severity(Severity::Critical)
                    .component("metrics")
                    .summary("Raft metrics are stale")
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
@@ -117,7 +120,8 @@ bundle! {
                plots("raft_last_log_index - raft_commit_index", ""),
                alert(Alert::when(
                        "RaftCommitsStalled",
-                       "raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0",
+                       unless_served("raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 \
+                                      unless raft_member == 0"),
                    )
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -129,7 +133,7 @@ bundle! {
         /// ID of the leader known to this node; -1 if there is none.
         pub current_leader: Gauge = "current_leader"
             => asks("Which node does each node consider the leader?"), titled("Known leader"), low_is_worse(),
-               alert(Alert::when("RaftNoLeader", "raft_current_leader < 0 and raft_running == 1")
+               alert(Alert::when("RaftNoLeader", unless_served("raft_current_leader < 0 and raft_running == 1 unless raft_member == 0"))
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("consensus")
@@ -190,20 +194,18 @@ bundle! {
                         and raft_follower_last_heartbeat_timestamp_seconds offset 8s > 0)",
                        Bound::Above(8.0),
                    )
-                   .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Raft follower {{ $labels.follower }} is silent")
                    .description("The follower last responded to its leader {{ $value | humanizeDuration }} ago.")
-                   .action("Check that its process is running, then check its latest log lines and \
-                            the network path to it.")),
+                   .action("Check whether the follower is down, stuck or installing a snapshot, and the network path to it.")),
                // In an idle group, no other alert shows that a leader has lost its quorum. This
                // alert is timed to fire before `RaftFollowerSilent` does, and to resolve after
                // `RaftRpcErrors` does. Otherwise, those two alerts would fire without this one, and
                // wrongly point to the followers.
                alert(Alert::when(
                        "RaftLeaderIsolated",
-                       "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
-                        - (raft_follower_last_heartbeat_timestamp_seconds > 0)) > 5 unless raft_cluster_size == 1",
+                       unless_served("min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
+                                      - (raft_follower_last_heartbeat_timestamp_seconds > 0)) > 5 unless raft_cluster_size == 1"),
                    )
                    .hold(Duration::from_secs(2))
                    .keep_firing(Duration::from_secs(5))
@@ -265,8 +267,8 @@ bundle! {
                    .hold(Duration::from_secs(30))
                    .component("consensus")
                    .summary("Raft commits are slow")
-                   .description(operations::SLOW_COMMITS_DESCRIPTION)
-                   .action("Check whether log appends, RPCs to peers or the state machine are slow. `tacho slowest` shows the stages of slow writes."));
+                   .description(slow_writes_description!("The 99th percentile of commit latency has been high for 30 s"))
+                   .action("Check whether log appends, RPCs to peers or the state machine are slow. The command tacho slowest shows the stages of slow writes."));
         /// Entries committed together.
         pub commit_batch: Histogram = "commit_batch_entries", buckets(Buckets::Fixed(Buckets::COUNT))
             => asks("How well are commits batched?"), titled("Entries per commit");

@@ -1,29 +1,8 @@
 //! The stages of a Raft node's writes, and the operations that it has in progress.
 
 use super::WriteStage;
-use tachometer_engine::declare::{Alert, Severity};
+use tachometer_engine::declare::Alert;
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
-
-/// The description of the alert `RaftCommitLatencyHigh`, as a Prometheus template.
-///
-/// The template compares each stage's time per write in the last minute with that stage's average
-/// since the replica started. If any stage has more than doubled, the description names the stage
-/// that grew most. Otherwise, for example if writes were slow from the start, it names the longest
-/// stage. `$of` holds the alert's labels as matchers, so that the queries select the same replica.
-///
-/// The stage is not a label of the alert, because a change of label would create a new alert and
-/// so restart its `for` timer.
-pub(super) const SLOW_COMMITS_DESCRIPTION: &str = concat!(
-    "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
-    r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
-    r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
-    r#"{{ $time := printf "raft_write_stage_seconds_total{%s}" $of }}"#,
-    r#"{{ $count := printf "raft_proposals_total{%sresult=%q}" $of "ok" }}"#,
-    r#"{{ with printf "topk(1, rate(%s[1m]) - 2 * %s * ignoring (stage, result) group_left () (rate(%s[1m]) / %s) > 0)""#,
-    r#" $time $time $count $count | query }} The stage that grew most is {{ . | first | label "stage" }}."#,
-    r#"{{ else }}{{ with printf "topk(1, rate(%s[1m]) > 0)" $time | query }}"#,
-    r#" The longest stage is {{ . | first | label "stage" }}.{{ end }}{{ end }}"#,
-);
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
@@ -39,8 +18,8 @@ bundle! {
             => asks("Where do writes spend their time?"), titled("Time in each stage, per second");
 
         "Operations in progress":
-        /// Operations in progress: `log_write`, `apply`, `snapshot_install`, and `ready` for one
-        /// turn of the `Ready` loop.
+        /// Operations in progress: `log_write`, `apply`, `snapshot_install`, `snapshot_build`, and
+        /// `ready` for one turn of the `Ready` loop.
         pub in_progress: Family<Gauge, 1> = "operations_in_progress", keys(["operation"])
             => asks("Is work piling up in the node?"), titled("Operations in progress"), combined(Combine::Sum);
         /// Age of the oldest operation in progress; 0 if there is none.
@@ -48,10 +27,10 @@ bundle! {
             => asks("Is the node stuck, and in which operation?"), titled("Oldest operation in progress"),
                alert(Alert::when(
                        "RaftOperationStalled",
-                       "raft_operations_oldest_age_seconds{operation!=\"snapshot_install\"} > 3 \
+                       "raft_operations_oldest_age_seconds{operation!=\"snapshot_install\", operation!=\"snapshot_build\"} > 3 \
+                        or raft_operations_oldest_age_seconds{operation=\"snapshot_build\"} > 30 \
                         or raft_operations_oldest_age_seconds > 60",
                    )
-                   .severity(Severity::Critical)
                    .component("storage")
                    .summary("The Raft node is stuck in {{ $labels.operation }}")
                    .description("A {{ $labels.operation }} operation has been in progress for {{ $value | humanizeDuration }}.")
@@ -61,7 +40,6 @@ bundle! {
         pub failed: Gauge = "failed"
             => asks("Has an error stopped the node?"), titled("Failed"), combined(Combine::Max), states(&[(0.0, "no"), (1.0, "failed")]),
                alert(Alert::when("RaftNodeFailed", "raft_failed == 1")
-                   .severity(Severity::Critical)
                    .component("storage")
                    .summary("The Raft node has stopped after a fatal error")
                    .description("The node no longer takes part in its group, although its process is running.")

@@ -13,7 +13,7 @@ use tachometer::catalogue::hotstuff2::{
 use tachometer::catalogue::mixnet::MixnetMetrics;
 use tachometer::catalogue::node::NodeMetrics;
 use tachometer::catalogue::process::ProcessMetrics;
-use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics};
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
 use tachometer::catalogue::system::SystemMetrics;
 use tachometer::declare::{Bundle, Series};
 use tachometer::{
@@ -168,7 +168,7 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
 #[macro_export]
 macro_rules! drive {
     ($recording:ident, $registry:expr, $bundle:ident { $($field:ident),+ }) => {{
-        let $bundle { $($field),+ } = &$bundle::register($registry).unwrap();
+        let $bundle { $($field),+, .. } = &$bundle::register($registry).unwrap();
         let declared = $bundle::declaration();
         let mut series = declared.series().iter().filter(|series| series.expression().is_none());
         $($crate::drive::Drive::drive($field, series.next().expect("declared"), $recording);)+
@@ -235,6 +235,21 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
         recording,
         registry,
         RaftOperationMetrics { write_duration, write_stages, in_progress, oldest_age, failed }
+    );
+    drive!(
+        recording,
+        registry,
+        RaftConditionMetrics {
+            node_info,
+            member,
+            quorum_absent,
+            serving,
+            failure_cause,
+            slowest_write_stages,
+            unflushed_age,
+            follower_round_trip,
+            quorum_wait
+        }
     );
     drive!(
         recording,

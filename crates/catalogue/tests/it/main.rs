@@ -198,6 +198,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
     let all = [
         ("RaftMetrics", raft::RaftMetrics::NAMES),
         ("RaftOperationMetrics", raft::RaftOperationMetrics::NAMES),
+        ("RaftConditionMetrics", raft::RaftConditionMetrics::NAMES),
         ("ConsensusMetrics", hotstuff2::ConsensusMetrics::NAMES),
         ("PerformanceMetrics", hotstuff2::PerformanceMetrics::NAMES),
         ("NetworkMetrics", hotstuff2::NetworkMetrics::NAMES),

@@ -2,6 +2,7 @@
 
 use super::{Leadership, Observer, get_or_insert_member};
 use crate::consensus::NO_LEADER;
+use crate::consensus::condition::{Leading, Standing};
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
@@ -45,7 +46,30 @@ impl Observer {
         drop(retained);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
         self.publish_members(raft);
-        self.publish_followers(raft);
+        let quorum_acked_index = self.publish_followers(raft);
+        self.update_condition(raft, quorum_acked_index);
+    }
+
+    /// `quorum_acked_index` is set if this node is the leader.
+    fn update_condition<T: Storage>(&self, raft: &Raft<T>, quorum_acked_index: Option<u64>) {
+        let silence = |id: &u64| {
+            let member = self.members.get(id)?;
+            let peer = member.series.peer.get()?;
+            (!self.is_recent(raft, member.last_response_tick))
+                .then(|| peer.response_timer.duration())
+        };
+        let last_index = raft.raft_log.last_index();
+        self.probe.shared.condition.update(&Standing {
+            id: &self.id,
+            is_listed: raft.prs().get(self.id).is_some(),
+            voter_sets: &self.voter_sets,
+            has_leader: raft.leader_id != INVALID_ID,
+            leading: quorum_acked_index.map(|quorum_acked_index| Leading {
+                silence: &silence,
+                last_index,
+                quorum_acked_index,
+            }),
+        });
     }
 
     /// Returns `true` if `tick` was at most an election timeout ago.
@@ -81,13 +105,15 @@ impl Observer {
     }
 
     /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
-    fn publish_followers<T: Storage>(&self, raft: &mut Raft<T>) {
+    /// On a leader, returns the highest index that a quorum has.
+    fn publish_followers<T: Storage>(&self, raft: &mut Raft<T>) -> Option<u64> {
         let metrics = &self.probe.metrics;
         let peers = self.members.iter().filter(|(id, _)| **id != self.id);
         let peers = peers
             .map(|(id, member)| (*id, member.last_response_tick, member.series.peer(metrics, id)));
         let Some(Leadership { elected_tick, last_index_at_election }) = self.leadership else {
-            return publish_no_followers(metrics, peers.map(|(.., peer)| peer));
+            publish_no_followers(metrics, peers.map(|(.., peer)| peer));
+            return None;
         };
         let (quorum_index, _) = raft.mut_prs().maximal_committed_index();
         let raft = &*raft;
@@ -109,5 +135,6 @@ impl Observer {
             is_responsive: self.is_recent(raft, last_response_tick),
         });
         leader.publish(metrics, followers);
+        Some(leader.quorum_acked_index)
     }
 }

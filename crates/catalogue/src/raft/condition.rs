@@ -1,0 +1,166 @@
+//! Whether a Raft group serves its clients, and the evidence that shows why it does not.
+//!
+//! An alert is critical if clients suffer. A node that is cut off or stuck cannot tell whether the
+//! rest of its group carries on without it, so its critical alerts are built with
+//! [`unless_served`]. They fire where only that node's series are visible, and do not fire where
+//! the series of a serving leader are visible too, as in a fleet.
+
+use super::WriteStage;
+use crate::quantile_query;
+use std::time::Duration;
+use tachometer_engine::Combine::{Max, Min, Omit};
+use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
+use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Unit, bundle};
+
+/// Matches the series of all replicas of one group, by ignoring the labels that tell them apart. If
+/// replicas differ in any other label, they do not match, and so no alert is suppressed.
+const IN_THE_SAME_GROUP: &str =
+    "ignoring (instance, exported_instance, pod, replica, node, node_id)";
+
+/// Restricts `condition` to the replicas whose group is not known to have a serving leader.
+pub(super) fn unless_served(condition: &str) -> String {
+    format!("{condition} unless {IN_THE_SAME_GROUP} raft_serving == 1")
+}
+
+/// Builds the description of an alert about slow writes, as a Prometheus template. The template
+/// names the stage in which the replica's slowest writes of the last minute spent the most time.
+/// `$of` holds the alert's labels as matchers, so that the query selects the same replica.
+///
+/// The stage is not a label of the alert, because a change of label would create a new alert and
+/// so restart its `for` timer.
+macro_rules! slow_writes_description {
+    ($summary:literal) => {
+        concat!(
+            $summary,
+            ": {{ $value | humanizeDuration }}.",
+            r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
+            r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
+            r#"{{ with printf "topk(1, rate(raft_slowest_write_stage_seconds_total{%s}[1m]) > 0)" $of | query }}"#,
+            r#" The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}"#,
+        )
+    };
+}
+pub(super) use slow_writes_description;
+
+const YES_NO: &[(f64, &str)] = &[(0.0, "no"), (1.0, "yes")];
+const FAILURE_CAUSES: &[(f64, &str)] =
+    &[(0.0, "none"), (1.0, "disk"), (2.0, "state machine"), (3.0, "other")];
+
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
+bundle! {
+    /// The identity of one replica of a Raft group, whether it serves clients, and why it is slow.
+    #[non_exhaustive]
+    pub struct RaftConditionMetrics("raft_", "Raft condition") {
+        "Availability":
+        /// 1, with this node's own Raft ID as a label.
+        pub node_info: Family<Gauge, 1> = "node_info", keys(["node"])
+            => asks("Which Raft ID does each process have?"), titled("Raft IDs"), combined(Omit);
+        /// Whether the node is in its group's membership: 1, or 0 if it waits to be added or has
+        /// been removed.
+        pub member: Gauge = "member"
+            => asks("Is the node a member of its group?"), titled("Member"), combined(Max), states(YES_NO);
+        /// How long a voter has been without a quorum: a leader without responses from a majority
+        /// of each set of voters, or another voter without a leader. 0 while it has one.
+        pub quorum_absent: Gauge = "quorum_absent_seconds", unit(Unit::Seconds)
+            => asks("Has a node lost its quorum?"), titled("Time without a quorum"),
+               alert(Alert::when("RaftNoQuorum", unless_served("raft_quorum_absent_seconds > 2"))
+                   .hold(Duration::from_secs(3))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft node has no quorum")
+                   .description("This node has had no quorum for {{ $value | humanizeDuration }}, and no leader \
+                                 is known to serve its group. Writes fail.")
+                   .action("Check that a majority of the voters is running, and that they can reach each other.")),
+               alert(Alert::when(
+                       "RaftNodeIsolated",
+                       format!("raft_quorum_absent_seconds > 2 and {IN_THE_SAME_GROUP} raft_serving == 1"),
+                   )
+                   .hold(Duration::from_secs(3))
+                   .component("consensus")
+                   .summary("The Raft node is cut off from its group")
+                   .description("This node has had no quorum for {{ $value | humanizeDuration }}, while another \
+                                 node leads its group.")
+                   .action("Check this node's network connection."));
+        /// Whether the node is a leader that can commit: 1 if it has a quorum, and no commit, log
+        /// write or apply has been outstanding for 3 s; otherwise 0.
+        pub serving: Gauge = "serving"
+            => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
+               // Only errors on a leader count, because followers refuse writes in order to redirect
+               // their clients. Only a leader has in-sync replicas.
+               alert(Alert::when(
+                       "RaftWritesFailing",
+                       unless_served("(raft_serving == 0 and raft_isr_size > 0 or raft_failed == 1)")
+                           + " or sum without (result) (rate(raft_proposals_total{result=\"error\"}[5s])) \
+                              > 0.1 * sum without (result) (rate(raft_proposals_total[5s])) and raft_serving == 1",
+                   )
+                   .hold(Duration::from_secs(10))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("Raft writes are failing")
+                   .description("For 10 s, this node has been unable to commit writes, or over a tenth of its writes have failed.")
+                   .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients."));
+        /// What made the node stop with a fatal error: 0 nothing, 1 its disk, 2 its state machine,
+        /// 3 something else, such as a panic.
+        pub failure_cause: Gauge = "failure_cause"
+            => asks("Why has the node stopped?"), titled("Cause of failure"), combined(Max), states(FAILURE_CAUSES);
+
+        "Slowness":
+        /// Time in each stage, for only the slowest write between two metrics snapshots.
+        pub slowest_write_stages: EnumFamily<Counter, WriteStage> = "slowest_write_stage_seconds_total", unit(Unit::Nanoseconds)
+            => asks("Where do the slowest writes spend their time?"), titled("Stages of the slowest writes"),
+               // Each window is shorter than the hold, so a single delay, such as an election,
+               // leaves the window before the alert can fire.
+               alert(Alert::when_beyond(
+                       "RaftWritesSlow",
+                       quantile_query("0.99", "raft_write_duration_seconds", "10s"),
+                       Bound::Above(0.25),
+                   )
+                   .hold(Duration::from_secs(20))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("Raft writes are slow")
+                   .description(slow_writes_description!("The 99th percentile of write latency has been high for 20 s"))
+                   .action("Check the disk, the state machine or the followers, according to the stage. The command tacho slowest lists the slow writes.")
+                   .plotted_apart("Write latency, p99", "Do clients wait for their writes?", PanelUnit::Seconds)),
+               alert(Alert::when_beyond(
+                       "RaftApplySlow",
+                       quantile_query("0.99", "raft_apply_duration_seconds", "10s"),
+                       Bound::Above(0.25),
+                   )
+                   .hold(Duration::from_secs(15))
+                   .component("storage")
+                   .summary("The Raft state machine is slow")
+                   .description("The 99th percentile of the time to apply a batch has been high for 15 s: {{ $value | humanizeDuration }}.")
+                   .action("Profile this node's state machine, and check the storage that it writes to.")
+                   .plotted_apart("Apply duration, p99", "Is a node's state machine slow?", PanelUnit::Seconds));
+        /// Age of the oldest entry that the log has accepted but not reported as durable. Only the
+        /// adapter for openraft 0.10 sets it.
+        pub unflushed_age: Gauge = "unflushed_age_seconds", unit(Unit::Seconds)
+            => asks("Does a log that flushes in the background keep up?"), titled("Oldest unflushed entry"),
+               alert(Alert::when(
+                       "RaftDiskSlow",
+                       format!(
+                           "({}) > 0.1 or avg_over_time(raft_unflushed_age_seconds[10s]) > 0.1",
+                           quantile_query("0.99", "raft_log_append_duration_seconds", "10s"),
+                       ),
+                   )
+                   .hold(Duration::from_secs(15))
+                   .component("storage")
+                   .summary("The Raft log is slow")
+                   .description("Appends to this node's log have been slow for 15 s, and take {{ $value | humanizeDuration }}.")
+                   .action("Check this node's disk, and what else is using it."));
+        /// The fastest recent round trip from the leader to a follower; 0 if there was none.
+        pub follower_round_trip: Family<Gauge, 1> = "follower_round_trip_seconds", unit(Unit::Seconds), keys(["follower"])
+            => asks("Is the link to a follower slow?"), titled("Fastest round trip"),
+               alert(Alert::when_beyond("RaftFollowerSlow", "raft_follower_round_trip_seconds", Bound::Above(0.2))
+                   .hold(Duration::from_secs(15))
+                   .component("network")
+                   .summary("Raft follower {{ $labels.follower }} responds slowly")
+                   .description("Even the fastest responses of follower {{ $labels.follower }} take {{ $value | humanizeDuration }}.")
+                   .action("Check the network path to the follower, and its disk and load."));
+        /// Time for which commits waited for a follower, because its response completed the quorum.
+        /// Waits shorter than 5 ms are not counted.
+        pub quorum_wait: Family<Counter, 1> = "quorum_wait_seconds_total", unit(Unit::Nanoseconds), keys(["follower"])
+            => asks("Which follower does the quorum wait for?"), titled("Time waited for each follower, per second");
+    }
+}
