@@ -138,6 +138,6 @@
 
 #[doc(inline)]
 pub use tachometer_alerting::health::{
-    CheckOutcome, CheckReport, ComponentReport, DegradationReport, Health, HealthBuilder,
-    HealthReport, HealthState, Issue, IssueRule, RulesReport, Threshold,
+    CheckOutcome, CheckReport, ComponentReport, DegradationReport, DiagnosisReport, Health,
+    HealthBuilder, HealthReport, HealthState, Issue, IssueRule, RulesReport, Threshold,
 };

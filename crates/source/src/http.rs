@@ -36,6 +36,10 @@ pub(super) fn get(
     let to_source_error = |failure: Failure| {
         let reason = format!("{}: {}", client.origin(), failure.message);
         match failure.kind {
+            // A server that accepts no connection is unreachable, rather than slow to respond.
+            FailureKind::Timeout if failure.message.ends_with("while connecting") => {
+                SourceError::Unreachable { reason }
+            }
             FailureKind::Timeout => SourceError::TimedOut { limit: limits.time },
             FailureKind::TooLarge => SourceError::TooLarge { limit: limits.bytes },
             FailureKind::Malformed => SourceError::malformed(reason),

@@ -14,6 +14,7 @@ pub mod dashboard;
 mod left_out;
 pub mod peers;
 mod recorder;
+mod replicas;
 mod serve;
 pub mod targets;
 pub mod type_check;

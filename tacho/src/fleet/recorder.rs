@@ -15,6 +15,7 @@ use tachometer_engine::diagnostics::{Part, registry_condition};
 
 use super::dashboard::Node;
 use super::peers::Slowness;
+use super::replicas::Replicas;
 use super::targets::TargetConfigs;
 use super::type_check::{DeclaredTypes, TypeCheckedSource};
 
@@ -24,6 +25,7 @@ pub struct FleetRecorder {
     registry: Registry,
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
+    replicas: Replicas,
     declared_types: DeclaredTypes,
     /// The name of the metric that identifies an instance as an event store.
     stored_events_metric: String,
@@ -51,6 +53,7 @@ impl FleetRecorder {
             registry: registry.clone(),
             declared_types: DeclaredTypes::from_bundles(&bundles),
             fleet: FleetMetrics::register(registry)?,
+            replicas: Replicas::register(registry)?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             stored_events_metric: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
@@ -72,6 +75,7 @@ impl FleetRecorder {
             format!("target {}: all metrics have the expected types again", source.name());
         let condition = registry_condition(&self.registry, Part::Source, recovery_message);
         TypeCheckedSource {
+            failure: self.replicas.failure_gauge(source.name()),
             source,
             declared_types: self.declared_types.clone(),
             conflicting_series,
@@ -112,6 +116,11 @@ impl FleetRecorder {
             handles.age.set(target.age.map_or(f64::NAN, |age| age.as_secs_f64()));
             handles.series.set(target.series as f64);
         }
+    }
+
+    /// Records which targets are Raft nodes.
+    pub fn record_replicas(&mut self, snapshot: &Snapshot) {
+        self.replicas.record(snapshot, |instance| self.targets.contains_key(instance));
     }
 
     /// Finds the event stores among the targets, and records their health.

@@ -139,6 +139,7 @@ impl Watcher {
 
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
+            self.context.recorder.record_replicas(snapshot);
             self.declare_bundles(snapshot);
             self.update_rules(snapshot);
         }

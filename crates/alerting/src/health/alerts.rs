@@ -1,9 +1,12 @@
 //! Derives component reports from the rules' alerts. This runs on the thread that evaluates rules,
 //! so it reads each alert once and builds only the issues that fit in a report.
 
-use super::report::{ComponentReport, HealthState, Issue, IssueRule, Threshold, truncate_text};
+use super::report::{
+    ComponentReport, DiagnosisReport, HealthState, Issue, IssueRule, Threshold, truncate_text,
+};
 use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
+use crate::rules::status::{Diagnosis, RowAlert, rows};
 use crate::rules::{Alert, AlertState, Group, Rule, Rules};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -160,10 +163,35 @@ pub(super) fn summarize(
     }
 
     *failing_since = still_failing;
+    summary.diagnoses = diagnoses(rules, now_ms);
     for (name, candidates) in components.by_name {
         summary.components.push(candidates.into_report(name));
     }
     summary
+}
+
+/// Returns the diagnoses of the firing alerts that are not silenced, as many as fit in a report.
+fn diagnoses(rules: &Rules, now_ms: i64) -> Vec<DiagnosisReport> {
+    let firing = rules.alerts().map(|(.., alert)| alert).filter(|alert| {
+        alert.state == AlertState::Firing
+            && Diagnosis::of(&alert.annotations).is_some()
+            && !rules.is_silenced(alert, now_ms)
+    });
+    let alerts: Vec<_> = firing
+        .map(|alert| RowAlert {
+            labels: &alert.labels,
+            annotations: &alert.annotations,
+            state: alert.state,
+        })
+        .collect();
+    let diagnoses = rows(&alerts).into_iter().filter_map(|(_, diagnosis)| diagnosis);
+    let report = |Diagnosis { node, instance, cause, text }| DiagnosisReport {
+        node: node.map(truncate_text),
+        instance: instance.map(truncate_text),
+        cause: truncate_text(cause),
+        text: truncate_text(text),
+    };
+    diagnoses.take(MAX_HEALTH_ISSUES).map(report).collect()
 }
 
 impl Candidates<'_> {

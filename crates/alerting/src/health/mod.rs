@@ -20,8 +20,8 @@ pub use builder::HealthBuilder;
 pub use check::CheckOutcome;
 pub use metrics::self_monitoring_declarations;
 pub use report::{
-    CheckReport, ComponentReport, DegradationReport, HealthReport, HealthState, Issue, IssueRule,
-    RulesReport, Threshold,
+    CheckReport, ComponentReport, DegradationReport, DiagnosisReport, HealthReport, HealthState,
+    Issue, IssueRule, RulesReport, Threshold,
 };
 
 #[cfg(feature = "rules")]

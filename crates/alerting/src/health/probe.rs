@@ -10,6 +10,7 @@ pub fn report_with_json(health: &Health, with_details: bool) -> (HealthReport, S
     if !with_details {
         // Remove the descriptions, which can contain paths and addresses, because a summary is
         // served without authentication.
+        report.diagnoses.clear();
         for degradation in &mut report.degraded {
             degradation.what.clear();
         }

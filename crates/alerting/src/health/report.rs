@@ -94,10 +94,29 @@ pub struct HealthReport {
     /// component. The list is omitted from the JSON if it is empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub degraded: Vec<DegradationReport>,
+    /// The diagnoses of the firing alerts about a Raft cluster, the most important first. They are
+    /// omitted from the JSON summary that clients without credentials receive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub diagnoses: Vec<DiagnosisReport>,
     /// The components, sorted by name. They are omitted from the JSON summary that clients without
     /// credentials receive.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub components: Vec<ComponentReport>,
+}
+
+/// The node and the cause behind alerts about a Raft cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct DiagnosisReport {
+    /// The Raft ID of the faulty node, or `None` if the evidence points to no single node.
+    pub node: Option<String>,
+    /// The `instance` label of that node's process, if it has one.
+    pub instance: Option<String>,
+    /// The cause, such as `down`, `paused`, `disk`, `state_machine` or `network`. It is `unknown`
+    /// if the evidence does not decide.
+    pub cause: String,
+    /// One sentence with the node, the cause and the evidence.
+    pub text: String,
 }
 
 /// A problem that degrades monitoring: data is dropped, or rules cannot be evaluated.

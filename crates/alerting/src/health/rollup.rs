@@ -7,7 +7,9 @@
 use super::METRICS;
 use super::check::{Check, unix_ms};
 use super::engine_state::{EngineState, is_late};
-use super::report::{ComponentReport, DegradationReport, HealthState, Issue, RulesReport};
+use super::report::{
+    ComponentReport, DegradationReport, DiagnosisReport, HealthState, Issue, RulesReport,
+};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -37,6 +39,7 @@ pub(super) struct RollUp {
 pub(super) struct RuleSummary {
     /// The components that rules refer to, whether or not they have alerts.
     pub(super) components: Vec<ComponentReport>,
+    pub(super) diagnoses: Vec<DiagnosisReport>,
     /// The counts for the report. The field `age` is left at zero, and filled in for each request.
     pub(super) counts: RulesReport,
     /// The state of the worst firing alert.
@@ -70,6 +73,7 @@ pub(super) struct PreparedReport {
     /// are overdue.
     pub(super) readiness: HealthState,
     pub(super) degraded: Vec<DegradationReport>,
+    pub(super) diagnoses: Vec<DiagnosisReport>,
     pub(super) since_ms: i64,
     pub(super) inputs: ReportInputs,
     pub(super) rule_counts: Option<RulesReport>,
@@ -117,6 +121,7 @@ impl RollUp {
         let evaluated_at_ms = summary.counts.evaluated_at_ms;
         let is_unchanged = self.rule_summary.as_ref().is_some_and(|previous| {
             previous.components == summary.components
+                && previous.diagnoses == summary.diagnoses
                 && previous.worst_alert == summary.worst_alert
                 && RulesReport { evaluated_at_ms, ..previous.counts } == summary.counts
         });
@@ -241,6 +246,11 @@ impl RollUp {
         let since_ms = self.update_since(&mut components, status, changed_at_ms);
         let degradations = inputs.degradations.iter().take(MAX_HEALTH_ISSUES);
         PreparedReport {
+            diagnoses: self
+                .rule_summary
+                .iter()
+                .flat_map(|summary| summary.diagnoses.clone())
+                .collect(),
             status,
             readiness,
             degraded: degradations.map(DegradationReport::new).collect(),

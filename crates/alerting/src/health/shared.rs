@@ -83,6 +83,7 @@ impl Shared {
             interval: Some(engine.interval),
             rules,
             degraded: prepared.degraded.clone(),
+            diagnoses: prepared.diagnoses.clone(),
             components: Vec::new(),
         };
         (report, prepared)

@@ -67,9 +67,9 @@ const REPORTER_LABELS: [&str; 3] = ["replica", "node", "node_id"];
 /// The name of a node whose alerts have neither a node label nor a process label.
 const THIS_NODE: &str = "this node";
 /// Labels that identify a cluster. Nodes of different clusters are unrelated.
-const CLUSTER_LABELS: [&str; 4] = ["cluster", "job", "namespace", "region"];
+pub(super) const CLUSTER_LABELS: [&str; 4] = ["cluster", "job", "namespace", "region"];
 /// Labels that identify a consensus group within a cluster.
-const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];
+pub(super) const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];
 /// Labels that name a process: `instance` in its own alerts, and `source` in a fleet monitor's.
 const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
 /// The values of the `component` label for which one node's fault also affects the other nodes.
@@ -131,8 +131,8 @@ impl<'a> Report<'a> {
 
     /// Returns `true` if the alert reports that its node cannot take part in consensus.
     fn has_lost_quorum(&self) -> bool {
-        let is_leaderless =
-            self.labels.get("alertname").is_some_and(|name| name.ends_with("NoLeader"));
+        let name = self.labels.get("alertname").unwrap_or_default();
+        let is_leaderless = name.ends_with("NoLeader") || name.ends_with("Isolated");
         let is_critical = self.labels.get("component") == Some("consensus")
             && severity_rank(self.labels) <= CRITICAL_RANK;
         self.accused.is_none() && (is_leaderless || is_critical)
@@ -156,13 +156,14 @@ fn process_of(labels: &Labels) -> Option<&str> {
     PROCESS_LABELS.iter().find_map(|name| labels.get(name))
 }
 
-/// Returns the processes that the fleet monitor cannot reach. Only its firing alerts of severity
-/// `critical` or higher count.
+/// Returns the processes that the fleet monitor cannot reach. Of its firing alerts, only
+/// `FleetTargetDown` and those of severity `critical` or higher count.
 fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
-            && severity_rank(report.labels) <= CRITICAL_RANK
+            && (severity_rank(report.labels) <= CRITICAL_RANK
+                || report.labels.get("alertname") == Some("FleetTargetDown"))
     };
     reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }
@@ -499,7 +500,7 @@ impl<'a> NodeDirectory<'a> {
 }
 
 /// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
-fn severity_rank(labels: &Labels) -> usize {
+pub(super) fn severity_rank(labels: &Labels) -> usize {
     let order = ["page", "critical", "warning", "info"];
     let severity = labels.get("severity").unwrap_or_default();
     order.iter().position(|name| *name == severity).unwrap_or(order.len())

@@ -2,6 +2,7 @@
 
 use super::alert::{Alert, AlertState, Transition};
 use super::binding::{BindingBudget, BindingSlot};
+use super::diagnosis::annotate;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::missing_metrics::MetricCheck;
@@ -373,6 +374,9 @@ impl Rules {
             group_state.last_evaluation = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
 
+        if evaluation.groups > 0 {
+            annotate(groups, &mut evaluation.transitions, source, now_ms, &settings.query);
+        }
         evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
         self.check_metrics(now_ms, source);

@@ -1,5 +1,7 @@
 //! The state of running rules, for the crates that display it.
 
+pub use crate::rules::diagnosis::Diagnosis;
+pub use crate::rules::diagnosis::rows::{RowAlert, rows};
 pub use crate::rules::engine::{GroupState, RuleState};
 #[cfg(feature = "history")]
 pub use crate::rules::manager::{

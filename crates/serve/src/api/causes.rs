@@ -2,10 +2,13 @@
 //!
 //! ```json
 //! [{"node":"node 3","state":"firing","severity":"critical","since":"2023-11-14T22:13:20Z","groups":334,
-//!   "rules":[{"name":"RaftFollowerSilent","firing":334,"pending":0}],"alerts":[0,1,2]}]
+//!   "rules":[{"name":"RaftFollowerSilent","firing":334,"pending":0}],"alerts":[0,1,2],
+//!   "diagnosis":{"node":"3","instance":null,"cause":"down","text":"Node 3 is down: …"}}]
 //! ```
 //!
-//! `groups` is the number of affected consensus groups. `alerts` holds positions in the update's
+//! The most important cause comes first. `diagnosis` is `null` unless the cause is about a Raft
+//! cluster. `groups` is the number of affected consensus groups.
+//! `alerts` holds positions in the update's
 //! list of alerts, rule by rule, with each rule's worst alert first. An [`AlertFilter`] can omit
 //! alerts from that list, but the other fields always describe all alerts of the cause.
 
@@ -13,13 +16,15 @@ use super::serialize::to_json;
 use super::{ActiveAlerts, AlertFilter, ApiError};
 use crate::json::{Value, list, object};
 use serde_json::Value as JsonTree;
-use tachometer_alerting::rules::{AlertState, Cause, causes_by_state};
+use tachometer_alerting::rules::status::{Diagnosis, RowAlert, rows};
+use tachometer_alerting::rules::{AlertState, Cause};
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
 
 /// A pending or firing alert.
 pub(super) struct AlertEntry<'a> {
     pub(super) labels: &'a Labels,
+    pub(super) annotations: &'a Labels,
     pub(super) state: AlertState,
     /// The time at which the alert entered its state.
     pub(super) since_ms: i64,
@@ -43,13 +48,19 @@ pub(super) fn summarize<V: Value>(
     alert_json: impl Fn(usize) -> V,
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
-    let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
+    let alerts: Vec<_> = (entries.iter())
+        .map(|&AlertEntry { labels, annotations, state, .. }| RowAlert {
+            labels,
+            annotations,
+            state,
+        })
+        .collect();
     let is_in_group = |index: &usize| match (alert_filter.group, labels[*index].get("group")) {
         (Some(selected_group), Some(group)) => selected_group == group,
         _ => true,
     };
     let mut listed_indices = Vec::new();
-    let causes = causes_by_state(&states).into_iter().map(|cause| {
+    let causes = rows(&alerts).into_iter().map(|(cause, diagnosis)| {
         let rules = group_by_rule(&cause, entries);
         let start = listed_indices.len();
         for rule in &rules {
@@ -71,10 +82,15 @@ pub(super) fn summarize<V: Value>(
             "groups": groups,
             "rules": list(rules.iter().map(|rule| counts_json(rule, entries))),
             "alerts": list(positions),
+            "diagnosis": diagnosis.map(diagnosis_json),
         }
     });
     let causes = to_json(list(causes))?;
     Ok(ActiveAlerts { causes, alerts: to_json(list(listed_indices.into_iter().map(alert_json)))? })
+}
+
+fn diagnosis_json(Diagnosis { node, instance, cause, text }: Diagnosis<'_>) -> impl Value {
+    object! { "node": node, "instance": instance, "cause": cause, "text": text }
 }
 
 /// Splits a cause's alerts by rule, in the order of each rule's first alert.
@@ -109,13 +125,20 @@ pub(super) fn summarize_json(
     alert_filter: AlertFilter<'_>,
 ) -> Option<Result<ActiveAlerts, ApiError>> {
     let alerts: Vec<JsonTree> = serde_json::from_str(text).ok()?;
-    let labels_of = |alert: &JsonTree| {
-        let pairs = alert["labels"].as_object()?.iter();
+    let labels_of = |object: &JsonTree| {
+        let pairs = object.as_object()?.iter();
         Some(Labels::new(pairs.filter_map(|(name, value)| Some((name, value.as_str()?)))))
     };
-    let labels: Vec<Labels> = alerts.iter().map(labels_of).collect::<Option<_>>()?;
-    let entries = alerts.iter().zip(&labels).map(|(alert, labels)| AlertEntry {
+    let parse = |alert: &JsonTree| {
+        Some((
+            labels_of(&alert["labels"])?,
+            labels_of(&alert["annotations"]).unwrap_or_else(Labels::empty),
+        ))
+    };
+    let parsed: Vec<(Labels, Labels)> = alerts.iter().map(parse).collect::<Option<_>>()?;
+    let entries = alerts.iter().zip(&parsed).map(|(alert, (labels, annotations))| AlertEntry {
         labels,
+        annotations,
         state: if alert["state"] == "pending" { AlertState::Pending } else { AlertState::Firing },
         since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
         badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),

@@ -57,6 +57,7 @@ impl RulesProvider for Evaluator {
                 alerts.push(alert);
                 entries.push(AlertEntry {
                     labels: &alert.labels,
+                    annotations: &alert.annotations,
                     state: alert.state,
                     since_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
                     badness: if low_is_worse { -alert.value } else { alert.value },

@@ -1,0 +1,288 @@
+//! Reads what the visible replicas and processes say about themselves and about each other.
+
+use crate::rules::cause::{CLUSTER_LABELS, GROUP_LABELS};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use tachometer_query::{Answer, Labels, METRIC_NAME, Query, QueryError, Settings, Source};
+
+/// The labels that tell the replicas of a group apart within one process, and across processes.
+const REPLICA_LABELS: [&str; 2] = ["replica", "node_id"];
+const PROCESS_LABELS: [&str; 3] = ["instance", "exported_instance", "pod"];
+
+/// The ranges over which rates are taken. The first one that holds two samples is used.
+const WINDOWS: [&str; 2] = ["15s", "2m"];
+
+/// One replica whose series are visible. Durations are in seconds, and 0 if they are negligible.
+#[derive(Debug, Default)]
+pub(super) struct Replica {
+    pub id: String,
+    /// The `instance` label, or an empty string.
+    pub instance: String,
+    /// The values of [`CLUSTER_LABELS`].
+    pub cluster: Vec<String>,
+    /// An index into [`Evidence::groups`].
+    pub group: usize,
+    pub is_stopped: bool,
+    /// The value of `raft_failure_cause`.
+    pub failure: u8,
+    pub is_serving: bool,
+    pub quorum_absent: f64,
+    /// The ID of the leader that it follows.
+    pub leader: Option<f64>,
+    /// The age of the oldest operation in progress, by kind.
+    pub stalled: BTreeMap<String, f64>,
+    /// Whether one loop both appends and applies, so that each can delay the other.
+    pub has_ready_loop: bool,
+    pub slow_append: f64,
+    pub slow_apply: f64,
+    /// The followers by ID. Empty unless the replica is a leader.
+    pub followers: BTreeMap<String, Follower>,
+    /// The recent time of the slowest writes, by stage.
+    pub slow_stages: BTreeMap<String, f64>,
+}
+
+/// A leader's view of one follower. Durations are in seconds.
+#[derive(Debug, Default)]
+pub(super) struct Follower {
+    pub silence: f64,
+    pub lag: f64,
+    pub round_trip: f64,
+    /// The share of the latest requests that failed.
+    pub error_ratio: f64,
+    pub needs_snapshot: bool,
+    pub quorum_wait: f64,
+}
+
+/// A process. All fields but `paused` come from the fleet that scrapes it.
+#[derive(Debug, Default)]
+pub(super) struct Process {
+    /// The Raft IDs that it had at its last successful scrape.
+    pub ids: BTreeSet<String>,
+    /// The value of `fleet_target_failure`.
+    pub failure: u8,
+    /// Whether it refused a scrape in the last seconds.
+    pub was_down: bool,
+    /// The seconds since its last successful scrape.
+    pub age: f64,
+    /// The share of the last seconds during which it did not run.
+    pub paused: f64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    pub replicas: Vec<Replica>,
+    /// The indices of the replicas in each group.
+    pub groups: Vec<Vec<usize>>,
+    /// The processes by their `instance` label, which is empty for the local process.
+    pub processes: BTreeMap<String, Process>,
+    /// The processes that have several replicas of one group.
+    pub shared_processes: HashSet<String>,
+    /// The names of the labels that all series of a replica share.
+    replica_labels: BTreeSet<String>,
+    /// The index of each replica, by the values of `replica_labels`.
+    by_labels: HashMap<Vec<String>, usize>,
+}
+
+type Samples = Vec<(Labels, f64)>;
+
+fn label(labels: &Labels, name: &str) -> String {
+    labels.get(name).unwrap_or_default().to_owned()
+}
+
+fn values(labels: &Labels, names: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {
+    names.into_iter().map(|name| label(labels, name.as_ref())).collect()
+}
+
+/// Joins the expressions for each of [`WINDOWS`].
+fn recent(expression: impl Fn(&str) -> String) -> String {
+    format!("({})", WINDOWS.map(expression).join(" or "))
+}
+
+/// Returns a query for the 99th percentile of the replicas on which `histogram` is slow. A single
+/// slow operation does not count: either the mean must exceed `seconds` too, or the operations must
+/// fill a tenth of the time. Each part has a form for native and one for classic histograms.
+fn slow_operations(histogram: &str, seconds: f64) -> String {
+    let p99 = recent(|window| {
+        format!(
+            "histogram_quantile(0.99, rate({histogram}[{window}])) \
+             or histogram_quantile(0.99, rate({histogram}_bucket[{window}]))"
+        )
+    });
+    let [sum, count] = ["sum", "count"].map(|part| {
+        recent(|window| {
+            format!("histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])")
+        })
+    });
+    format!("{p99} > {seconds} and ({sum} > 0.1 or {sum} / {count} > {seconds})")
+}
+
+impl Evidence {
+    pub fn read(source: &dyn Source, now_ms: i64, settings: &Settings) -> Result<Self, QueryError> {
+        let query = |text: &str| -> Result<Samples, QueryError> {
+            let Answer::Vector(samples) = Query::parse(text)?.instant(source, now_ms, settings)?
+            else {
+                return Ok(Vec::new());
+            };
+            let floats = samples
+                .into_iter()
+                .filter_map(|sample| Some((sample.labels, sample.value.as_float()?)));
+            Ok(floats.filter(|(_, value)| value.is_finite()).collect())
+        };
+        let mut evidence = Evidence::default();
+        evidence.add_replicas(&query("raft_node_info == 1")?);
+        evidence.read_processes(query)?;
+        if !evidence.replicas.is_empty() {
+            evidence.read_replicas(query)?;
+            evidence.read_followers(query)?;
+        }
+        Ok(evidence)
+    }
+
+    /// Returns the replica that a series or an alert comes from.
+    pub fn replica_of(&self, labels: &Labels) -> Option<&Replica> {
+        Some(&self.replicas[*self.by_labels.get(&values(labels, &self.replica_labels))?])
+    }
+
+    fn replica_mut(&mut self, labels: &Labels) -> Option<&mut Replica> {
+        Some(&mut self.replicas[*self.by_labels.get(&values(labels, &self.replica_labels))?])
+    }
+
+    /// Returns the age of a replica's series in seconds.
+    pub fn age(&self, replica: &Replica) -> f64 {
+        self.processes.get(&replica.instance).map_or(0.0, |process| process.age)
+    }
+
+    fn add_replicas(&mut self, identities: &Samples) {
+        let names = identities.iter().flat_map(|(labels, _)| labels.iter().map(|(name, _)| name));
+        let names: BTreeSet<&str> =
+            names.filter(|name| ![METRIC_NAME, "node"].contains(name)).collect();
+        // A group is identified by the usual labels if no ID then occurs twice in a group. Otherwise
+        // it is identified by the application's own labels, or also by its process.
+        let usual: Vec<&str> = CLUSTER_LABELS.into_iter().chain(GROUP_LABELS).collect();
+        let local: Vec<&str> =
+            names.iter().copied().filter(|name| !REPLICA_LABELS.contains(name)).collect();
+        let own = local.iter().copied().filter(|name| !PROCESS_LABELS.contains(name)).collect();
+        let has_unique_ids = |names: &Vec<&str>| {
+            let mut seen = HashSet::new();
+            identities
+                .iter()
+                .all(|(labels, _)| seen.insert((values(labels, names), labels.get("node"))))
+        };
+        let group_labels = [usual, own].into_iter().find(has_unique_ids).unwrap_or(local);
+
+        let mut groups = HashMap::new();
+        for (labels, _) in identities {
+            let group = *groups.entry(values(labels, &group_labels)).or_insert_with(|| {
+                self.groups.push(Vec::new());
+                self.groups.len() - 1
+            });
+            let instance = label(labels, "instance");
+            if self.groups[group].iter().any(|other| self.replicas[*other].instance == instance) {
+                self.shared_processes.insert(instance.clone());
+            }
+            self.groups[group].push(self.replicas.len());
+            self.by_labels.insert(values(labels, &names), self.replicas.len());
+            let (id, cluster) = (label(labels, "node"), values(labels, CLUSTER_LABELS));
+            self.replicas.push(Replica { id, instance, cluster, group, ..Replica::default() });
+        }
+        self.replica_labels = names.into_iter().map(str::to_owned).collect();
+    }
+
+    fn read_processes(
+        &mut self,
+        query: impl Fn(&str) -> Result<Samples, QueryError>,
+    ) -> Result<(), QueryError> {
+        let mut read = |text: &str, set: fn(&mut Process, &Labels, f64)| {
+            for (labels, value) in query(text)? {
+                set(self.processes.entry(label(&labels, "instance")).or_default(), &labels, value);
+            }
+            Ok(())
+        };
+        read("fleet_target_node", |process, labels, _| {
+            _ = process.ids.insert(label(labels, "node"))
+        })?;
+        read("fleet_target_failure", |process, _, value| process.failure = value as u8)?;
+        read("fleet_target_age_seconds", |process, _, value| process.age = value)?;
+        read("max_over_time(fleet_target_failure[15s]) == 1", |process, _, _| {
+            process.was_down = true
+        })?;
+        let paused = recent(|window| format!("rate(process_paused_seconds_total[{window}])"));
+        read(&paused, |process, _, value| process.paused = value.min(1.0))
+    }
+
+    fn read_replicas(
+        &mut self,
+        query: impl Fn(&str) -> Result<Samples, QueryError>,
+    ) -> Result<(), QueryError> {
+        let mut read = |text: &str, set: fn(&mut Replica, &Labels, f64)| {
+            for (labels, value) in query(text)? {
+                if let Some(replica) = self.replica_mut(&labels) {
+                    set(replica, &labels, value);
+                }
+            }
+            Ok(())
+        };
+        read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
+        read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
+        read("raft_serving == 1", |replica, _, _| replica.is_serving = true)?;
+        read("raft_quorum_absent_seconds > 0", |replica, _, value| replica.quorum_absent = value)?;
+        read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
+        read("raft_operations_in_progress{operation=\"ready\"}", |replica, _, _| {
+            replica.has_ready_loop = true
+        })?;
+        read("raft_unflushed_age_seconds > 2", |replica, _, value| {
+            replica.stalled.insert("log_write".to_owned(), value);
+        })?;
+        read("raft_operations_oldest_age_seconds > 2", |replica, labels, value| {
+            replica.stalled.insert(label(labels, "operation"), value);
+        })?;
+        let slow_append = slow_operations("raft_log_append_duration_seconds", 0.1)
+            + " or avg_over_time(raft_unflushed_age_seconds[15s]) > 0.1";
+        read(&slow_append, |replica, _, value| replica.slow_append = value)?;
+        let slow_apply = slow_operations("raft_apply_duration_seconds", 0.25);
+        read(&slow_apply, |replica, _, value| replica.slow_apply = value)?;
+        let stages =
+            recent(|window| format!("rate(raft_slowest_write_stage_seconds_total[{window}])"));
+        read(&format!("{stages} > 0"), |replica, labels, value| {
+            replica.slow_stages.insert(label(labels, "stage"), value);
+        })
+    }
+
+    fn read_followers(
+        &mut self,
+        query: impl Fn(&str) -> Result<Samples, QueryError>,
+    ) -> Result<(), QueryError> {
+        let heartbeat = "raft_follower_last_heartbeat_timestamp_seconds";
+        for (labels, silence) in query(&format!("timestamp({heartbeat}) - ({heartbeat} > 0)"))? {
+            if let Some(leader) = self.replica_mut(&labels) {
+                let follower = Follower { silence, ..Follower::default() };
+                leader.followers.insert(label(&labels, "follower"), follower);
+            }
+        }
+        let mut read = |text: &str, set: fn(&mut Follower, f64)| {
+            for (labels, value) in query(text)? {
+                let id = labels.get("follower").or(labels.get("peer")).unwrap_or_default();
+                if let Some(follower) =
+                    self.replica_mut(&labels).and_then(|leader| leader.followers.get_mut(id))
+                {
+                    set(follower, value);
+                }
+            }
+            Ok(())
+        };
+        read("raft_follower_lag_seconds > 1", |follower, value| follower.lag = value)?;
+        read("raft_follower_round_trip_seconds > 0.1", |follower, value| {
+            follower.round_trip = value
+        })?;
+        read(
+            "raft_follower_matched_index < ignoring (follower) group_left () raft_purged_index",
+            |follower, _| follower.needs_snapshot = true,
+        )?;
+        read(
+            "sum without (rpc, result) (irate(raft_rpc_requests_total{result=\"error\"}[2m]) > 0) \
+             / sum without (rpc, result) (irate(raft_rpc_requests_total[2m]))",
+            |follower, value| follower.error_ratio = value,
+        )?;
+        let waits = recent(|window| format!("rate(raft_quorum_wait_seconds_total[{window}])"));
+        read(&waits, |follower, value| follower.quorum_wait = value)
+    }
+}

@@ -1,0 +1,62 @@
+//! Groups alerts into the rows that an operator reads: one for each diagnosis, and one for each
+//! [cause](crate::rules::causes_by_state) of the alerts that have no diagnosis.
+
+use super::Diagnosis;
+use crate::rules::cause::severity_rank;
+use crate::rules::{AlertState, Cause, causes_by_state};
+use std::collections::HashMap;
+use tachometer_query::Labels;
+
+/// A pending or firing alert.
+#[derive(Clone, Copy, Debug)]
+pub struct RowAlert<'a> {
+    /// The alert's labels.
+    pub labels: &'a Labels,
+    /// The alert's annotations, which may hold a [`Diagnosis`].
+    pub annotations: &'a Labels,
+    /// The alert's state.
+    pub state: AlertState,
+}
+
+/// Returns the rows of `alerts`, the most important first: firing before pending, then by severity,
+/// and then those that name a node and a cause.
+pub fn rows<'a>(alerts: &[RowAlert<'a>]) -> Vec<(Cause, Option<Diagnosis<'a>>)> {
+    let urgency = |index: &usize| {
+        (alerts[*index].state != AlertState::Firing, severity_rank(alerts[*index].labels))
+    };
+    let mut rows: Vec<(Cause, Option<Diagnosis<'a>>)> = Vec::new();
+    let mut positions = HashMap::new();
+    let mut undiagnosed = Vec::new();
+    for (index, alert) in alerts.iter().enumerate() {
+        let Some(diagnosis) = Diagnosis::of(alert.annotations) else {
+            undiagnosed.push(index);
+            continue;
+        };
+        let position = *positions.entry(diagnosis).or_insert_with(|| {
+            let node = diagnosis.node.map(|id| match diagnosis.instance {
+                Some(instance) => format!("node {id} ({instance})"),
+                None if alert.labels.get("replica").is_some() => format!("replica {id}"),
+                None => format!("node {id}"),
+            });
+            rows.push((Cause { node, alerts: Vec::new() }, Some(diagnosis)));
+            rows.len() - 1
+        });
+        rows[position].0.alerts.push(index);
+    }
+    for (cause, _) in &mut rows {
+        cause.alerts.sort_by_key(urgency);
+    }
+
+    let states = undiagnosed.iter().map(|index| (alerts[*index].labels, alerts[*index].state));
+    for mut cause in causes_by_state(&states.collect::<Vec<_>>()) {
+        for index in &mut cause.alerts {
+            *index = undiagnosed[*index];
+        }
+        rows.push((cause, None));
+    }
+    rows.sort_by_key(|(cause, diagnosis)| {
+        let is_undecided = diagnosis.is_none_or(|diagnosis| diagnosis.cause == "unknown");
+        (urgency(&cause.alerts[0]), cause.node.is_none(), is_undecided)
+    });
+    rows
+}
