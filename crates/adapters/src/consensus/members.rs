@@ -163,7 +163,41 @@ pub(crate) fn count_changes<Id: Ord>(metrics: &RaftMetrics, before: &Roles<Id>, 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tachometer_catalogue::raft::RaftConditionMetrics;
     use tachometer_engine::{Engine, ManualClock, Registry};
+
+    #[test]
+    fn a_commit_is_charged_to_the_follower_that_completed_its_quorum() {
+        test_support::run_isolated(|| {
+            let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
+            let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+            let metrics = RaftMetrics::register(&registry).unwrap();
+            let condition = RaftConditionMetrics::register(&registry).unwrap();
+            let members = Members::default();
+            clock.drive_timers(|| {
+                let since = Stamp::now();
+                // Five voters and the learner 6, whose acknowledgements arrive 10 ms apart.
+                for id in [6, 4, 2, 5, 3] {
+                    let member = members.get_or_register(&metrics, &id);
+                    let peer = member.peer(&metrics, &id);
+                    peer.set_voter(id != 6);
+                    clock.advance(std::time::Duration::from_millis(10));
+                    peer.link.on_acknowledged(7);
+                }
+                members.charge_quorum_wait(7, since, Stamp::now());
+                for (id, member) in members.all() {
+                    member.peer.get().unwrap().link.publish(&condition, &id.to_string(), true);
+                }
+            });
+            let snapshot = engine.refresh();
+            let waits = ["2", "3", "4", "5", "6"].map(|id| {
+                snapshot
+                    .counter_with("raft_quorum_wait_seconds_total", &[("follower", id)])
+                    .unwrap()
+            });
+            assert_eq!(waits, [30_000_000, 0, 0, 0, 0]);
+        });
+    }
 
     #[test]
     fn requests_are_counted_by_sender_until_the_sender_is_removed() {

@@ -1,5 +1,5 @@
-//! Tests that an openraft 0.10 node is reported as failed when a storage error stops it. The tests
-//! in `tests/simulation` cover the rest of the adapter.
+//! Tests an openraft 0.10 node that a storage error stops, and one that is used without the wrapper
+//! of `Raft`. The tests in `tests/simulation` cover the rest of the adapter.
 
 #[path = "../../../../examples/openraft_0_10/network.rs"]
 #[allow(dead_code, reason = "these tests have one node")]
@@ -16,6 +16,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Log, Machine, Types};
+use tachometer::catalogue::raft::Outcome;
 use tachometer::facade::openraft_0_10::Probe;
 use tachometer::{Engine, Registry};
 use test_support::manual_engine;
@@ -83,7 +84,9 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
         }
     };
     tokio::time::timeout(Duration::from_secs(60), stopped).await.unwrap();
-    engine.refresh().gauge("raft_failed").unwrap()
+    let snapshot = engine.refresh();
+    assert_eq!(snapshot.gauge("raft_failure_cause"), Ok(fails.into()), "1 is the disk");
+    snapshot.gauge("raft_failed").unwrap()
 }
 
 #[tokio::test]
@@ -93,4 +96,36 @@ async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     let probe = Probe::<Types>::register(&registry, 1).unwrap();
     assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
     assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
+}
+
+/// Makes five writes with a plain `Raft`. Returns the successful proposals and the timed writes.
+async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let probe = Probe::<Types>::register(&registry, 1).unwrap();
+    let metrics = counts_itself.then(|| probe.metrics().unwrap());
+    let (log, machine) = (probe.log(Log::default()), probe.state_machine(Machine::default()));
+    let config = Arc::new(Config::default());
+    let raft = Raft::new(1, config, Network::default(), log, machine).await.unwrap();
+    probe.follow(raft.clone());
+    raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+    raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
+    for value in 0..5 {
+        let index = raft.client_write(value).await.unwrap().log_id.index;
+        raft.wait(None).applied_index_at_least(Some(index), "the apply").await.unwrap();
+        if let Some(metrics) = metrics {
+            metrics.proposals.at(Outcome::Ok).inc();
+        }
+    }
+    let snapshot = engine.refresh();
+    assert_eq!(snapshot.gauge("raft_serving"), Ok(1.0));
+    assert!(!snapshot.slowest().is_empty());
+    let proposals = snapshot.counter_with("raft_proposals_total", &[("result", "ok")]).unwrap();
+    (proposals, snapshot.histogram("raft_write_duration_seconds").unwrap().count())
+}
+
+#[tokio::test]
+async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
+    assert_eq!(write_without_the_wrapper(false).await, (5, 5));
+    assert_eq!(write_without_the_wrapper(true).await, (5, 5));
 }

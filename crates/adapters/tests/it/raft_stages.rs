@@ -2,7 +2,7 @@
 
 use raft::storage::MemStorage;
 use std::time::Duration;
-use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::catalogue::raft::RaftConditionMetrics;
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{History, ManualClock, Registry};
@@ -72,30 +72,31 @@ fn a_write_records_the_time_of_each_stage_of_the_ready_loop() {
 }
 
 #[test]
-fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
+fn the_latency_alert_names_the_stage_of_the_slowest_writes_in_its_group() {
     run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
-        let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
+        let file =
+            RuleFile::of_bundles("raft.yml", &[RaftConditionMetrics::declaration()]).unwrap();
         let rules = RuleManager::builder().file(file).start(&engine, &history).unwrap();
         clock.drive_timers(|| {
             let mut groups = ["a", "b", "c"].map(|group| Leader::start(&registry, group, &clock));
             // The milliseconds of `[waiting, log_write, apply]` for groups a, b and c. In group a,
-            // the longest stage is not the one that grows. Group c is slow from the start.
-            let healthy = [[1, 1, 400], [1, 1, 1], [1, 300, 1]];
-            let slow = [[1, 300, 400], [300, 1, 1], [1, 300, 1]];
-            for (rounds, times) in [(200, healthy), (30, slow)] {
-                for _ in 0..rounds {
+            // the many fast writes spend more time in `apply` than the slow ones in `log_write`.
+            let fast = [[1, 1, 40], [1, 1, 1], [1, 1, 1]];
+            let slow = [[1, 300, 40], [300, 1, 1], [1, 1, 300]];
+            for _ in 0..40 {
+                for times in std::iter::repeat_n(fast, 20).chain([slow]) {
                     for (group, millis) in groups.iter_mut().zip(times) {
                         group.write(millis);
                     }
-                    engine.refresh();
                 }
+                engine.refresh();
             }
         });
         let descriptions: Vec<String> = rules.read(|rules| {
-            let alerts = rules.alerts().filter(|(_, name, _)| *name == "RaftCommitLatencyHigh");
+            let alerts = rules.alerts().filter(|(_, name, _)| *name == "RaftWritesSlow");
             alerts
                 .map(|(.., alert)| alert.annotations.get("description").unwrap().to_owned())
                 .collect()
@@ -103,10 +104,34 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
         // The sentence about the stage follows the latency, which ends in "ms.".
         let stage_sentences = descriptions.iter().map(|text| text.split_once("ms.").expect(text).1);
         let expected = [
-            " The stage that grew most is log_write.",
-            " The stage that grew most is waiting.",
-            " The longest stage is log_write.",
+            " The slowest writes spent the most time in log_write.",
+            " The slowest writes spent the most time in waiting.",
+            " The slowest writes spent the most time in apply.",
         ];
         assert_eq!(Vec::from_iter(stage_sentences), expected);
+    });
+}
+
+#[test]
+fn a_node_that_waits_to_join_fires_no_alert() {
+    run_isolated(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let history = History::builder().start(&engine).unwrap();
+        let mut bundles = tachometer::catalogue::declarations();
+        bundles.retain(|bundle| bundle.prefix() == "raft_");
+        let file = RuleFile::of_bundles("raft.yml", &bundles).unwrap();
+        let rules = RuleManager::builder().file(file).start(&engine, &history).unwrap();
+        clock.drive_timers(|| {
+            let logger = slog::Logger::root(slog::Discard, slog::o!());
+            let node = raft::RawNode::new(&raft::Config::new(4), MemStorage::new(), &logger);
+            let mut node = Probe::register(&registry).unwrap().follow(node.unwrap());
+            for _ in 0..30 {
+                clock.advance(1_000 * MS);
+                node.tick();
+                assert_eq!(engine.refresh().gauge("raft_current_leader"), Ok(-1.0));
+                assert_eq!(rules.read(|rules| rules.alerts().count()), 0);
+            }
+        });
     });
 }

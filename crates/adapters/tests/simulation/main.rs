@@ -108,6 +108,10 @@ const DEFAULT_SETUP: Setup = Setup {
 
 for_each_library! {
     lag_does_not_grow_with_the_log: Setup { compacts: false, ..DEFAULT_SETUP }, long_run();
+    an_idle_group_reports_a_lost_quorum:
+        Setup { voters: 5, load: Load::None, checks_quorum: false, ..DEFAULT_SETUP },
+        [QuorumLost];
+    an_isolated_follower_does_not_page: DEFAULT_SETUP, [FollowerIsolated];
     a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown];
     a_member_that_never_responds_is_reported_as_silent: DEFAULT_SETUP, [MemberNeverStarts];
     replacing_a_member_fires_no_alert: DEFAULT_SETUP, [ReplaceMember];

@@ -3,10 +3,10 @@
 
 use crate::environment::Id;
 use crate::truth::{Tally, series_of};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tachometer::declare::Bundle;
 use tachometer::query::Labels;
-use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules, causes_by_state};
+use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry, catalogue};
 use test_support::manual_engine_with_clock;
 
@@ -46,11 +46,15 @@ impl Monitor {
         alerts.map(|(_, name, alert)| (name, &alert.labels)).collect()
     }
 
-    /// Returns the nodes that the dashboard would name as the causes of the firing alerts, such as
-    /// `replica 2`.
-    pub fn culprits(&self) -> Vec<String> {
-        let firing = self.alerts(AlertState::Firing).into_iter();
-        let firing: Vec<_> = firing.map(|(_, labels)| (labels, AlertState::Firing)).collect();
-        causes_by_state(&firing).into_iter().filter_map(|cause| cause.node).collect()
+    /// Returns the node and the cause in the diagnoses of the firing alerts, such as `2 disk`. An
+    /// alert without a diagnosis contributes its name.
+    pub fn diagnoses(&self) -> BTreeSet<String> {
+        let firing = self.rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        let diagnoses = firing.map(|(_, name, alert)| {
+            let node = alert.annotations.get("diagnosis_node").unwrap_or("no node");
+            let cause = alert.annotations.get("diagnosis_cause");
+            cause.map_or(name.to_owned(), |cause| format!("{node} {cause}"))
+        });
+        diagnoses.filter(|diagnosis| diagnosis != "RaftLeaderFlapping").collect()
     }
 }

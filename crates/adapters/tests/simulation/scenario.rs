@@ -254,41 +254,39 @@ impl<C: Cluster> Run<C> {
                 if self.cluster.environment(|environment| environment.load != Load::None) {
                     expected.push(expect(&["RaftFollowerLag"], "follower", follower, 13));
                 }
-                self.await_alerts(Some(follower), expected);
+                self.await_alerts(Some((follower, "down")), expected);
                 self.cluster.start(follower);
             }
             LeaderDown => {
                 self.cluster.stop(leader);
-                self.await_alerts(Some(leader), vec![silent(leader, 15)]);
+                self.await_alerts(Some((leader, "down")), vec![silent(leader, 15)]);
                 self.cluster.start(leader);
             }
             FollowerIsolated => {
                 self.inject(follower, NodeFault::Isolated);
                 // After losing an election to a longer log, openraft waits up to 5.4 s before it
                 // campaigns. The alert needs 5 s more.
-                let leaderless = expect(&["RaftNoLeader"], "replica", follower, 11);
-                self.await_alerts(Some(follower), vec![silent(follower, 10), leaderless]);
+                let leaderless = expect(&["RaftNodeIsolated"], "replica", follower, 11);
+                self.await_alerts(
+                    Some((follower, "network")),
+                    vec![silent(follower, 10), leaderless],
+                );
             }
             FollowerCannotReceive => {
                 self.inject(follower, NodeFault::CannotReceive);
-                self.await_alerts(Some(follower), vec![silent(follower, 10)]);
+                self.await_alerts(Some((follower, "network")), vec![silent(follower, 10)]);
             }
             LeaderIsolated => {
                 self.inject(leader, NodeFault::Isolated);
-                let on_leader =
-                    expect(&["RaftLeaderIsolated", "RaftNoLeader"], "replica", leader, 10);
-                self.await_alerts(Some(leader), vec![on_leader, silent(leader, 15)]);
+                let on_leader = expect(&["RaftNodeIsolated"], "replica", leader, 10);
+                self.await_alerts(Some((leader, "network")), vec![on_leader, silent(leader, 15)]);
             }
             QuorumLost => {
-                self.set_load(Load::Light);
                 let stopped = &followers[..followers.len() / 2 + 1];
                 for id in stopped {
                     self.cluster.stop(*id);
                 }
-                self.await_alerts(
-                    None,
-                    vec![expect(&["RaftCommitsStalled", "RaftNoLeader"], "replica", leader, 30)],
-                );
+                self.await_alerts(None, vec![expect(&["RaftNoQuorum"], "replica", leader, 10)]);
                 for id in stopped {
                     self.cluster.start(*id);
                 }
@@ -299,13 +297,13 @@ impl<C: Cluster> Run<C> {
                 self.is_faulty = true;
                 self.reconfigure(&mut members, &[(new, Some(false))]);
                 self.reconfigure(&mut members, &[(new, Some(true))]);
-                self.await_alerts(Some(new), vec![silent(new, 10)]);
+                self.await_alerts(Some((new, "unknown")), vec![silent(new, 10)]);
                 self.reconfigure(&mut members, &[(new, None)]);
             }
             HeavyLoss => {
                 self.inject(follower, NodeFault::Lossy(400));
                 self.await_alerts(
-                    Some(follower),
+                    Some((follower, "network")),
                     vec![expect(&["RaftRpcErrors"], "peer", follower, 60)],
                 );
             }
@@ -315,23 +313,33 @@ impl<C: Cluster> Run<C> {
                     self.inject(*id, NodeFault::SlowDisk);
                 }
                 // Slow disks can also cause a leader change, so the alert may fire on any node.
-                let names = &["RaftCommitLatencyHigh"];
-                self.await_alerts(
-                    None,
-                    vec![ExpectedAlert { names, labels: Vec::new(), seconds: 50 }],
-                );
+                let expected = [
+                    (&["RaftCommitLatencyHigh"], 50),
+                    (&["RaftWritesSlow"], 40),
+                    (&["RaftDiskSlow"], 30),
+                ]
+                .map(|(names, seconds)| ExpectedAlert {
+                    names,
+                    labels: Vec::new(),
+                    seconds,
+                });
+                self.await_alerts(None, expected.into());
             }
             HungDisk | HungApply => {
-                let (node_fault, operation) = if episode == HungDisk {
-                    (NodeFault::HungDisk, "log_write")
+                let (node_fault, operation, cause) = if episode == HungDisk {
+                    (NodeFault::HungDisk, "log_write", "disk")
                 } else {
-                    (NodeFault::HungApply, "apply")
+                    (NodeFault::HungApply, "apply", "state_machine")
                 };
                 self.set_load(Load::Light);
                 self.inject(any_node, node_fault);
                 let mut stalled = expect(&["RaftOperationStalled"], "replica", any_node, 5);
                 stalled.labels.push(("operation", operation.to_owned()));
-                self.await_alerts(Some(any_node), vec![stalled]);
+                let mut expected = vec![stalled];
+                if followers.is_empty() || (episode == HungApply && any_node == leader) {
+                    expected.push(expect(&["RaftWritesFailing"], "replica", leader, 16));
+                }
+                self.await_alerts(Some((any_node, cause)), expected);
             }
             Flapping => self.flap(),
         }
@@ -388,8 +396,8 @@ impl<C: Cluster> Run<C> {
     }
 
     /// Continues the current fault until all of `expected` have fired or are overdue, and for at
-    /// least 12 s. If there is a `culprit`, the alerts must name that node alone as the cause.
-    fn await_alerts(&mut self, culprit: Option<Id>, mut expected: Vec<ExpectedAlert<'_>>) {
+    /// least 12 s. If there is a `culprit`, all alerts must be diagnosed with that node and cause.
+    fn await_alerts(&mut self, culprit: Option<(Id, &str)>, mut expected: Vec<ExpectedAlert<'_>>) {
         self.is_faulty = true;
         let (episode, mut second) = (self.episode, 0);
         while second < 12 || !expected.is_empty() {
@@ -416,8 +424,8 @@ impl<C: Cluster> Run<C> {
             });
         }
         self.cluster.environment(Environment::disturb);
-        let culprits = self.monitor.culprits();
-        if culprit.is_some_and(|id| culprits != [format!("replica {id}")]) {
+        let culprits = self.monitor.diagnoses();
+        if culprit.is_some_and(|(id, cause)| culprits != [format!("{id} {cause}")].into()) {
             let firing = self.monitor.alerts(Firing);
             self.findings.add("wrong culprit", || {
                 format!("{episode:?} of {culprit:?} names {culprits:?}: {firing:?}")
@@ -485,6 +493,18 @@ impl<C: Cluster> Run<C> {
             let is_justified = match name {
                 // The rule needs more than three changes in five minutes. Allow 30 s of slack.
                 "RaftLeaderFlapping" => changes_within(330) > 3,
+                // Clients do not notice the loss of one follower, so it must not page.
+                _ if labels.get("severity") == Some("critical") => {
+                    use Episode::*;
+                    self.is_faulty
+                        && !matches!(
+                            self.episode,
+                            FollowerDown
+                                | FollowerIsolated
+                                | FollowerCannotReceive
+                                | MemberNeverStarts
+                        )
+                }
                 _ => self.is_faulty,
             };
             if !is_justified {

@@ -1,6 +1,6 @@
 //! Compares the series of a snapshot with the values that the simulation knows to be true.
 
-use crate::environment::Id;
+use crate::environment::{Environment, Id};
 use foldhash::fast::FixedState;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -218,6 +218,54 @@ impl Check<'_> {
         // margin, a tenth of the writes plus another ten may fall short of these minimums.
         for (stage, shortest_ns, count) in [("log_write", 1e6, flushed), ("apply", 1e5, count)] {
             self.within(name, stage, shortest_ns * (0.9 * count - 10.0), sum * 1e9 + 1e3);
+        }
+    }
+
+    /// Checks the series of a running node's condition.
+    ///
+    /// `has_quorum` is `None` if the adapter may report either. `is_member` is `None` during a joint
+    /// membership change.
+    pub fn condition(&mut self, is_member: Option<bool>, leads: bool, has_quorum: Option<bool>) {
+        let (exported, previous, now) = (self.exported, self.previous, self.now.as_secs_f64());
+        self.equals("node_info", self.id, 1);
+        self.equals("failure_cause", "", 0);
+        if let Some(is_member) = is_member {
+            self.equals("member", "", (is_member || leads).into());
+        }
+        if has_quorum == Some(true) {
+            self.equals("quorum_absent_seconds", "", 0);
+        }
+        if !leads || has_quorum == Some(false) {
+            self.equals("serving", "", 0);
+        }
+        // An entry is unflushed only while the log is writing.
+        let writing = exported.get("operations_in_progress", "log_write");
+        self.within("unflushed_age_seconds", "", 0.0, now * writing.min(1.0));
+
+        // Each snapshot adds one of its writes, which is at least as slow as their mean.
+        let name = "slowest_write_stage_seconds_total";
+        let increase =
+            |name: &str, labels: &str| exported.get(name, labels) - previous.get(name, labels);
+        let stages = ["waiting", "log_write", "replication", "apply"];
+        let other_stages_ns: f64 = stages.iter().map(|stage| increase(name, stage)).sum();
+        let [count, sum] = ["count", "sum"].map(|part| increase("write_duration_seconds", part));
+        let max = exported.get("write_duration_seconds", "max").min(sum);
+        let [low, high] = [sum / count.max(1.0), max]
+            .map(|seconds| previous.get(name, "response") + seconds * 1e9 - other_stages_ns);
+        self.within(name, "response", low - 1e3, high + 1e3);
+    }
+
+    /// Checks a leader's measurements of the link to `follower`.
+    pub fn link(&mut self, follower: Id) {
+        let name = "follower_round_trip_seconds";
+        if self.exported.get(name, follower) > 0.0 {
+            let shortest = 2.0 * Environment::MIN_DELAY.as_secs_f64();
+            self.within(name, follower, shortest, self.now.as_secs_f64());
+        }
+        let replication_ns = self.exported.get("write_stage_seconds_total", "replication");
+        // Writes that fail have no stages, although their commits may have waited.
+        if self.exported.get("proposals_total", "error") == 0.0 {
+            self.within("quorum_wait_seconds_total", follower, 0.0, replication_ns + 1e9);
         }
     }
 

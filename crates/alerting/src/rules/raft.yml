@@ -15,7 +15,7 @@ groups:
     expr: '(time() - timestamp(raft_commit_index)) > 10'
     labels:
       component: metrics
-      severity: critical
+      severity: warning
     annotations:
       action: 'Check that the process is running and its engine is taking snapshots.'
       description: 'The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.'
@@ -31,7 +31,7 @@ groups:
       description: 'This node''s commit index has no current or recent sample, so no other alert can fire.'
       summary: 'Raft metrics are missing'
   - alert: RaftCommitsStalled
-    expr: 'raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0'
+    expr: 'raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 unless raft_member == 0 unless ignoring (instance, exported_instance, pod, replica, node, node_id) raft_serving == 1'
     for: 10s
     labels:
       component: consensus
@@ -41,7 +41,7 @@ groups:
       description: '{{ $value | humanize }} entries are waiting in the log, and the commit index is not advancing.'
       summary: 'Raft commits have stalled'
   - alert: RaftNoLeader
-    expr: 'raft_current_leader < 0 and raft_running == 1'
+    expr: 'raft_current_leader < 0 and raft_running == 1 unless raft_member == 0 unless ignoring (instance, exported_instance, pod, replica, node, node_id) raft_serving == 1'
     for: 5s
     labels:
       component: consensus
@@ -86,8 +86,8 @@ groups:
       component: consensus
       severity: warning
     annotations:
-      action: 'Check whether log appends, RPCs to peers or the state machine are slow. `tacho slowest` shows the stages of slow writes.'
-      description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}{{ $time := printf "raft_write_stage_seconds_total{%s}" $of }}{{ $count := printf "raft_proposals_total{%sresult=%q}" $of "ok" }}{{ with printf "topk(1, rate(%s[1m]) - 2 * %s * ignoring (stage, result) group_left () (rate(%s[1m]) / %s) > 0)" $time $time $count $count | query }} The stage that grew most is {{ . | first | label "stage" }}.{{ else }}{{ with printf "topk(1, rate(%s[1m]) > 0)" $time | query }} The longest stage is {{ . | first | label "stage" }}.{{ end }}{{ end }}'
+      action: 'Check whether log appends, RPCs to peers or the state machine are slow. The command tacho slowest shows the stages of slow writes.'
+      description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}{{ with printf "topk(1, rate(raft_slowest_write_stage_seconds_total{%s}[1m]) > 0)" $of | query }} The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}'
       summary: 'Raft commits are slow'
   - alert: RaftRpcErrors
     expr: 'raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result="error"} unless sum without (rpc, result) (increase(raft_rpc_requests_total{result="error"}[4s])) <= 0.025 * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))'

@@ -211,6 +211,24 @@ impl NodeTruth {
             members.values().filter(|is_voter| **is_voter).count() as u64,
         );
         self.check_roles(status, members, check);
+        let has_quorum = |if_unknown: bool| {
+            let responds = |id: &&Id| {
+                **id == status.id || self.responds(**id, check.now).unwrap_or(if_unknown)
+            };
+            status
+                .configs
+                .iter()
+                .all(|voters| 2 * voters.iter().filter(responds).count() > voters.len())
+        };
+        let leads = status.replication.is_some();
+        let has_quorum = match leads {
+            true => {
+                Some(has_quorum(true)).filter(|most| self.leads() && *most == has_quorum(false))
+            }
+            false => status.leader.map(|_| true),
+        };
+        let is_member = (status.configs.len() < 2).then(|| members.contains_key(&status.id));
+        check.condition(is_member, leads, has_quorum);
         match &status.replication {
             // The status of a leader that has just been deposed is out of date.
             Some(_) if !self.leads() => {}
@@ -241,22 +259,14 @@ impl NodeTruth {
         // maximum allows for the width of a histogram bucket.
         check.within(name, "count", 0.9 * tally.get(name, "count") - 2.0, tally.get(name, "count"));
         check.within(name, "max", 0.0, 1.01 * tally.get(name, "max"));
-        // The adapter may sample these histograms, so each count is an estimate. The limits are far
-        // beyond the standard deviation of that estimate.
-        for (name, labels, tally_name) in [
-            ("log_append_duration_seconds", "", "log_append_duration_seconds"),
-            ("apply_duration_seconds", "", "apply_duration_seconds"),
-            ("rpc_duration_seconds", "append_entries,", "append_entries"),
-        ] {
-            let count = tally.get(tally_name, "count");
-            check.within(
-                name,
-                format!("{labels}count"),
-                0.5 * count - 1_000.0,
-                1.5 * count + 1_000.0,
-            );
-            check.within(name, format!("{labels}max"), 0.0, 1.01 * tally.get(tally_name, "max"));
+        for name in ["log_append_duration_seconds", "apply_duration_seconds"] {
+            check.matches_tally(tally, name, &["count", "sum"]);
         }
+        // The adapter samples this histogram, so its count is an estimate. The limits are far beyond
+        // the standard deviation of that estimate.
+        let (name, count) = ("rpc_duration_seconds", tally.get("append_entries", "count"));
+        check.within(name, "append_entries,count", 0.5 * count - 1_000.0, 1.5 * count + 1_000.0);
+        check.within(name, "append_entries,max", 0.0, 1.01 * tally.get("append_entries", "max"));
         check.equals("rpc_duration_seconds", "vote,count", tally.get("vote", "count") as u64);
     }
 
@@ -331,6 +341,7 @@ impl NodeTruth {
         let mut largest_lag = 0.0;
         let leading_since = self.leading_since.unwrap();
         for &id in members.keys().filter(|id| **id != status.id) {
+            check.link(id);
             let contact = self.contacts.get(&id).copied().unwrap_or_default();
             match matched(id) {
                 // The log may be ahead of what openraft has reported.

@@ -423,13 +423,22 @@ impl NodeTruth {
                 },
             );
         }
+        let voters = raft.prs().conf().to_conf_state();
+        let configs = [voters.get_voters(), voters.get_voters_outgoing()];
+        let has_majority = |ids: &&[Id]| {
+            ids.is_empty() || 2 * ids.iter().filter(|id| responds(**id)).count() > ids.len()
+        };
+        let has_quorum = match self.leadership {
+            Some(_) => Some(configs.iter().all(has_majority)),
+            None => (raft.leader_id != 0).then_some(true),
+        };
+        let is_member = configs[1].is_empty().then(|| self.members.contains_key(&raft.id));
+        check.condition(is_member, self.leadership.is_some(), has_quorum);
         let Some((_, elected)) = self.leadership else {
             return check.leader_gauges_are_reset(&self.members);
         };
         let last = raft.raft_log.last_index();
         let matched = |id| raft.prs().get(id).unwrap().matched;
-        let voters = raft.prs().conf().to_conf_state();
-        let configs = [voters.get_voters(), voters.get_voters_outgoing()];
         check.equals(
             "last_quorum_acked_index",
             "",
@@ -447,6 +456,7 @@ impl NodeTruth {
         );
         let mut largest_lag = 0.0;
         for &id in self.members.keys().filter(|id| **id != raft.id) {
+            check.link(id);
             if matched(id) > 0 {
                 let missing_since =
                     self.log.range(matched(id) + 1..).next().map(|(_, (at, _))| *at);
