@@ -119,8 +119,8 @@ impl FleetRecorder {
     }
 
     /// Records which targets are Raft nodes.
-    pub fn record_replicas(&mut self, snapshot: &Snapshot) {
-        self.replicas.record(snapshot, |instance| self.targets.contains_key(instance));
+    pub fn record_replicas(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) {
+        self.replicas.record(snapshot, status);
     }
 
     /// Finds the event stores among the targets, and records their health.

@@ -1,11 +1,14 @@
 //! Remembers which Raft node each target is. A dead process exports nothing, so only the fleet can
 //! still link its scrape failures to what the other nodes report about its Raft ID.
+//!
+//! A fleet that starts while a node is down has never seen that node. If exactly one target has
+//! never been scraped, and exactly one member has no target, the two are taken to be the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tachometer::catalogue::raft::NodeState;
 use tachometer::limits::MAX_FAMILY_LIMIT;
-use tachometer::source::SourceError;
+use tachometer::source::{SourceError, SourceStatus};
 use tachometer::{Family, Gauge, Registry, Snapshot, Value};
 
 /// The labels that identify a cluster. Nodes of different clusters are unrelated.
@@ -27,7 +30,11 @@ struct RaftTarget {
     cluster: Cluster,
     /// The series of each Raft ID that the target last exported.
     ids: BTreeMap<String, Gauge>,
+    /// The IDs of the members that it last knew, or `None` if it was in no group.
+    members: Option<BTreeSet<String>>,
     redundant: Gauge,
+    /// Whether the target has never been scraped, so that its ID was inferred.
+    is_inferred: bool,
 }
 
 /// What one target exports in a snapshot.
@@ -35,6 +42,8 @@ struct RaftTarget {
 struct Exported<'a> {
     cluster: Cluster,
     ids: BTreeSet<&'a str>,
+    /// The IDs of all members that it knows.
+    members: BTreeSet<&'a str>,
     /// The IDs that it considers voters.
     voters: BTreeSet<&'a str>,
     /// Whether it is a member of at least one group, or `None` if it does not say.
@@ -55,7 +64,7 @@ impl Replicas {
                 .family(["instance", "node"])?,
             redundant: metric(
                 "fleet_target_redundant",
-                "Whether a target is a Raft node, and another voter of its cluster can be scraped: 1 or 0.",
+                "Whether a target is a Raft node whose loss another voter would report: 1 or 0.",
             )
             .family(["instance"])?,
             failure: metric(
@@ -72,35 +81,91 @@ impl Replicas {
         self.failure.member([name])
     }
 
-    /// Updates the series from `snapshot`. `is_target` tells whether an instance is still configured.
-    pub fn record(&mut self, snapshot: &Snapshot, is_target: impl Fn(&str) -> bool) {
+    /// Updates the series from `snapshot` and from the `status` of all targets.
+    pub fn record(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) {
         let exported = read(snapshot);
-        for (instance, exported) in exported.iter().filter(|(_, exported)| !exported.ids.is_empty())
+        for (name, exported) in exported.iter().filter(|(_, exported)| !exported.ids.is_empty()) {
+            self.remember(name, &exported.ids, exported, false);
+        }
+        let was_scraped: BTreeMap<&str, bool> =
+            status.iter().map(|target| (&*target.name, target.last_good.is_some())).collect();
+        self.targets.retain(|name, target| {
+            was_scraped
+                .get(&**name)
+                .is_some_and(|was_scraped| !(target.is_inferred && *was_scraped))
+        });
+
+        let unseen: Vec<_> = status.iter().filter(|target| target.last_good.is_none()).collect();
+        if let [target] = unseen[..]
+            && target.polls > 0
+            && let Some((id, peer)) = self.only_member_without_target(&exported)
         {
-            let target = self.targets.entry((*instance).to_owned()).or_insert_with(|| RaftTarget {
-                cluster: Cluster::default(),
-                ids: BTreeMap::new(),
-                redundant: self.redundant.member([instance]),
+            self.remember(&target.name, &BTreeSet::from([id]), peer, true);
+        }
+
+        for (name, target) in &self.targets {
+            let others = exported
+                .iter()
+                .filter(|(other, view)| **other != name && view.cluster == target.cluster);
+            // An ID that occurs twice shows that the targets belong to several clusters.
+            let is_ambiguous = others
+                .clone()
+                .any(|(_, view)| view.ids.iter().any(|id| target.ids.contains_key(*id)));
+            let is_redundant = target.members.as_ref().is_none_or(|members| {
+                let mut voters = others.clone().filter(|(_, view)| view.is_voter());
+                !is_ambiguous
+                    && voters.any(|(_, view)| view.ids.iter().any(|id| members.contains(*id)))
             });
-            target.cluster.clone_from(&exported.cluster);
-            target.ids.retain(|id, _| exported.ids.contains(id.as_str()));
-            for id in &exported.ids {
-                if !target.ids.contains_key(*id) {
-                    let gauge = self.node.member([instance, id]);
-                    gauge.set(1.0);
-                    target.ids.insert((*id).to_owned(), gauge);
-                }
+            target.redundant.set(is_redundant.into());
+        }
+    }
+
+    /// Notes that the target `name` has `ids`, and the cluster and the members of `view`.
+    fn remember(
+        &mut self,
+        name: &str,
+        ids: &BTreeSet<&str>,
+        view: &Exported<'_>,
+        is_inferred: bool,
+    ) {
+        let target = self.targets.entry(name.to_owned()).or_insert_with(|| RaftTarget {
+            cluster: Cluster::default(),
+            ids: BTreeMap::new(),
+            members: None,
+            redundant: self.redundant.member([name]),
+            is_inferred,
+        });
+        target.is_inferred = is_inferred;
+        target.cluster.clone_from(&view.cluster);
+        let members = || view.members.iter().map(|id| (*id).to_owned()).collect();
+        target.members = (view.is_member != Some(false)).then(members);
+        target.ids.retain(|id, _| ids.contains(id.as_str()));
+        for id in ids {
+            if !target.ids.contains_key(*id) {
+                let gauge = self.node.member([name, id]);
+                gauge.set(1.0);
+                target.ids.insert((*id).to_owned(), gauge);
             }
         }
-        self.targets.retain(|instance, _| is_target(instance));
-        let mut voters: BTreeMap<&Cluster, BTreeSet<&str>> = BTreeMap::new();
-        for (instance, exported) in exported.iter().filter(|(_, exported)| exported.is_voter()) {
-            voters.entry(&exported.cluster).or_default().insert(instance);
-        }
-        for (instance, target) in &self.targets {
-            let mut voters = voters.get(&target.cluster).into_iter().flatten();
-            target.redundant.set(voters.any(|voter| voter != instance).into());
-        }
+    }
+
+    /// Returns the ID of the only member that has no target, and a voter that knows that member.
+    fn only_member_without_target<'a>(
+        &self,
+        exported: &'a BTreeMap<&str, Exported<'a>>,
+    ) -> Option<(&'a str, &'a Exported<'a>)> {
+        let has_target = |cluster: &Cluster, id: &str| {
+            self.targets
+                .values()
+                .any(|target| target.cluster == *cluster && target.ids.contains_key(id))
+        };
+        let voters = exported.values().filter(|exported| exported.is_voter());
+        let members = voters.flat_map(|voter| voter.members.iter().map(move |id| (*id, voter)));
+        let mut missing = members.filter(|(id, voter)| !has_target(&voter.cluster, id));
+        let (id, voter) = missing.next()?;
+        missing
+            .all(|(other, view)| other == id && view.cluster == voter.cluster)
+            .then_some((id, voter))
     }
 }
 
@@ -127,7 +192,10 @@ fn read(snapshot: &Snapshot) -> BTreeMap<&str, Exported<'_>> {
                     CLUSTER_LABELS.map(|name| label(name).unwrap_or_default().to_owned());
             }
             "raft_member" => *target.is_member.get_or_insert(false) |= value == 1.0,
-            _ => target.voters.extend(label("node").filter(|_| voter_states.contains(&value))),
+            _ => {
+                target.members.extend(label("node"));
+                target.voters.extend(label("node").filter(|_| voter_states.contains(&value)));
+            }
         }
     }
     targets
@@ -145,5 +213,66 @@ pub fn failure_value(error: Option<&SourceError>) -> f64 {
         Some(SourceError::Unreachable { reason }) if is_refused(reason) => 1.0,
         Some(SourceError::TimedOut { .. }) => 2.0,
         Some(_) => 3.0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+    use tachometer::Unregister as _;
+    use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
+
+    #[test]
+    fn a_target_is_redundant_while_another_voter_can_be_scraped() {
+        let registry = Registry::new();
+        let engine = test_support::manual_engine(&registry);
+        let mut replicas = Replicas::register(&registry).unwrap();
+        let start = |(name, id): (&'static str, &'static str)| {
+            let scope = registry.scope([("instance", name)]).unwrap();
+            let raft = RaftMetrics::register(&scope).unwrap();
+            for member in if id < "7" { ["1", "2", "3"] } else { ["7", "8", "9"] } {
+                raft.node_state.at([member]).set(NodeState::Follower.value());
+            }
+            let condition = RaftConditionMetrics::register(&scope).unwrap();
+            condition.node_info.at([id]).set(1.0);
+            condition.member.set(1.0);
+            condition
+        };
+        // Node 3 has been down since before the fleet started.
+        let nodes = [("a", "1"), ("b", "2")].map(start);
+        let mut status = ["a", "b", "c"].map(|name| {
+            let mut status = SourceStatus::default();
+            (status.name, status.polls) = (name.to_owned(), 1);
+            status.last_good = (name != "c").then_some(Duration::ZERO);
+            status
+        });
+        let mut record = |status: &[SourceStatus]| {
+            // A series ends after several snapshots.
+            let settled = || (0..4).map(|_| engine.refresh()).last().unwrap();
+            replicas.record(&settled(), status);
+            let snapshot = settled();
+            [("a", "1"), ("b", "2"), ("c", "3")].map(|(name, id)| {
+                let node =
+                    snapshot.gauge_with("fleet_target_node", &[("instance", name), ("node", id)]);
+                let redundant =
+                    snapshot.gauge_with("fleet_target_redundant", &[("instance", name)]);
+                node.and(redundant).ok()
+            })
+        };
+        assert_eq!(record(&status), [Some(1.0); 3]);
+        nodes[1].unregister();
+        assert_eq!(record(&status), [Some(0.0), Some(1.0), Some(1.0)]);
+        // The remaining node has left the group, and the third target turns out to be no Raft node.
+        nodes[0].member.set(0.0);
+        status[2].last_good = Some(Duration::ZERO);
+        assert_eq!(record(&status), [Some(1.0), Some(0.0), None]);
+        assert_eq!(record(&status[1..]), [None, Some(0.0), None]);
+
+        // The voters of another cluster would not report the loss, whichever IDs they have.
+        let _unrelated = [("x", "7"), ("y", "8")].map(start);
+        assert_eq!(record(&status[1..]), [None, Some(0.0), None]);
+        let _same_ids = [("v", "2"), ("w", "3")].map(start);
+        assert_eq!(record(&status[1..]), [None, Some(0.0), None]);
     }
 }

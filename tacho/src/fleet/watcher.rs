@@ -139,7 +139,7 @@ impl Watcher {
 
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
-            self.context.recorder.record_replicas(snapshot);
+            self.context.recorder.record_replicas(snapshot, &status);
             self.declare_bundles(snapshot);
             self.update_rules(snapshot);
         }
