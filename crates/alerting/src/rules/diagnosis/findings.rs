@@ -410,7 +410,7 @@ impl<'a> GroupFindings<'a> {
                     && followers.iter().all(|replica| replica.quorum_absent == 0.0) =>
             {
                 let predicate = format!(
-                    "has a network problem: as the leader, it sees {problem} with {nodes} {ids}, which are healthy"
+                    "has a network problem: its followers ({ids}) are healthy, but from all of them it sees {problem}"
                 );
                 Node::of(self.evidence, leader).finding(
                     FaultCause::Network,

@@ -6,6 +6,7 @@ mod binding;
 mod capacity;
 mod causes;
 mod culprits;
+mod diagnosis;
 mod engine;
 mod expansion;
 mod faults;

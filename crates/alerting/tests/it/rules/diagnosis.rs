@@ -1,0 +1,200 @@
+//! The diagnosis of a Raft cluster, on the series that a fleet has of three nodes. The adapters'
+//! simulation and the cluster drill test it on running clusters. These tests cover the cases that
+//! depend on which series are visible, and on how old they are.
+
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::catalogue::raft::{
+    PeerMetrics, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, WriteStage,
+};
+use tachometer::health::Health;
+use tachometer::rules::{AlertState, RuleFile, RuleManager};
+use tachometer::{Clock as _, Engine, Gauge, History, ManualClock, Registry, catalogue};
+use test_support::manual_engine_with_clock;
+
+const MS: u64 = 1_000_000;
+
+struct Node {
+    raft: RaftMetrics,
+    operations: RaftOperationMetrics,
+    condition: RaftConditionMetrics,
+}
+
+/// Node 1, in the process `n1`, leads the nodes 2 and 3.
+struct Fleet {
+    registry: Registry,
+    clock: ManualClock,
+    engine: Engine,
+    rules: Arc<RuleManager>,
+    health: Health,
+    /// The nodes whose series are visible, from node 1 on.
+    nodes: Vec<Node>,
+    followers: [PeerMetrics; 2],
+    _history: History,
+}
+
+impl Fleet {
+    fn new(visible_nodes: usize) -> Fleet {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let history = History::builder().start(&engine).unwrap();
+        let mut bundles = catalogue::declarations();
+        bundles.retain(|bundle| ["raft_", "fleet_"].contains(&bundle.prefix()));
+        let health = Health::builder().start(&engine).unwrap();
+        let file = RuleFile::of_bundles("fleet.yml", &bundles).unwrap();
+        let rules = RuleManager::builder().file(file).observer(Arc::new(health.clone()));
+        let rules = Arc::new(rules.start(&engine, &history).unwrap());
+        let node = |id: usize| {
+            let scope = registry.scope([("instance", format!("n{id}"))]).unwrap();
+            let node = Node {
+                raft: RaftMetrics::register(&scope).unwrap(),
+                operations: RaftOperationMetrics::register(&scope).unwrap(),
+                condition: RaftConditionMetrics::register(&scope).unwrap(),
+            };
+            node.condition.node_info.at([&id.to_string()]).set(1.0);
+            node.condition.member.set(1.0);
+            node.condition.serving.set((id == 1).into());
+            node.raft.running.set(1.0);
+            node.raft.current_leader.set(1.0);
+            node
+        };
+        let nodes: Vec<_> = (1..=visible_nodes).map(node).collect();
+        let followers = ["2", "3"].map(|id| nodes[0].raft.peer(id));
+        let fleet =
+            Fleet { registry, clock, engine, rules, health, nodes, followers, _history: history };
+        fleet.run(10, [true; 2], |_| {});
+        fleet
+    }
+
+    /// Returns one of the fleet's own gauges about the process `n3`.
+    fn about_n3(&self, name: &'static str, labels: &[(&'static str, &'static str)]) -> Gauge {
+        let scope = self.registry.scope([&[("instance", "n3")], labels].concat()).unwrap();
+        scope.gauge(name, "About a target.").unwrap()
+    }
+
+    /// Runs for `seconds`, with a call of `work` in each. `responds` is for the nodes 2 and 3.
+    fn run(&self, seconds: u32, responds: [bool; 2], work: impl Fn(&[Node])) {
+        for _ in 0..seconds {
+            self.clock.advance(Duration::from_secs(1));
+            for (follower, _) in
+                self.followers.iter().zip(responds).filter(|(_, responds)| *responds)
+            {
+                follower.last_heartbeat.set(self.clock.now().unix.as_secs_f64());
+            }
+            work(&self.nodes);
+            self.engine.refresh();
+        }
+    }
+
+    /// Returns each diagnosis of the health report as `NODE INSTANCE CAUSE`. Also checks that the
+    /// firing alerts have the same sentences.
+    fn diagnoses(&self) -> Vec<String> {
+        let diagnoses = self.health.report().diagnoses;
+        self.rules.read(|rules| {
+            for (_, name, alert) in
+                rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing)
+            {
+                let text = alert.annotations.get("diagnosis");
+                assert!(
+                    diagnoses.iter().any(|diagnosis| Some(&*diagnosis.text) == text),
+                    "{name}: {text:?}"
+                );
+            }
+        });
+        let lines = diagnoses.iter().map(|diagnosis| {
+            let [node, instance] =
+                [&diagnosis.node, &diagnosis.instance].map(|name| name.as_deref().unwrap_or("-"));
+            format!("{node} {instance} {}", diagnosis.cause)
+        });
+        lines.collect()
+    }
+}
+
+#[test]
+fn a_process_that_cannot_be_scraped_and_its_raft_id_are_one_diagnosis() {
+    for (failure, expected) in [(1.0, "3 n3 down"), (2.0, "3 n3 paused"), (3.0, "3 n3 unknown")] {
+        let fleet = Fleet::new(2);
+        fleet.about_n3("fleet_target_node", &[("node", "3")]).set(1.0);
+        fleet.about_n3("fleet_target_up", &[]).set(0.0);
+        fleet.about_n3("fleet_target_failure", &[]).set(failure);
+        fleet.about_n3("fleet_target_age_seconds", &[]).set(20.0);
+        fleet.run(20, [true, false], |_| {});
+        assert_eq!(fleet.rules.read(|rules| rules.count(AlertState::Firing)), 2);
+        assert_eq!(fleet.diagnoses(), [expected]);
+        assert!(fleet.health.report().ok, "one lost replica is a warning");
+
+        // If the leader hears from the node, only the path of the scrapes is broken.
+        fleet.run(2, [true; 2], |_| {});
+        assert_eq!(fleet.diagnoses(), ["3 n3 unknown"]);
+    }
+}
+
+#[test]
+fn the_network_is_blamed_only_if_newer_series_of_the_follower_show_no_fault() {
+    let fleet = Fleet::new(3);
+    let age = fleet.about_n3("fleet_target_age_seconds", &[]);
+    age.set(11.0);
+    fleet.run(12, [true, false], |_| {});
+    assert_eq!(fleet.diagnoses(), ["3 n3 unknown"]);
+    age.set(1.0);
+    fleet.run(1, [true, false], |_| {});
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+    fleet.run(1, [true, false], |nodes| nodes[2].operations.oldest_age.at(["log_write"]).set(13.0));
+    assert_eq!(fleet.diagnoses(), ["3 n3 disk"]);
+}
+
+#[test]
+fn a_leader_without_responses_is_blamed_only_if_its_followers_still_follow_it() {
+    let lose_quorum = |nodes: &[Node]| {
+        nodes[0].condition.serving.set(0.0);
+        nodes[0].condition.quorum_absent.set(12.0);
+    };
+    let fleet = Fleet::new(3);
+    fleet.run(12, [false; 2], lose_quorum);
+    assert_eq!(fleet.diagnoses(), ["1 n1 network"]);
+    fleet.run(5, [false; 2], |nodes| {
+        nodes[1..].iter().for_each(|node| node.condition.quorum_absent.set(5.0))
+    });
+    assert_eq!(fleet.diagnoses(), ["- - network"]);
+
+    // A node that sees only itself cannot tell its own isolation from the death of its peers.
+    let alone = Fleet::new(1);
+    alone.run(12, [false; 2], lose_quorum);
+    assert_eq!(alone.diagnoses(), ["- - unknown"]);
+    assert!(!alone.health.report().ok);
+}
+
+#[test]
+fn slow_writes_are_explained_by_the_stage_of_the_slowest_ones() {
+    for (stage, slow_follower_disk, expected) in [
+        (WriteStage::LogWrite, false, "1 n1 disk"),
+        (WriteStage::Apply, false, "1 n1 state_machine"),
+        (WriteStage::Replication, true, "2 n2 disk"),
+        (WriteStage::Replication, false, "- - unknown"),
+        (WriteStage::Waiting, false, "- - unknown"),
+    ] {
+        let fleet = Fleet::new(3);
+        fleet.run(30, [true; 2], |nodes| {
+            nodes[0].operations.write_duration.record(400 * MS);
+            nodes[0].condition.slowest_write_stages.at(stage).add(400 * MS);
+            nodes[0].condition.quorum_wait.at(["2"]).add(100 * MS);
+            nodes[1].raft.log_append_duration.record(if slow_follower_disk {
+                400 * MS
+            } else {
+                MS
+            });
+        });
+        assert_eq!(fleet.diagnoses(), [expected], "{stage:?}");
+        assert!(!fleet.health.report().ok, "slow writes are critical");
+    }
+}
+
+#[test]
+fn one_slow_append_does_not_hide_a_network_fault() {
+    let fleet = Fleet::new(3);
+    let append = |nodes: &[Node]| nodes[2].raft.log_append_duration.record_n(MS, 2);
+    fleet.run(10, [true, false], append);
+    fleet.nodes[2].raft.log_append_duration.record(300 * MS);
+    fleet.run(2, [true, false], append);
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+}
