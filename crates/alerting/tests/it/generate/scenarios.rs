@@ -55,6 +55,32 @@ scenarios! {
         / {"raft_operations_oldest_age_seconds{operation=\"log_write\"}" "0.01x200"}
         {"raft_operations_oldest_age_seconds{operation=\"snapshot_install\"}" "20x200"};
     "RaftNodeFailed": {"raft_failed" "1x200"} / {"raft_failed" "0x200"};
+    "RaftNoQuorum": {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\"}" "0x200"}
+        / {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\"}" "1x200"};
+    "RaftNodeIsolated": {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\"}" "1x200"}
+        / {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\",group=\"g\"}" "1x200"};
+    "RaftWritesFailing": {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "1x200"}
+        / {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "0x200"} {"raft_isr_size" "0x200"};
+    "RaftWritesSlow":
+        {"raft_write_duration_seconds_bucket{le=\"0.25\"}" "0x200"}
+        {"raft_write_duration_seconds_bucket{le=\"0.5\"}" "0+10x200"}
+        {"raft_write_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"}
+        / {"raft_write_duration_seconds_bucket{le=\"0.05\"}" "0+10x200"}
+        {"raft_write_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
+    "RaftApplySlow":
+        {"raft_apply_duration_seconds_bucket{le=\"0.25\"}" "0x200"}
+        {"raft_apply_duration_seconds_bucket{le=\"0.5\"}" "0+10x200"}
+        {"raft_apply_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"}
+        / {"raft_apply_duration_seconds_bucket{le=\"0.05\"}" "0+10x200"}
+        {"raft_apply_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
+    "RaftDiskSlow":
+        {"raft_log_append_duration_seconds_bucket{le=\"0.25\"}" "0x200"}
+        {"raft_log_append_duration_seconds_bucket{le=\"0.5\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"}
+        / {"raft_log_append_duration_seconds_bucket{le=\"0.05\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
+    "RaftFollowerSlow": {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.4x200"}
+        / {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.01x200"};
 
     "HotStuffBlockTimeHigh": {"hotstuff_blocks_committed_total" "0+1x200"} / {"hotstuff_blocks_committed_total" "0+10x200"};
     "HotStuffDataStale": {"hotstuff_committed_height" "0+1x100"} / {"hotstuff_committed_height" "0+1x200"};
