@@ -81,9 +81,10 @@ bundle! {
                    .component("consensus")
                    .summary("Frequent view changes")
                    .description("{{ $value | humanize }} views per second failed over the last 5 minutes.")
-                   .action("Check for unresponsive leaders and for timeouts that are too short.")),
+                   .action("Check for unresponsive leaders and for timeouts that are too short.")
+                   .plotted_apart("Failed views, 5-minute average", "Do views fail too often?", PanelUnit::PerSecond)),
                plots("rate(hotstuff_view_changes_total[$window])", "{{reason}}");
-        /// Time from the end of a failed view to the first message of the next view.
+        /// Time from the first of consecutive view failures to the next proposal.
         pub view_change_duration: Histogram = "view_change_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does consensus stall when a view fails?"), titled("View change duration");
         /// Views that timed out.
@@ -117,7 +118,8 @@ bundle! {
             => asks("Are votes verified fast enough?"), titled("Vote processing time");
 
         "Violations":
-        /// Safety violations, by kind. Any value above zero is a critical failure.
+        /// Safety violations that this replica has proof of, by kind. Any value above zero is a
+        /// critical failure.
         pub safety_violations: EnumFamily<Counter, SafetyViolation> = "safety_violations_total"
             => asks("Were conflicting blocks committed?"), titled("Safety violations in 5 minutes"),
                headline(), shown_in(PanelUnit::Number),
@@ -133,7 +135,7 @@ bundle! {
                    .description("{{ $value }} safety violations in the last 5 minutes.")
                    .action("Stop the node and preserve its log: it may have committed blocks without agreement.")),
                plots("increase(hotstuff_safety_violations_total[5m])", "{{kind}}");
-        /// Protocol violations by validators, by kind.
+        /// Protocol violations that a validator's own messages prove, by kind.
         pub byzantine_behaviors: Family<Counter, 2> = "byzantine_behaviors_total", keys(["kind", "validator"])
             => asks("Which validators are misbehaving?"), titled("Byzantine behaviours per second"),
                alert(Alert::when_beyond(

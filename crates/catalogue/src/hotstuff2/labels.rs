@@ -34,7 +34,7 @@ labels! {
 
     /// How safety was violated.
     pub enum SafetyViolation("kind") {
-        /// Two blocks were committed at one height.
+        /// Two blocks were committed at one height, or a committed block does not extend the last.
         ConflictingCommit = "conflicting_commit",
         /// Two blocks have a certificate at one height and view.
         ConflictingCertificate = "conflicting_certificate",
@@ -52,7 +52,8 @@ labels! {
         InvalidSignature = "invalid_signature",
         /// The validator proposed an invalid block.
         InvalidProposal = "invalid_proposal",
-        /// The validator voted out of turn, or for a block that was not proposed.
+        /// The validator voted out of turn, or for an invalid block. A vote for another block than
+        /// the one that this replica received is no proof: the leader may have proposed both.
         InvalidVote = "invalid_vote",
         /// The validator sent an invalid certificate.
         InvalidCertificate = "invalid_certificate",

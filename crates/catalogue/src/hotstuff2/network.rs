@@ -92,7 +92,8 @@ bundle! {
                    .component("network")
                    .summary("Peers disconnect often")
                    .description("{{ $value | humanize }} connections per second were lost over the last 5 minutes.")
-                   .action("Check the network between the nodes, and whether peers are restarting.")),
+                   .action("Check the network between the nodes, and whether peers are restarting.")
+                   .plotted_apart("Disconnections, 5-minute average", "Do peers disconnect too often?", PanelUnit::PerSecond)),
                plots("rate(hotstuff_peer_disconnections_total[$window])", "{{reason}}");
         /// Time from sending a message to a peer until its response.
         pub peer_latency: Family<Histogram, 1> =
@@ -112,15 +113,15 @@ bundle! {
         pub network_partitions: Counter = "network_partitions_total"
             => asks("Was the network partitioned?"), titled("Network partitions"),
                plots("increase(hotstuff_network_partitions_total[$window])", ""), shown_in(PanelUnit::Number);
-        /// Peers that cannot be reached because of a partition.
+        /// Peers that neither answer this replica nor refuse its connections.
         pub partition_affected_peers: Gauge = "partition_affected_peers"
             => asks("How many peers does a partition cut off?"), titled("Partitioned peers"),
                alert(Alert::when_beyond("HotStuffPartitioned", "hotstuff_partition_affected_peers", Bound::Above(0.0))
                    .hold(Duration::from_secs(10))
                    .component("network")
                    .summary("The network is partitioned")
-                   .description("{{ $value }} peers are unreachable because of a network partition.")
-                   .action("Check the network: consensus stops if a third of the validators are unreachable."));
+                   .description("{{ $value }} peers neither answer nor refuse connections.")
+                   .action("Check the network, and whether those peers hang: consensus stops if a third of the validators are unreachable."));
         /// Failed connection attempts, by error.
         pub connection_failures: EnumFamily<Counter, ConnectionError> = "connection_failures_total"
             => asks("Why do connections to peers fail?"), titled("Failed connections");

@@ -66,6 +66,21 @@ fn all_bundles_have_valid_rules_and_unique_names() {
     }
 }
 
+/// A rate over the panel's short window can stay far above a limit on a five-minute average.
+#[test]
+fn hotstuff_limits_on_five_minute_averages_are_not_drawn_over_shorter_rates() {
+    let bundles = tachometer::catalogue::hotstuff2::HotStuffMetrics::declarations();
+    let panels = bundles.iter().flat_map(Bundle::series).flat_map(|series| series.panels());
+    let mut misleading = Vec::new();
+    for panel in panels.filter(|panel| !panel.thresholds.is_empty()) {
+        let has = |range| panel.targets.iter().any(|one| one.expression("4s").contains(range));
+        if has("[5m]") && has("[4s]") {
+            misleading.push(panel.title);
+        }
+    }
+    assert_eq!(misleading, [""; 0]);
+}
+
 #[test]
 fn bundle_documentation_is_current() {
     let bundles = tachometer::catalogue::declarations();
