@@ -28,7 +28,7 @@ const ROWS: &[RowSpec] = &[
     ("processing a vote", "hotstuff_vote_processing_duration_seconds", &[]),
     ("failed views", "hotstuff_view_change_duration_seconds", &[]),
     ("transactions a block", "hotstuff_block_transactions", &[]),
-    ("message to a peer", "hotstuff_peer_latency_seconds", &[]),
+    ("round trip to a peer", "hotstuff_peer_latency_seconds", &[]),
     ("applying a block", "hotstuff_state_transition_duration_seconds", &[]),
     ("write to the store", "hotstuff_storage_batch_duration_seconds", &[]),
     (STORE_READ, "hotstuff_storage_read_duration_seconds", &[]),

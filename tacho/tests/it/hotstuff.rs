@@ -89,10 +89,10 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     .await;
 
     cluster.switch().set_byzantine(LIGHTEST_REPLICA, true);
-    until("the invalid vote is detected", || {
+    until("the altered vote is detected", || {
         let is_invalid_vote = |sample: &Sample| {
             sample.has("validator", &LIGHTEST_REPLICA.to_string())
-                && sample.has("kind", "invalid_vote")
+                && sample.has("kind", "invalid_signature")
         };
         scrape().sum_where("hotstuff_byzantine_behaviors_total", is_invalid_vote) > 0.0
     })
@@ -118,9 +118,10 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     until("views fail without the replica", || timed_out_views(&scrape()) >= timeouts + 3.0).await;
     until("the other replicas keep committing", || height(&cluster, 1) > height_at_stop + 5).await;
     let scraped = scrape();
-    // Each of the three running replicas has two active peers.
+    // Each of the three running replicas has two active peers. A stopped peer is no partition.
     assert_eq!(scraped.sum_where("hotstuff_active_peers", |sample| !is_lightest(sample)), 6.0);
     assert_eq!(scraped.sum_where("hotstuff_active_peers", &is_lightest), 0.0);
+    assert_eq!(scraped.sum("hotstuff_partition_affected_peers"), 0.0);
     cluster.restart(LIGHTEST_REPLICA).await.expect("the replica starts");
     let target_height = height(&cluster, 1);
     until("the replica has caught up", || height(&cluster, LIGHTEST_REPLICA) > target_height).await;
@@ -190,6 +191,9 @@ fn assert_consistent(scraped: &ScrapeResponse) {
         assert!(sum("quorum_certificates_total") >= committed);
     }
     assert_eq!(sum("safety_violations_total"), 0.0);
+    let of_the_liar =
+        sum_with("byzantine_behaviors_total", "validator", &LIGHTEST_REPLICA.to_string());
+    assert_eq!(sum("byzantine_behaviors_total"), of_the_liar, "an honest validator is accused");
 }
 
 #[test]

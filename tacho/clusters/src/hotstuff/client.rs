@@ -66,7 +66,7 @@ impl Client {
         let nonce = self.last_nonce;
         let home = &self.replicas[Self::home_replica(account) as usize - 1];
         let submitted_at = home.probe().stamp();
-        let transaction = Transaction { account, nonce, value, submitted_at };
+        let transaction = Transaction { account, nonce, value };
         let deadline = Instant::now() + TRANSACTION_TIMEOUT;
         let mut retries = 0;
         loop {
@@ -97,12 +97,15 @@ impl Client {
     /// retry, some replicas may already have the transaction.
     fn offer(&self, transaction: Transaction, is_retry: bool) -> bool {
         let mut is_accepted = false;
+        // The replicas receive it at the same time, so one reading of the clock serves them all.
+        let home = &self.replicas[Self::home_replica(transaction.account) as usize - 1];
+        let arrived_at = home.probe().system_time();
         for id in self.switch.running() {
             let mempool = self.replicas[id as usize - 1].ledger().mempool();
             is_accepted |= if is_retry {
-                mempool.offer_retry(transaction)
+                mempool.offer_retry(transaction, arrived_at)
             } else {
-                mempool.offer(transaction)
+                mempool.offer(transaction, arrived_at)
             };
         }
         is_accepted

@@ -12,12 +12,13 @@ use tokio::time::MissedTickBehavior;
 
 use super::client::Client;
 use super::config::{ClusterConfig, Members, REPLICAS, ReplicaId};
-use super::ledger::CommittedBlocks;
+use super::links::PING_INTERVAL;
 use super::mempool::Confirmations;
 use super::network::Switch;
 use super::probe::Probe;
 use super::replica::{Progress, ReplicaState, run_blocking};
 use super::store::Store;
+use crate::profiler::profile_as_hook;
 
 /// The timeout for the first commit.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -73,20 +74,14 @@ impl Cluster {
         let probes = probes.context("the replicas' metrics cannot be registered")?;
         let switch = Arc::new(Switch::new(Members::new(), &probes));
         let confirmations = Arc::<Confirmations>::default();
-        let committed_blocks = Arc::<CommittedBlocks>::default();
-        let replica = |(id, probe)| {
-            ReplicaState::new(
-                id,
-                switch.clone(),
-                confirmations.clone(),
-                committed_blocks.clone(),
-                probe,
-            )
-        };
+        let replica =
+            |(id, probe)| ReplicaState::new(id, switch.clone(), confirmations.clone(), probe);
         let replicas: Arc<[ReplicaState]> = (1..).zip(probes).map(replica).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
-        let gauge_task =
-            config.metrics.is_some().then(|| tokio::spawn(update_gauges(replicas.clone())));
+        let gauge_task = config
+            .metrics
+            .is_some()
+            .then(|| tokio::spawn(sample(replicas.clone(), switch.clone())));
         let cluster = Self { switch, replicas, threads, confirmations, gauge_task };
         if let Err(error) = cluster.initialize().await {
             // Report the initialization error, even if the shutdown fails too.
@@ -207,11 +202,13 @@ impl Cluster {
             }
         }
         let result = stop_tasks.join_all().await.into_iter().collect();
+        if let Some(task) = self.gauge_task {
+            task.abort();
+            // Wait for it, so that no ping follows the last update. The error is the cancellation.
+            let _ = task.await;
+        }
         for id in 1..=REPLICAS {
             self.switch.disconnect(id);
-        }
-        if let Some(task) = &self.gauge_task {
-            task.abort();
         }
         for replica in self.replicas.iter() {
             replica.update_gauges();
@@ -220,13 +217,19 @@ impl Cluster {
     }
 }
 
-async fn update_gauges(replicas: Arc<[ReplicaState]>) {
-    let mut ticks = tokio::time::interval(GAUGE_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+/// Periodically updates each replica's gauges, and makes it ping its peers.
+async fn sample(replicas: Arc<[ReplicaState]>, switch: Arc<Switch>) {
+    let [mut gauges, mut pings] = [GAUGE_INTERVAL, PING_INTERVAL].map(|period| {
+        let mut ticks = tokio::time::interval(period);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        ticks
+    });
     loop {
-        ticks.tick().await;
-        for replica in replicas.iter() {
-            replica.update_gauges();
+        tokio::select! {
+            _ = gauges.tick() => replicas.iter().for_each(ReplicaState::update_gauges),
+            _ = pings.tick() => {
+                profile_as_hook(|| (1..=REPLICAS).for_each(|id| switch.ping_peers(id)));
+            }
         }
     }
 }

@@ -23,19 +23,18 @@ use hotstuff_rs::events::{
     CollectPCEvent, CollectTCEvent, CommitBlockEvent, InsertBlockEvent, PhaseVoteEvent,
     ProposeEvent, ReceiveAdvanceViewEvent, ReceivePhaseVoteEvent, ReceiveProposalEvent,
     ReceiveSyncRequestEvent, ReceiveTimeoutVoteEvent, SendSyncResponseEvent, StartViewEvent,
-    UpdateHighestPCEvent, ViewTimeoutEvent,
+    UpdateHighestPCEvent, UpdateLockedPCEvent, ViewTimeoutEvent,
 };
 use hotstuff_rs::hotstuff::types::Phase;
 use hotstuff_rs::pacemaker::messages::ProgressCertificate;
 use hotstuff_rs::replica::{Configuration, Replica, ReplicaSpec};
 use hotstuff_rs::types::crypto_primitives::VerifyingKey;
-use hotstuff_rs::types::data_types::CryptoHash;
 use parking_lot::Mutex;
 
 use super::ledger::Ledger;
 use super::network::{Endpoint, Switch};
 use super::priority;
-use super::probe::{ByzantineBehavior, MessageKind, Probe, ViewChange, VotePhase};
+use super::probe::{MessageKind, Probe, ViewChange, VotePhase};
 use super::store::Store;
 use crate::cpu_time;
 use crate::profiler::profile_as_hook;
@@ -72,7 +71,6 @@ struct ViewState {
 #[derive(Clone, Copy, Debug)]
 struct ReceivedProposal {
     view: u64,
-    block: CryptoHash,
     received_at: SystemTime,
 }
 
@@ -153,11 +151,8 @@ impl Observer {
     fn proposal_received(&self, event: &ReceiveProposalEvent) {
         let mut views = self.views.lock();
         let proposal = &event.proposal;
-        views.last_proposal = Some(ReceivedProposal {
-            view: proposal.view.int(),
-            block: proposal.block.hash,
-            received_at: event.timestamp,
-        });
+        views.last_proposal =
+            Some(ReceivedProposal { view: proposal.view.int(), received_at: event.timestamp });
         if let Some(duration) = since(views.failing_since.take(), event.timestamp) {
             self.probe.view_change_finished(duration);
         }
@@ -165,17 +160,8 @@ impl Observer {
 
     fn vote_received(&self, event: &ReceivePhaseVoteEvent) {
         let Some(validator) = self.replica_id(&event.origin) else { return };
-        let vote = &event.phase_vote;
-        let mut views = self.views.lock();
-        views.vote_received_at = Some(event.timestamp);
-        self.probe.vote_received(validator, vote_phase(vote.phase));
-        // A vote can only be checked if this replica saw the view's proposal.
-        if let Some(proposal) = views.last_proposal
-            && proposal.view == vote.view.int()
-            && proposal.block != vote.block
-        {
-            self.probe.misbehaved(validator, ByzantineBehavior::InvalidVote);
-        }
+        self.views.lock().vote_received_at = Some(event.timestamp);
+        self.probe.vote_received(validator, vote_phase(event.phase_vote.phase));
     }
 
     fn voted(&self, event: &PhaseVoteEvent) {
@@ -203,6 +189,29 @@ impl Observer {
             self.probe.vote_processed(duration);
             self.probe.message_processed(MessageKind::Vote, duration);
         }
+    }
+
+    fn view_timed_out(&self, event: &ViewTimeoutEvent) {
+        self.probe.view_timed_out();
+        self.views.lock().timed_out_at.get_or_insert(event.timestamp);
+    }
+
+    fn timeout_vote_received(&self, event: &ReceiveTimeoutVoteEvent) {
+        self.views.lock().timeout_vote_received_at = Some(event.timestamp);
+    }
+
+    fn timeout_certificate_collected(&self, event: &CollectTCEvent) {
+        let received_at = self.views.lock().timeout_vote_received_at.take();
+        self.record_processing_time(MessageKind::Timeout, received_at, event.timestamp);
+    }
+
+    fn sync_requested(&self, event: &ReceiveSyncRequestEvent) {
+        self.views.lock().sync_requested_at = Some(event.timestamp);
+    }
+
+    fn sync_answered(&self, event: &SendSyncResponseEvent) {
+        let received_at = self.views.lock().sync_requested_at.take();
+        self.record_processing_time(MessageKind::Sync, received_at, event.timestamp);
     }
 
     /// Starts a replica whose events go to this observer.
@@ -256,29 +265,23 @@ impl Observer {
             .on_receive_proposal(bind_as_hook(self, Self::proposal_received))
             .on_receive_phase_vote(bind_as_hook(self, Self::vote_received))
             .on_collect_pc(bind_as_hook(self, Self::certificate_collected))
-            .on_update_highest_pc(bind_as_hook(self, |this, _: &UpdateHighestPCEvent| {
+            .on_update_highest_pc(bind_as_hook(self, |this, event: &UpdateHighestPCEvent| {
                 this.probe.higher_certificate_seen();
+                this.ledger.on_certified(event.highest_pc.block, event.timestamp);
+            }))
+            .on_update_locked_pc(bind_as_hook(self, |this, event: &UpdateLockedPCEvent| {
+                this.ledger.on_locked(event.locked_pc.block, event.timestamp);
             }))
             .on_phase_vote(bind_as_hook(self, Self::voted))
-            .on_view_timeout(bind_as_hook(self, |this, event: &ViewTimeoutEvent| {
-                this.probe.view_timed_out();
-                this.views.lock().timed_out_at.get_or_insert(event.timestamp);
-            }))
-            .on_receive_timeout_vote(bind_as_hook(self, |this, event: &ReceiveTimeoutVoteEvent| {
-                this.views.lock().timeout_vote_received_at = Some(event.timestamp);
-            }))
-            .on_collect_tc(bind_as_hook(self, |this, event: &CollectTCEvent| {
-                let received_at = this.views.lock().timeout_vote_received_at.take();
-                this.record_processing_time(MessageKind::Timeout, received_at, event.timestamp);
-            }))
-            .on_receive_sync_request(bind_as_hook(self, |this, event: &ReceiveSyncRequestEvent| {
-                this.views.lock().sync_requested_at = Some(event.timestamp);
-            }))
-            .on_send_sync_response(bind_as_hook(self, |this, event: &SendSyncResponseEvent| {
-                let received_at = this.views.lock().sync_requested_at.take();
-                this.record_processing_time(MessageKind::Sync, received_at, event.timestamp);
-            }))
+            .on_view_timeout(bind_as_hook(self, Self::view_timed_out))
+            .on_receive_timeout_vote(bind_as_hook(self, Self::timeout_vote_received))
+            .on_collect_tc(bind_as_hook(self, Self::timeout_certificate_collected))
+            .on_receive_sync_request(bind_as_hook(self, Self::sync_requested))
+            .on_send_sync_response(bind_as_hook(self, Self::sync_answered))
             .build()
             .start()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,9 +5,21 @@ use std::array;
 use std::sync::atomic::AtomicBool;
 
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics, ValidatorMetrics};
-use tachometer::{Registry, catalogue};
+use tachometer::{Counter, EnumFamily, Registry, Stages, Unit, catalogue, labels};
 
 use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES};
+
+labels! {
+    /// A stage between a block's insertion and its commit. Each takes one view if no view fails.
+    pub enum BlockStage("stage") {
+        /// Until the replica has a certificate for the block.
+        Certify = "certify",
+        /// Until it locks that certificate.
+        Lock = "lock",
+        /// Until it commits the block.
+        Commit = "commit",
+    }
+}
 
 /// The handles of one replica. Recording only reads this struct, so every CPU can keep a copy in
 /// its cache.
@@ -16,6 +28,8 @@ pub struct Handles {
     /// Whether recording is paused.
     pub is_paused: AtomicBool,
     pub metrics: HotStuffMetrics,
+    /// Records the commit duration of each block, and lists the slowest blocks by height.
+    pub block_stages: Stages<BlockStage>,
     /// The series for each member, indexed by its ID minus 1. The application never changes the
     /// validator set, so the array needs no lock.
     members: [Member; REPLICAS as usize],
@@ -36,6 +50,11 @@ impl Handles {
         let registry = registry.scope([("replica", replica.to_string().as_str())])?;
         let metrics = HotStuffMetrics::register(&registry)?;
         metrics.storage.storage_capacity.set(STORAGE_BYTES as f64);
+        let help = "Time that blocks spent in each stage between their insertion and their commit.";
+        let by_stage = registry.metric("hotstuff_block_stage_seconds_total", help);
+        let by_stage: EnumFamily<Counter, BlockStage> =
+            by_stage.unit(Unit::Nanoseconds).enum_family()?;
+        let block_stages = Stages::new(&metrics.consensus.block_commit_duration, &by_stage)?;
         let members = array::from_fn(|position| {
             let id = position as ReplicaId + 1;
             let name = id.to_string();
@@ -44,7 +63,7 @@ impl Handles {
                 peer: (id != replica).then(|| metrics.peer(&name)),
             }
         });
-        Ok(Self { is_paused: AtomicBool::new(false), metrics, members })
+        Ok(Self { is_paused: AtomicBool::new(false), metrics, block_stages, members })
     }
 
     /// Returns the handles for `id`, if it is a member.

@@ -1,6 +1,6 @@
 //! Caches a replica's uncommitted blocks, and processes their commits.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -10,9 +10,9 @@ use hotstuff_rs::types::block::Block;
 use hotstuff_rs::types::data_types::CryptoHash;
 use parking_lot::Mutex;
 
-use super::config::{RETAINED_BLOCKS, ReplicaId};
+use super::config::ReplicaId;
 use super::mempool::{Confirmations, Mempool};
-use super::probe::{CacheResult, Commit, Probe, SafetyViolation};
+use super::probe::{BlockProgress, CacheResult, Commit, Probe, SafetyViolation};
 use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};
 
@@ -22,28 +22,22 @@ const MAX_CACHED_BLOCKS: usize = 256;
 /// The number of this replica's proposals whose time to commit is tracked.
 const MAX_TRACKED_PROPOSALS: usize = 64;
 
-/// The committed block at each height, as reported by the first replica to commit it. All replicas
-/// share this record, so that conflicting commits are detected.
-#[derive(Debug, Default)]
-pub struct CommittedBlocks(Mutex<BTreeMap<u64, CryptoHash>>);
-
-impl CommittedBlocks {
-    /// Records a commit, and returns whether it matches the other replicas' block at `height`.
-    pub fn record_and_compare(&self, height: u64, block: CryptoHash) -> bool {
-        let mut blocks = self.0.lock();
-        let is_same = *blocks.entry(height).or_insert(block) == block;
-        while blocks.len() as u64 > RETAINED_BLOCKS {
-            blocks.pop_first();
-        }
-        is_same
-    }
-}
-
 #[derive(Debug)]
 struct CachedBlock {
     height: u64,
-    inserted_at: SystemTime,
-    transactions: Arc<[Transaction]>,
+    parent: CryptoHash,
+    /// `None` if the block was read from the store.
+    progress: Option<BlockProgress>,
+    transactions: Vec<Transaction>,
+}
+
+impl CachedBlock {
+    fn new(block: &Block, progress: Option<BlockProgress>) -> Self {
+        // No transaction is dropped here: validation rejects a block that cannot be decoded.
+        let transactions =
+            block.data.iter().filter_map(|datum| Transaction::decode(datum.bytes())).collect();
+        Self { height: block.height.int(), parent: block.justify.block, progress, transactions }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -55,6 +49,8 @@ struct BlockCache {
     proposals: VecDeque<(CryptoHash, SystemTime)>,
     /// The number of transactions in all cached blocks.
     transaction_count: usize,
+    /// The height and hash of the block that this replica committed last.
+    last_committed: Option<(u64, CryptoHash)>,
 }
 
 /// One replica's mempool (its pending transactions) and block cache.
@@ -64,7 +60,6 @@ pub struct Ledger {
     mempool: Mempool,
     /// Notifies clients when their transactions are confirmed.
     confirmations: Arc<Confirmations>,
-    committed_blocks: Arc<CommittedBlocks>,
     blocks: Mutex<BlockCache>,
     store: Store,
     probe: Probe,
@@ -74,12 +69,11 @@ impl Ledger {
     pub fn new(
         replica: ReplicaId,
         confirmations: Arc<Confirmations>,
-        committed_blocks: Arc<CommittedBlocks>,
         store: Store,
         probe: Probe,
     ) -> Self {
         let (mempool, blocks) = (Mempool::default(), Mutex::default());
-        Self { replica, mempool, confirmations, committed_blocks, blocks, store, probe }
+        Self { replica, mempool, confirmations, blocks, store, probe }
     }
 
     pub fn mempool(&self) -> &Mempool {
@@ -102,13 +96,13 @@ impl Ledger {
 
     /// Caches `block`, which hotstuff_rs has just inserted into its block tree.
     pub fn on_inserted(&self, block: &Block, timestamp: SystemTime) {
-        let transactions = transactions(block);
+        let progress =
+            BlockProgress { inserted_at: timestamp, certified_at: None, locked_at: None };
+        let cached_block = CachedBlock::new(block, Some(progress));
         let mut blocks = self.blocks.lock();
         let hash = block.hash.bytes();
-        blocks.transaction_count += transactions.len();
+        blocks.transaction_count += cached_block.transactions.len();
         blocks.order.push_back(hash);
-        let cached_block =
-            CachedBlock { height: block.height.int(), inserted_at: timestamp, transactions };
         if let Some(replaced) = blocks.by_hash.insert(hash, cached_block) {
             blocks.transaction_count -= replaced.transactions.len();
         }
@@ -120,6 +114,24 @@ impl Ledger {
         }
     }
 
+    /// Records when this replica first had a certificate for `block`.
+    pub fn on_certified(&self, block: CryptoHash, timestamp: SystemTime) {
+        self.update_progress(block, |progress| _ = progress.certified_at.get_or_insert(timestamp));
+    }
+
+    /// Records when this replica locked the certificate of `block`.
+    pub fn on_locked(&self, block: CryptoHash, timestamp: SystemTime) {
+        self.update_progress(block, |progress| _ = progress.locked_at.get_or_insert(timestamp));
+    }
+
+    fn update_progress(&self, block: CryptoHash, update: impl FnOnce(&mut BlockProgress)) {
+        let mut blocks = self.blocks.lock();
+        let cached_block = blocks.by_hash.get_mut(&block.bytes());
+        if let Some(progress) = cached_block.and_then(|block| block.progress.as_mut()) {
+            update(progress);
+        }
+    }
+
     /// Processes the commit of `block`: records its metrics, removes its transactions from the
     /// mempool, and reports them to the waiting clients.
     pub fn on_committed(&self, block: CryptoHash, timestamp: SystemTime) {
@@ -128,41 +140,40 @@ impl Ledger {
         blocks.transaction_count -=
             cached_block.as_ref().map_or(0, |cached_block| cached_block.transactions.len());
         let proposal = blocks.proposals.iter().find(|(hash, _)| *hash == block);
-        let since = |then: SystemTime| timestamp.duration_since(then).ok();
-        let since_proposed = proposal.and_then(|(_, then)| since(*then));
+        let proposed_at = proposal.map(|(_, proposed_at)| *proposed_at);
         drop(blocks);
 
         let cache_result =
             if cached_block.is_some() { CacheResult::Hit } else { CacheResult::Miss };
         self.probe.cache_lookup(cache_result);
-        let since_inserted =
-            cached_block.as_ref().and_then(|cached_block| since(cached_block.inserted_at));
-        let contents =
-            cached_block.map(|cached_block| (cached_block.height, cached_block.transactions));
-        let Some((height, transactions)) = contents.or_else(|| self.read_from_store(&block)) else {
+        let read_from_store = || Some(CachedBlock::new(&self.store.block(&block).ok()??, None));
+        let Some(CachedBlock { height, parent, progress, transactions }) =
+            cached_block.or_else(read_from_store)
+        else {
             return;
         };
 
-        if !self.committed_blocks.record_and_compare(height, block) {
+        // Each committed block must extend the previous one.
+        let previous = self.blocks.lock().last_committed.replace((height, block));
+        if previous.is_some_and(|(last_height, last)| {
+            (height == last_height + 1 && parent != last)
+                || (height == last_height && block != last)
+        }) {
             self.probe.safety_violated(SafetyViolation::ConflictingCommit);
         }
-        let transactions = &transactions[..];
+        let is_empty = transactions.is_empty();
+        let arrivals = if is_empty { Vec::new() } else { self.mempool.remove(&transactions) };
         self.probe.block_committed(&Commit {
             height,
-            transactions,
-            since_inserted,
-            since_proposed,
+            transactions: transactions.len(),
+            committed_at: timestamp,
+            progress,
+            proposed_at,
+            arrivals: &arrivals,
         });
-        if !transactions.is_empty() {
-            self.mempool.remove(transactions);
-            self.confirmations.report_commit(self.replica, transactions);
+        if !is_empty {
+            self.confirmations.report_commit(self.replica, &transactions);
         }
-    }
-
-    /// Reads a block's height and transactions from the store.
-    fn read_from_store(&self, block: &CryptoHash) -> Option<(u64, Arc<[Transaction]>)> {
-        let block = self.store.block(block).ok()??;
-        Some((block.height.int(), transactions(&block)))
     }
 
     /// Discards the volatile state, as a replica does when it stops.
@@ -172,11 +183,6 @@ impl Ledger {
     }
 }
 
-fn transactions(block: &Block) -> Arc<[Transaction]> {
-    // No transaction is dropped here, because validation rejects a block that cannot be decoded.
-    block.data.iter().filter_map(|datum| Transaction::decode(datum.bytes())).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use hotstuff_rs::hotstuff::types::PhaseCertificate;
@@ -184,55 +190,44 @@ mod tests {
     use tachometer::Registry;
 
     use super::*;
-    use crate::clock::Stamp;
     use crate::hotstuff::transaction::block_data;
 
-    fn block(height: u64, account: u64) -> Block {
-        let transaction =
-            Transaction { account, nonce: 1, value: [0; 16], submitted_at: Stamp::from_bits(1) };
-        let (data, hash) = block_data(&[transaction]);
-        Block::new(BlockHeight::new(height), PhaseCertificate::genesis_pc(), hash, data)
+    fn block(height: u64, account: u64, parent: Option<&Block>) -> Block {
+        let (data, hash) = block_data(&[Transaction { account, nonce: 1, value: [0; 16] }]);
+        let mut justify = PhaseCertificate::genesis_pc();
+        justify.block = parent.map_or(justify.block, |parent| parent.hash);
+        Block::new(BlockHeight::new(height), justify, hash, data)
     }
 
     #[test]
-    fn conflicting_commits_count_as_safety_violations() {
+    fn a_commit_that_does_not_extend_the_last_one_is_a_safety_violation() {
         let registry = Registry::new();
         let engine = test_support::manual_engine(&registry);
-        let committed_blocks = Arc::new(CommittedBlocks::default());
-        let ledger = |replica| {
-            let probe = Probe::register(&registry, replica).expect("the metrics register");
-            let store = Store::new(probe.clone());
-            Ledger::new(replica, Arc::default(), committed_blocks.clone(), store, probe)
+        let probe = Probe::register(&registry, 1).expect("the metrics register");
+        let ledger = Ledger::new(1, Arc::default(), Store::new(probe.clone()), probe);
+        let violations_after = |block: &Block| {
+            ledger.on_inserted(block, SystemTime::now());
+            ledger.on_committed(block.hash, SystemTime::now());
+            let labels = [("kind", "conflicting_commit")];
+            let snapshot = engine.refresh();
+            snapshot.counter_with("hotstuff_safety_violations_total", &labels).expect("a counter")
         };
-        let (one, two) = (ledger(1), ledger(2));
-        let now = SystemTime::now();
-        let commit = |ledger: &Ledger, block: &Block| {
-            ledger.on_inserted(block, now);
-            ledger.on_committed(block.hash, now);
-        };
-        let violations = || {
-            let name = "hotstuff_safety_violations_total";
-            engine.refresh().counter(name).unwrap_or(0)
-        };
-        commit(&one, &block(0, 7));
-        commit(&two, &block(0, 7));
-        assert_eq!(violations(), 0);
-        commit(&one, &block(1, 7));
-        commit(&two, &block(1, 8));
-        assert_eq!(violations(), 1);
-        let snapshot = engine.refresh();
-        let blocks = |replica| {
-            snapshot.counter_with("hotstuff_blocks_committed_total", &[("replica", replica)])
-        };
-        assert_eq!((blocks("1").ok(), blocks("2").ok()), (Some(2), Some(2)));
+        let first = block(0, 7, None);
+        let (second, sibling) = (block(1, 7, Some(&first)), block(1, 8, Some(&first)));
+        assert_eq!((violations_after(&first), violations_after(&second)), (0, 0));
+        assert_eq!(violations_after(&block(2, 7, Some(&sibling))), 1);
+        assert_eq!(violations_after(&block(2, 7, Some(&second))), 2);
+        // The events of the last commits before a restart may be lost.
+        ledger.clear();
+        assert_eq!(violations_after(&block(3, 7, Some(&first))), 2);
     }
 
     #[test]
     fn the_block_cache_is_bounded() {
         let store = Store::new(Probe::default());
-        let ledger = Ledger::new(1, Arc::default(), Arc::default(), store, Probe::default());
+        let ledger = Ledger::new(1, Arc::default(), store, Probe::default());
         for height in 0..2 * MAX_CACHED_BLOCKS as u64 {
-            ledger.on_inserted(&block(height, height), SystemTime::now());
+            ledger.on_inserted(&block(height, height, None), SystemTime::now());
         }
         let blocks = ledger.blocks.lock();
         assert_eq!(

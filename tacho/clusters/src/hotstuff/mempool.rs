@@ -1,7 +1,7 @@
 //! Pending transactions, and the clients that wait for their confirmation.
 
 use std::collections::VecDeque;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use hashbrown::HashMap;
 use parking_lot::{Condvar, Mutex};
@@ -14,30 +14,31 @@ use super::transaction::Transaction;
 /// waits for each confirmation.
 #[derive(Debug, Default)]
 pub struct Mempool {
-    queue: Mutex<VecDeque<Transaction>>,
+    /// Each transaction, and when it arrived if it is timed.
+    queue: Mutex<VecDeque<(Transaction, Option<SystemTime>)>>,
     not_empty: Condvar,
 }
 
 impl Mempool {
     /// Adds `transaction`. Returns `false` if the pool is full.
-    pub fn offer(&self, transaction: Transaction) -> bool {
+    pub fn offer(&self, transaction: Transaction, arrived_at: Option<SystemTime>) -> bool {
         let mut queue = self.queue.lock();
         if queue.len() >= MEMPOOL_CAPACITY {
             return false;
         }
-        queue.push_back(transaction);
+        queue.push_back((transaction, arrived_at));
         drop(queue);
         self.not_empty.notify_one();
         true
     }
 
     /// Like [`Mempool::offer`], but does not add a transaction that is already pending.
-    pub fn offer_retry(&self, transaction: Transaction) -> bool {
-        let is_same = |other: &Transaction| {
+    pub fn offer_retry(&self, transaction: Transaction, arrived_at: Option<SystemTime>) -> bool {
+        let is_same = |(other, _): &(Transaction, _)| {
             (other.account, other.nonce) == (transaction.account, transaction.nonce)
         };
         let is_pending = self.queue.lock().iter().any(is_same);
-        is_pending || self.offer(transaction)
+        is_pending || self.offer(transaction, arrived_at)
     }
 
     /// Waits until the pool is not empty, or until `deadline`.
@@ -54,17 +55,22 @@ impl Mempool {
         mut predicate: impl FnMut(&Transaction) -> bool,
     ) -> Vec<Transaction> {
         let queue = self.queue.lock();
-        queue.iter().filter(|transaction| predicate(transaction)).take(limit).copied().collect()
+        let transactions = queue.iter().map(|(transaction, _)| *transaction);
+        transactions.filter(|transaction| predicate(transaction)).take(limit).collect()
     }
 
-    /// Removes the `committed` transactions, and earlier ones of the same accounts.
-    pub fn remove(&self, committed: &[Transaction]) {
+    /// Removes the `committed` transactions, and earlier ones of the same accounts. Returns the
+    /// arrival times of the committed transactions that were pending and timed.
+    pub fn remove(&self, committed: &[Transaction]) -> Vec<SystemTime> {
         let nonces: HashMap<u64, u64> =
             committed.iter().map(|transaction| (transaction.account, transaction.nonce)).collect();
-        let is_uncommitted = |pending: &Transaction| {
-            nonces.get(&pending.account).is_none_or(|nonce| pending.nonce > *nonce)
-        };
-        self.queue.lock().retain(is_uncommitted);
+        let mut arrivals = Vec::new();
+        self.queue.lock().retain(|(pending, arrived_at)| {
+            let Some(nonce) = nonces.get(&pending.account) else { return true };
+            arrivals.extend(arrived_at.filter(|_| pending.nonce == *nonce));
+            pending.nonce > *nonce
+        });
+        arrivals
     }
 
     /// Discards all transactions, as a replica does when it stops.
@@ -131,17 +137,16 @@ impl Confirmations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::Stamp;
 
     fn transaction(account: u64, nonce: u64) -> Transaction {
-        Transaction { account, nonce, value: [0; 16], submitted_at: Stamp::NONE }
+        Transaction { account, nonce, value: [0; 16] }
     }
 
     #[test]
     fn chosen_transactions_stay_until_committed() {
         let pool = Mempool::default();
         for account in 0..5 {
-            assert!(pool.offer(transaction(account, 2)));
+            assert!(pool.offer(transaction(account, 2), None));
         }
         let chosen = pool.choose(2, |transaction| transaction.account % 2 == 0);
         assert_eq!(chosen, [transaction(0, 2), transaction(2, 2)]);
@@ -157,7 +162,7 @@ mod tests {
     fn retries_are_deduplicated() {
         let pool = Mempool::default();
         for nonce in [1, 1, 2, 2] {
-            assert!(pool.offer_retry(transaction(7, nonce)));
+            assert!(pool.offer_retry(transaction(7, nonce), None));
         }
         assert_eq!(pool.choose(9, |_| true), [transaction(7, 1), transaction(7, 2)]);
     }
@@ -165,8 +170,10 @@ mod tests {
     #[test]
     fn a_full_pool_rejects_transactions() {
         let pool = Mempool::default();
-        assert!((0..MEMPOOL_CAPACITY as u64).all(|account| pool.offer(transaction(account, 1))));
-        assert!(!pool.offer(transaction(0, 2)));
+        assert!(
+            (0..MEMPOOL_CAPACITY as u64).all(|account| pool.offer(transaction(account, 1), None))
+        );
+        assert!(!pool.offer(transaction(0, 2), None));
         assert_eq!(pool.len(), MEMPOOL_CAPACITY);
     }
 

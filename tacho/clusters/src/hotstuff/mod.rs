@@ -13,6 +13,9 @@
 //! and `fault` injects faults periodically. `handles` registers each replica's metrics with a
 //! constant `replica` label. Only `probe` maps events to those metrics.
 //!
+//! A replica records only what it could see as a process of its own. `links` finds partitions from
+//! unanswered pings, and `witness` finds misbehaviour in the messages that the replica receives.
+//!
 //! # Metrics that this cluster cannot exercise
 //!
 //! The cluster records every metric that hotstuff_rs lets it observe. The following metrics do not
@@ -22,12 +25,11 @@
 //! - `hotstuff_bandwidth_limit_bytes` and the ratio derived from it: an in-memory network has no
 //!   known bandwidth.
 //! - `hotstuff_storage_errors_total` and failed operations: the in-memory store cannot fail.
-//! - `hotstuff_safety_violations_total`: `ledger` compares all commits, which cannot conflict with
-//!   at most one Byzantine replica. Other replicas' certificates and locks are not compared.
+//! - `hotstuff_safety_violations_total`: commits and certificates cannot conflict with at most one
+//!   Byzantine replica. Locks and states are not compared.
 //! - `hotstuff_storage_capacity_bytes`: it is not enforced, and `--crowd-storage` only lowers the
 //!   reported value.
-//! - `hotstuff_byzantine_behaviors_total`: only votes for unproposed blocks (`--byzantine-replica`)
-//!   are detected. hotstuff_rs does not report the signatures and certificates that it rejects.
+//! - `hotstuff_byzantine_behaviors_total`: `--byzantine-replica` causes only invalid signatures.
 //! - `hotstuff_view_changes_total{reason="byzantine"}`: an invalid proposal looks like a missing
 //!   one.
 //! - Messages of the kind `nudge`, and votes of phases other than `generic`: these occur only while
@@ -56,6 +58,7 @@ pub mod events;
 pub mod fault;
 pub mod handles;
 pub mod ledger;
+pub mod links;
 pub mod load;
 pub mod mempool;
 pub mod network;
@@ -64,3 +67,4 @@ pub mod probe;
 pub mod replica;
 pub mod store;
 pub mod transaction;
+mod witness;

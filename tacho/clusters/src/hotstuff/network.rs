@@ -3,6 +3,9 @@
 //! The sender encodes each message and the receiver decodes it, so byte counts are exact. A stopped
 //! replica has no inbox, and an isolated one can reach only itself.
 //!
+//! The switch knows every fault, but tells a replica only what a socket would: that a connection
+//! was opened or closed, and that a send failed. Replicas find the rest out by pinging each other.
+//!
 //! There are two workarounds for hotstuff_rs 0.4. First, [`Endpoint::recv`] blocks briefly, because
 //! the thread that polls it would otherwise spin. Second, the timeout certificate is removed from
 //! timeout votes, because that certificate crashes a replica that rejoins ("non-increasing view").
@@ -26,21 +29,31 @@ use hotstuff_rs::types::validator_set::ValidatorSet;
 use parking_lot::{Mutex, RwLock};
 
 use super::config::{Members, REPLICAS, ReplicaId};
+use super::links::{LinkEvent, Links};
 use super::priority;
 use super::probe::{Connection, ConnectionError, Disconnection, MessageKind, Probe};
+use super::witness::Witness;
 use crate::clock::Stamp;
+use crate::profiler::profile_as_hook;
 
 /// How long [`Endpoint::recv`] waits for a message. This wait can delay a replica's shutdown.
 const RECEIVE_TIMEOUT: Duration = Duration::from_millis(10);
 
-/// A message in flight.
+/// A payload in flight.
 struct Envelope {
     origin: ReplicaId,
-    kind: MessageKind,
-    sent_at: Stamp,
     /// The earliest delivery time, if the network is slow.
     delivery_time: Option<Instant>,
-    bytes: Arc<[u8]>,
+    payload: Payload,
+}
+
+/// Pings belong to the transport, so they do not count as messages or bytes.
+enum Payload {
+    Message(MessageKind, Arc<[u8]>),
+    /// Carries the time at which it was sent, which only its sender interprets.
+    Ping(Stamp),
+    /// Returns that time to the sender of the ping.
+    Pong(Stamp),
 }
 
 /// One replica's inbox and fault flags.
@@ -53,23 +66,28 @@ struct Port {
     is_isolated: AtomicBool,
     is_muted: AtomicBool,
     is_byzantine: AtomicBool,
+    links: Mutex<Links>,
     /// Records the replica's metrics.
     probe: Probe,
+}
+
+impl Port {
+    fn observe(&self, peer: ReplicaId, event: LinkEvent) {
+        profile_as_hook(|| self.links.lock().update(peer, event, &self.probe));
+    }
 }
 
 /// Connects all replicas.
 pub struct Switch {
     members: Members,
     ports: Vec<Port>,
-    /// The number of messages delivered to an inbox.
-    delivered: AtomicU64,
     /// The latency of every message, in milliseconds.
     delay_ms: AtomicU64,
 }
 
 impl fmt::Debug for Switch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Switch").field("delivered", &self.delivered).finish_non_exhaustive()
+        f.debug_struct("Switch").field("delay_ms", &self.delay_ms).finish_non_exhaustive()
     }
 }
 
@@ -77,8 +95,7 @@ impl Switch {
     /// Creates a network with one replica for each of `probes`, numbered from 1.
     pub fn new(members: Members, probes: &[Probe]) -> Self {
         let ports = probes.iter().map(|probe| Port { probe: probe.clone(), ..Port::default() });
-        let (delivered, delay_ms) = (AtomicU64::new(0), AtomicU64::new(0));
-        Self { members, ports: ports.collect(), delivered, delay_ms }
+        Self { members, ports: ports.collect(), delay_ms: AtomicU64::new(0) }
     }
 
     pub fn members(&self) -> &Members {
@@ -89,19 +106,21 @@ impl Switch {
         &self.ports[id as usize - 1]
     }
 
-    /// Creates an inbox for `id`, and connects it to all running replicas.
+    /// Creates an inbox for `id`, and connects it to the peers that it can reach.
     pub fn connect(self: &Arc<Self>, id: ReplicaId) -> Endpoint {
         let (sender, inbox) = channel();
         let local = self.port(id);
         // Relaxed: the count publishes nothing else, and there is no sender yet.
         local.inbox_len.store(0, Ordering::Relaxed);
         *local.inbox.write() = Some(sender);
-        for peer in self.running().filter(|peer| *peer != id) {
+        for peer in self.reachable_peers(id) {
             self.port(peer).probe.peer_connected(Connection::Inbound);
+            self.port(peer).observe(id, LinkEvent::Heard);
             local.probe.peer_connected(Connection::Outbound);
+            local.observe(peer, LinkEvent::Heard);
         }
-        self.update_peer_gauges();
-        Endpoint { id, switch: self.clone(), inbox: Arc::new(Mutex::new(inbox)) }
+        let (inbox, witness) = (Arc::new(Mutex::new(inbox)), Arc::default());
+        Endpoint { id, switch: self.clone(), inbox, witness }
     }
 
     /// Removes the inbox of `id`, and discards its messages.
@@ -110,13 +129,34 @@ impl Switch {
         if local.inbox.write().take().is_none() {
             return;
         }
-        for peer in self.running() {
+        for peer in self.reachable_peers(id) {
             self.port(peer).probe.peer_disconnected(Disconnection::Closed);
+            self.port(peer).observe(id, LinkEvent::Closed);
             local.probe.peer_disconnected(Disconnection::Shutdown);
         }
-        self.update_peer_gauges();
-        // `update_peer_gauges` skips stopped replicas, so reset the gauges of `id` here.
-        local.probe.set_peer_counts(0, 0);
+        for peer in 1..=REPLICAS {
+            local.observe(peer, LinkEvent::Closed);
+        }
+    }
+
+    fn reachable_peers(&self, id: ReplicaId) -> impl Iterator<Item = ReplicaId> + '_ {
+        self.running().filter(move |peer| *peer != id && self.can_reach(id, *peer))
+    }
+
+    /// Sends a ping from `id` to each of its peers, if it is running and recording.
+    pub fn ping_peers(&self, id: ReplicaId) {
+        let local = self.port(id);
+        if !local.probe.is_recording() || local.inbox.read().is_none() {
+            return;
+        }
+        for peer in (1..=REPLICAS).filter(|peer| *peer != id) {
+            // Count the ping first, because its answer resets the count.
+            local.observe(peer, LinkEvent::Pinged);
+            let result = self.deliver(id, peer, Payload::Ping(local.probe.stamp()), || {});
+            if matches!(result, Err(ConnectionError::ConnectionRefused)) {
+                local.observe(peer, LinkEvent::Closed);
+            }
+        }
     }
 
     /// The replicas that have an inbox.
@@ -127,15 +167,7 @@ impl Switch {
     /// Disconnects `id` from its peers, or reconnects it.
     pub fn set_isolated(&self, id: ReplicaId, is_isolated: bool) {
         // Relaxed, here and in readers: message loss need not be ordered with other events.
-        let was_isolated = self.port(id).is_isolated.swap(is_isolated, Ordering::Relaxed);
-        if was_isolated != is_isolated {
-            if is_isolated {
-                for peer in self.running() {
-                    self.port(peer).probe.network_partitioned();
-                }
-            }
-            self.update_peer_gauges();
-        }
+        self.port(id).is_isolated.store(is_isolated, Ordering::Relaxed);
     }
 
     /// Starts or stops dropping the messages from `id` and the votes sent to it.
@@ -179,23 +211,13 @@ impl Switch {
         a == b || !(is_isolated(a) || is_isolated(b))
     }
 
-    /// Returns whether a message of this kind is delivered between two running replicas.
-    fn can_deliver(&self, from: ReplicaId, to: ReplicaId, kind: MessageKind) -> bool {
+    /// Returns whether `payload` is delivered between two running replicas.
+    fn can_deliver(&self, from: ReplicaId, to: ReplicaId, payload: &Payload) -> bool {
         let is_muted = |id| self.port(id).is_muted.load(Ordering::Relaxed);
-        let is_vote = matches!(kind, MessageKind::Vote | MessageKind::NewView);
+        let is_vote =
+            matches!(payload, Payload::Message(MessageKind::Vote | MessageKind::NewView, _));
         let is_dropped = is_muted(from) || (is_vote && is_muted(to));
         from == to || (self.can_reach(from, to) && !is_dropped)
-    }
-
-    /// Updates each running replica's gauges of reachable and partitioned peers.
-    fn update_peer_gauges(&self) {
-        let running: Vec<ReplicaId> = self.running().collect();
-        for id in &running {
-            let peers = running.iter().filter(|peer| *peer != id);
-            let (reachable, partitioned): (Vec<ReplicaId>, Vec<ReplicaId>) =
-                peers.partition(|peer| self.can_reach(*id, **peer));
-            self.port(*id).probe.set_peer_counts(reachable.len(), partitioned.len());
-        }
     }
 
     /// Returns the number of messages in the inbox of `id`.
@@ -204,34 +226,29 @@ impl Switch {
         self.port(id).inbox_len.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of messages delivered to all replicas.
-    pub fn delivered(&self) -> u64 {
-        // Relaxed: a statistic.
-        self.delivered.load(Ordering::Relaxed)
-    }
-
-    /// If `to` is reachable, calls `on_send` and then puts `envelope` into the inbox of `to`.
+    /// If `to` is reachable, calls `on_send` and then puts `payload` into the inbox of `to`.
     fn deliver(
         &self,
+        origin: ReplicaId,
         to: ReplicaId,
-        envelope: Envelope,
+        payload: Payload,
         on_send: impl FnOnce(),
     ) -> Result<(), ConnectionError> {
-        if !self.can_deliver(envelope.origin, to, envelope.kind) {
+        if !self.can_deliver(origin, to, &payload) {
             return Err(ConnectionError::Network);
         }
+        let delivery_time = if origin == to { None } else { self.delivery_time() };
         let port = self.port(to);
         let inbox = port.inbox.read();
         let inbox = inbox.as_ref().ok_or(ConnectionError::ConnectionRefused)?;
         // Count the message as sent before the receiver can count it as received.
         on_send();
-        // Relaxed: `inbox_len` and `delivered` are only statistics.
+        // Relaxed: `inbox_len` is only a statistic.
         port.inbox_len.fetch_add(1, Ordering::Relaxed);
-        if inbox.send(envelope).is_err() {
+        if inbox.send(Envelope { origin, delivery_time, payload }).is_err() {
             port.inbox_len.fetch_sub(1, Ordering::Relaxed);
             return Err(ConnectionError::ConnectionRefused);
         }
-        self.delivered.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 }
@@ -242,6 +259,8 @@ pub struct Endpoint {
     id: ReplicaId,
     switch: Arc<Switch>,
     inbox: Arc<Mutex<Receiver<Envelope>>>,
+    /// Only the thread that receives takes this lock.
+    witness: Arc<Mutex<Witness>>,
 }
 
 impl fmt::Debug for Endpoint {
@@ -270,7 +289,8 @@ impl Endpoint {
                 HotStuffMessage::PhaseVote(vote),
             )) = &mut message
         {
-            // Invert the hash, so that the vote is for a block that was never proposed.
+            // Invert the hash, so that the vote is for a block that was never proposed. Its
+            // signature then no longer matches.
             vote.block = CryptoHash::new(vote.block.bytes().map(|byte| !byte));
         }
         // Serializing to memory cannot fail.
@@ -281,18 +301,28 @@ impl Endpoint {
         let probe = self.probe();
         // A message to the replica itself bypasses the network, and has no metrics.
         let is_loopback = to == self.id;
-        let sent_at = if is_loopback { Stamp::NONE } else { probe.stamp() };
-        let delivery_time = if is_loopback { None } else { self.switch.delivery_time() };
-        let envelope =
-            Envelope { origin: self.id, kind, sent_at, delivery_time, bytes: bytes.clone() };
         let on_send = || {
             if !is_loopback {
                 probe.message_sent(to, kind, bytes.len());
             }
         };
-        if let Err(error) = self.switch.deliver(to, envelope, on_send) {
+        let payload = Payload::Message(kind, bytes.clone());
+        if let Err(error) = self.switch.deliver(self.id, to, payload, on_send) {
             probe.message_lost(to, kind, error);
         }
+    }
+
+    /// Decodes a message from `origin`, and records what it shows.
+    fn decode(&self, origin: ReplicaId, kind: MessageKind, bytes: &[u8]) -> Option<Message> {
+        let (members, probe) = (&self.switch.members, self.probe());
+        if origin != self.id {
+            probe.message_received(origin, kind, bytes.len());
+        }
+        let message = Message::try_from_slice(bytes).ok()?;
+        if probe.is_recording() {
+            profile_as_hook(|| self.witness.lock().examine(origin, &message, members, probe));
+        }
+        Some(message)
     }
 }
 
@@ -324,7 +354,7 @@ impl Network for Endpoint {
     }
 
     fn recv(&mut self) -> Option<(VerifyingKey, Message)> {
-        let Envelope { origin, kind, sent_at, delivery_time, bytes } =
+        let Envelope { origin, delivery_time, payload } =
             self.inbox.lock().recv_timeout(RECEIVE_TIMEOUT).ok()?;
         if let Some(delivery_time) = delivery_time {
             // All messages have the same latency, so sleeping does not delay later ones.
@@ -332,12 +362,25 @@ impl Network for Endpoint {
         }
         // Relaxed: see `Switch::deliver`.
         self.switch.port(self.id).inbox_len.fetch_sub(1, Ordering::Relaxed);
-        if origin != self.id {
-            let taken_at = self.probe().stamp();
-            self.probe().message_received(origin, kind, bytes.len());
-            self.switch.port(origin).probe.message_arrived(self.id, taken_at, sent_at);
+        match payload {
+            Payload::Message(kind, bytes) => {
+                return Some((self.switch.members.key(origin), self.decode(origin, kind, &bytes)?));
+            }
+            Payload::Ping(sent_at) => {
+                // If the answer is lost, the peer counts its ping as unanswered.
+                let pong = Payload::Pong(sent_at);
+                let _ = profile_as_hook(|| self.switch.deliver(self.id, origin, pong, || {}));
+            }
+            Payload::Pong(sent_at) => {
+                self.probe().ping_answered(origin, sent_at);
+                // A stopped replica still empties its old inbox. The guard delays `disconnect`.
+                let port = self.switch.port(self.id);
+                if let Some(_inbox) = &*port.inbox.read() {
+                    port.observe(origin, LinkEvent::Heard);
+                }
+            }
         }
-        Some((self.switch.members.key(origin), Message::try_from_slice(&bytes).ok()?))
+        None
     }
 }
 
@@ -362,5 +405,7 @@ fn kind_of(message: &Message) -> MessageKind {
     }
 }
 
+#[cfg(test)]
+mod cluster_tests;
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use hotstuff_rs::replica::Replica;
 use super::app::Accounts;
 use super::config::{ReplicaId, STORAGE_BYTES};
 use super::events::Observer;
-use super::ledger::{CommittedBlocks, Ledger};
+use super::ledger::Ledger;
 use super::mempool::Confirmations;
 use super::network::Switch;
 use super::probe::{GaugeValues, Probe};
@@ -50,13 +50,12 @@ impl ReplicaState {
         id: ReplicaId,
         switch: Arc<Switch>,
         confirmations: Arc<Confirmations>,
-        committed_blocks: Arc<CommittedBlocks>,
         probe: Probe,
     ) -> Self {
         let store = Store::new(probe.clone());
         let (state, validators) = switch.members().genesis();
         Replica::initialize(store.clone(), state, validators);
-        let ledger = Ledger::new(id, confirmations, committed_blocks, store.clone(), probe.clone());
+        let ledger = Ledger::new(id, confirmations, store.clone(), probe.clone());
         Self { id, switch, store, ledger: Arc::new(ledger), probe, is_running: Arc::default() }
     }
 

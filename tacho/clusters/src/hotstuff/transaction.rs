@@ -4,8 +4,6 @@ use hotstuff_rs::types::crypto_primitives::{CryptoHasher, Digest};
 use hotstuff_rs::types::data_types::CryptoHash;
 use hotstuff_rs::types::data_types::{Data, Datum};
 
-use crate::clock::Stamp;
-
 /// The value of an account.
 pub type Value = [u8; 16];
 
@@ -16,13 +14,11 @@ pub struct Transaction {
     pub account: u64,
     pub nonce: u64,
     pub value: Value,
-    /// When the client first submitted the transaction, or [`Stamp::NONE`] if it is not timed.
-    pub submitted_at: Stamp,
 }
 
-/// The encoded size of a transaction's fields: 8 bytes each for the account, nonce and timestamp,
-/// and 16 for the value.
-const BODY_BYTES: usize = 40;
+/// The encoded size of a transaction's fields: 8 bytes each for the account and the nonce, and 16
+/// for the value.
+const BODY_BYTES: usize = 32;
 
 /// The encoded size of a transaction: its fields, followed by their CRC-32.
 pub const TRANSACTION_BYTES: usize = BODY_BYTES + 4;
@@ -33,8 +29,7 @@ impl Transaction {
         let mut bytes = [0; TRANSACTION_BYTES];
         bytes[..8].copy_from_slice(&self.account.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.nonce.to_le_bytes());
-        bytes[16..32].copy_from_slice(&self.value);
-        bytes[32..BODY_BYTES].copy_from_slice(&self.submitted_at.to_bits().to_le_bytes());
+        bytes[16..BODY_BYTES].copy_from_slice(&self.value);
         let checksum = crc32fast::hash(&bytes[..BODY_BYTES]);
         bytes[BODY_BYTES..].copy_from_slice(&checksum.to_le_bytes());
         bytes
@@ -48,12 +43,7 @@ impl Transaction {
         }
         let number =
             |offset: usize| Some(u64::from_le_bytes(body[offset..offset + 8].try_into().ok()?));
-        Some(Self {
-            account: number(0)?,
-            nonce: number(8)?,
-            value: body[16..32].try_into().ok()?,
-            submitted_at: Stamp::from_bits(number(32)?),
-        })
+        Some(Self { account: number(0)?, nonce: number(8)?, value: body[16..].try_into().ok()? })
     }
 }
 
@@ -98,12 +88,7 @@ mod tests {
 
     #[test]
     fn transactions_round_trip_and_corruption_is_rejected() {
-        let transaction = Transaction {
-            account: 7,
-            nonce: 9,
-            value: [3; 16],
-            submitted_at: Stamp::from_bits(11),
-        };
+        let transaction = Transaction { account: 7, nonce: 9, value: [3; 16] };
         let bytes = transaction.encode();
         assert_eq!(Transaction::decode(&bytes), Some(transaction));
         for offset in 0..bytes.len() {

@@ -11,6 +11,7 @@ use hotstuff_rs::types::data_types::{
 use tachometer::{Engine, ManualClock, Registry, Snapshot};
 
 use super::*;
+use crate::hotstuff::links::MAX_UNANSWERED_PINGS;
 
 struct TestNetwork {
     engine: Engine,
@@ -42,6 +43,38 @@ impl TestNetwork {
         Some((self.switch.members().id(&key).expect("a member"), message))
     }
 
+    /// Lets `id` handle everything in its inbox.
+    fn drain(&mut self, id: ReplicaId) {
+        while self.switch.inbox_len(id) > 0 {
+            self.receive(id);
+        }
+    }
+
+    /// Makes replica 1 ping its peers `rounds` times. Only the peers in `responsive` read their
+    /// inbox.
+    fn ping(&mut self, rounds: u32, responsive: &[ReplicaId]) {
+        for _ in 0..rounds {
+            self.switch.ping_peers(1);
+            responsive.iter().chain(&[1]).for_each(|id| self.drain(*id));
+        }
+    }
+
+    /// Returns the connected peers, partitioned peers and partitions that replica 1 reports.
+    fn peers(&self) -> (f64, f64, u64) {
+        let (snapshot, labels) = (self.snapshot(), [("replica", "1")]);
+        let gauge = |name| snapshot.gauge_with(name, &labels).expect(name);
+        let partitions = snapshot.counter_with("hotstuff_network_partitions_total", &labels);
+        let partitions = partitions.expect("a counter");
+        (gauge("hotstuff_active_peers"), gauge("hotstuff_partition_affected_peers"), partitions)
+    }
+
+    /// Returns the number and the sum in nanoseconds of the round trips from replica 1 to 2.
+    fn round_trips(&self) -> (u64, u128) {
+        let (snapshot, labels) = (self.snapshot(), [("peer", "2"), ("replica", "1")]);
+        let latency = snapshot.histogram_with("hotstuff_peer_latency_seconds", &labels);
+        latency.map(|latency| (latency.count(), latency.sum())).expect("a histogram")
+    }
+
     fn snapshot(&self) -> Arc<Snapshot> {
         self.engine.refresh()
     }
@@ -61,7 +94,7 @@ fn sender_and_receiver_count_exact_bytes() {
     network.send(1, 2, request());
     network.send(1, 1, request());
     // The message that replica 1 sends to itself is delivered, but has no metrics.
-    assert_eq!((network.switch.inbox_len(2), network.switch.delivered()), (1, 2));
+    assert_eq!((network.switch.inbox_len(2), network.switch.inbox_len(1)), (1, 1));
     let sent = network.snapshot();
     let count = |snapshot: &Snapshot, name: &str, replica: &str| {
         snapshot.counter_with(name, &[("replica", replica)]).unwrap_or(0)
@@ -92,14 +125,66 @@ fn messages_to_unreachable_replicas_are_lost() {
     assert_eq!(count(failed, ("error", "network")), 1);
     assert_eq!(count(failed, ("error", "connection_refused")), 1);
     assert_eq!(count("hotstuff_messages_lost_total", ("replica", "3")), 0);
-    let gauge = |name: &str, id: &str| snapshot.gauge_with(name, &[("replica", id)]).expect(name);
-    // Of the peers of replica 1, replica 2 is stopped, 3 is isolated, and only 4 is reachable.
-    assert_eq!(gauge("hotstuff_active_peers", "1"), 1.0);
-    assert_eq!(gauge("hotstuff_partition_affected_peers", "1"), 1.0);
-    assert_eq!(gauge("hotstuff_active_peers", "3"), 0.0);
     network.switch.set_isolated(3, false);
     network.send(1, 3, request());
     assert!(network.receive(3).is_some());
+}
+
+#[test]
+fn a_partition_is_found_from_unanswered_pings() {
+    let mut network = test_network();
+    network.switch.disconnect(2);
+    network.switch.set_isolated(3, true);
+    // Replica 1 saw replica 2 close its connection, but cannot know about replica 3 yet.
+    assert_eq!(network.peers(), (2.0, 0.0, 0));
+    network.ping(MAX_UNANSWERED_PINGS - 1, &[3, 4]);
+    assert_eq!(network.peers(), (2.0, 0.0, 0));
+    network.ping(1, &[3, 4]);
+    assert_eq!(network.peers(), (1.0, 1.0, 1));
+    // It cannot see what happens behind the partition.
+    network.switch.disconnect(3);
+    assert_eq!(network.peers(), (1.0, 1.0, 1));
+    network.switch.set_isolated(3, false);
+    network.ping(1, &[4]);
+    assert_eq!(network.peers(), (1.0, 0.0, 1));
+
+    // A peer that accepts pings and does not answer is cut off too, although no fault is set.
+    network.ping(MAX_UNANSWERED_PINGS, &[]);
+    assert_eq!(network.peers(), (0.0, 1.0, 2));
+    network.ping(1, &[4]);
+    assert_eq!(network.peers(), (1.0, 0.0, 2));
+
+    // An answer that arrives after replica 1 has stopped does not reconnect it.
+    network.switch.ping_peers(1);
+    network.drain(4);
+    network.switch.disconnect(1);
+    network.drain(1);
+    assert_eq!(network.peers(), (0.0, 0.0, 2));
+}
+
+#[test]
+fn peer_latency_is_the_round_trip_unless_either_end_of_it_is_in_a_pause() {
+    test_support::run_isolated(|| {
+        let clock = ManualClock::at(Duration::ZERO);
+        clock.drive_timers(|| {
+            let mut network = test_network();
+            let probe = network.switch.port(1).probe.clone();
+            let mut round_trip = |is_paused_at_start, is_paused_at_end| {
+                probe.set_paused(is_paused_at_start);
+                network.switch.ping_peers(1);
+                clock.advance(Duration::from_millis(3));
+                network.drain(2);
+                clock.advance(Duration::from_millis(4));
+                probe.set_paused(is_paused_at_end);
+                network.drain(1);
+                network.round_trips()
+            };
+            assert_eq!(round_trip(false, false), (1, 7_000_000));
+            assert_eq!(round_trip(true, false), (1, 7_000_000));
+            assert_eq!(round_trip(false, true), (1, 7_000_000));
+            assert_eq!(round_trip(false, false), (2, 14_000_000));
+        });
+    });
 }
 
 #[test]
@@ -110,8 +195,9 @@ fn a_muted_replica_still_receives() {
     network.send(1, 3, request());
     assert!(network.receive(1).is_none());
     assert!(network.receive(3).is_some());
-    assert!(!network.switch.can_deliver(1, 3, MessageKind::Vote));
-    assert!(network.switch.can_deliver(3, 3, MessageKind::Vote));
+    let vote = Payload::Message(MessageKind::Vote, Arc::default());
+    assert!(!network.switch.can_deliver(1, 3, &vote));
+    assert!(network.switch.can_deliver(3, 3, &vote));
     network.switch.set_muted(3, false);
     network.send(3, 1, request());
     assert!(network.receive(1).is_some());
@@ -129,11 +215,10 @@ fn a_slow_network_delays_messages_without_loss() {
     assert!(network.receive(1).is_some(), "a message to itself is not delayed");
     let senders: Vec<_> = (0..2).filter_map(|_| Some(network.receive(2)?.0)).collect();
     assert!(senders == [1, 3] && start.elapsed() >= delay, "{senders:?}");
-    let snapshot = network.snapshot();
-    let latency = snapshot
-        .histogram_with("hotstuff_peer_latency_seconds", &[("peer", "2"), ("replica", "1")]);
-    // The histogram's values are in nanoseconds.
-    assert!(latency.expect("a latency histogram").min() >= Some(40_000_000));
+    network.ping(1, &[2]);
+    // The delay applies in both directions. The clocks may differ by a little.
+    let (count, sum_ns) = network.round_trips();
+    assert!(count == 1 && sum_ns >= 79_000_000, "{count} round trips took {sum_ns} ns");
     network.switch.set_delay(Duration::ZERO);
     assert!(network.switch.delivery_time().is_none());
 }

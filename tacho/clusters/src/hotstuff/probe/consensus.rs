@@ -2,26 +2,62 @@
 //!
 //! The documentation of each hook describes the event that it records.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use tachometer::group;
+use tachometer::{StageTimer, group};
 
 use super::{ByzantineBehavior, Probe, SafetyViolation, ViewChange, VotePhase, elapsed_ns, to_ns};
 use crate::clock::Stamp;
 use crate::hotstuff::config::ReplicaId;
-use crate::hotstuff::transaction::Transaction;
+use crate::hotstuff::handles::BlockStage;
 use crate::profiler::enter_hook;
 
-/// A committed block.
+/// A committed block. The times are those of this replica's own events.
 #[derive(Clone, Copy, Debug)]
 pub struct Commit<'a> {
     pub height: u64,
-    pub transactions: &'a [Transaction],
-    /// The time since the block was inserted into the block tree, or `None` if that time is no
-    /// longer known, as after a restart.
-    pub since_inserted: Option<Duration>,
-    /// The time since this replica proposed the block, or `None` if another replica did.
-    pub since_proposed: Option<Duration>,
+    pub transactions: usize,
+    pub committed_at: SystemTime,
+    /// `None` if these times are no longer known, as after a restart.
+    pub progress: Option<BlockProgress>,
+    /// `None` if another replica proposed the block.
+    pub proposed_at: Option<SystemTime>,
+    /// When each of the block's timed transactions arrived in this replica's mempool.
+    pub arrivals: &'a [SystemTime],
+}
+
+/// When a block entered the block tree, and when it passed the stages before its commit.
+#[derive(Clone, Copy, Debug)]
+pub struct BlockProgress {
+    pub inserted_at: SystemTime,
+    pub certified_at: Option<SystemTime>,
+    pub locked_at: Option<SystemTime>,
+}
+
+impl BlockProgress {
+    /// Replays the stages on a timer. A stage whose end was not seen counts towards the next one.
+    fn timer(&self, committed_at: SystemTime) -> StageTimer<BlockStage> {
+        // hotstuff_rs reports system times, but a timer takes stamps, which count clock ticks.
+        let stamp = tachometer::Stamp::from_bits;
+        let ns_per_2_32_ticks = u128::from(stamp(1 << 32).ns_since(stamp(0)).max(1));
+        let ticks_until = |time: SystemTime| {
+            let ns = time.duration_since(self.inserted_at).unwrap_or_default().as_nanos();
+            u64::try_from((ns << 32) / ns_per_2_32_ticks).unwrap_or(u64::MAX)
+        };
+        let start = Stamp::now().to_bits().saturating_sub(ticks_until(SystemTime::now()));
+        let mut timer = StageTimer::start_at(stamp(start));
+        let ends = [
+            (BlockStage::Certify, self.certified_at),
+            (BlockStage::Lock, self.locked_at),
+            (BlockStage::Commit, Some(committed_at)),
+        ];
+        for (stage, end) in ends {
+            if let Some(end) = end {
+                timer.end_stage_at(stage, stamp(start.saturating_add(ticks_until(end))));
+            }
+        }
+        timer
+    }
 }
 
 impl Probe {
@@ -43,22 +79,23 @@ impl Probe {
         let consensus = &handles.metrics.consensus;
         let performance = &handles.metrics.performance;
         consensus.committed_height.set(commit.height as f64);
-        let now = Stamp::now();
+        // `None` if the system clock was set back.
+        let ns_since = |then| commit.committed_at.duration_since(then).ok().map(to_ns);
         let group = group();
         group.add(&consensus.blocks_committed, 1);
-        group.record(&consensus.block_transactions, commit.transactions.len() as u64);
-        group.add(&performance.transactions_committed, commit.transactions.len() as u64);
-        if let Some(duration) = commit.since_inserted {
-            group.record(&consensus.block_commit_duration, to_ns(duration));
+        group.record(&consensus.block_transactions, commit.transactions as u64);
+        group.add(&performance.transactions_committed, commit.transactions as u64);
+        if let Some(duration_ns) = commit.proposed_at.and_then(ns_since) {
+            group.record(&performance.block_finalization_duration, duration_ns);
         }
-        if let Some(duration) = commit.since_proposed {
-            group.record(&performance.block_finalization_duration, to_ns(duration));
+        for duration_ns in commit.arrivals.iter().copied().filter_map(ns_since) {
+            group.record(&performance.transaction_confirmation_duration, duration_ns);
         }
-        for transaction in commit.transactions {
-            if transaction.submitted_at != Stamp::NONE {
-                let duration_ns = now.ns_since(transaction.submitted_at);
-                group.record(&performance.transaction_confirmation_duration, duration_ns);
-            }
+        drop(group);
+        if let Some(progress) = commit.progress
+            && progress.inserted_at <= commit.committed_at
+        {
+            handles.block_stages.finish(progress.timer(commit.committed_at), commit.height);
         }
     }
 
@@ -124,7 +161,7 @@ impl Probe {
         }
     }
 
-    /// Another replica committed a different block at the same height.
+    /// This replica saw proof that safety was violated.
     pub fn safety_violated(&self, kind: SafetyViolation) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {

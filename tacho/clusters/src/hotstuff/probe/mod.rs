@@ -16,7 +16,7 @@ mod storage;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 pub use tachometer::catalogue::hotstuff2::{
     ByzantineBehavior, CacheResult, Connection, ConnectionError, Disconnection, KeyType,
@@ -25,7 +25,7 @@ pub use tachometer::catalogue::hotstuff2::{
 };
 use tachometer::{Registry, Sampler};
 
-pub use self::consensus::Commit;
+pub use self::consensus::{BlockProgress, Commit};
 use super::config::ReplicaId;
 use super::handles::Handles;
 use super::store::Size;
@@ -99,6 +99,12 @@ impl Probe {
         if self.is_recording() { Stamp::now() } else { Stamp::NONE }
     }
 
+    /// Returns the time on the clock of hotstuff_rs's events, if the probe is recording.
+    pub fn system_time(&self) -> Option<SystemTime> {
+        let _section = enter_hook();
+        self.is_recording().then(SystemTime::now)
+    }
+
     /// Like [`Probe::stamp`], but only for the events that `sampler` selects.
     #[inline]
     pub fn stamp_sampled(&self, sampler: &mut Sampler) -> Stamp {
@@ -126,7 +132,54 @@ impl Probe {
 
 #[cfg(test)]
 mod tests {
+    use tachometer::ManualClock;
+
     use super::*;
+    use crate::hotstuff::app::VALIDATION_SAMPLE_EVERY;
+    use crate::hotstuff::store::{READ_SAMPLE_EVERY, WRITE_SAMPLE_EVERY};
+
+    #[test]
+    fn each_timed_hook_records_its_own_duration_and_nothing_from_a_pause() {
+        /// A histogram, the number of operations that one timed call stands for, and its hook.
+        type Case = (&'static str, u32, fn(&Probe, Stamp));
+        let cases: [Case; 8] = [
+            ("end_to_end", 1, Probe::transaction_confirmed),
+            ("state_transition", 1, Probe::block_applied),
+            ("state_query", 1, Probe::state_queried),
+            ("state_snapshot", 1, Probe::snapshot_taken),
+            ("storage_batch", 1, |probe, start| probe.batch_written(1, 1, 0, start)),
+            ("storage_read", READ_SAMPLE_EVERY.get(), |probe, start| {
+                probe.timed_read_finished(KeyType::Block, start);
+            }),
+            ("storage_write", WRITE_SAMPLE_EVERY.get(), |probe, start| {
+                probe.timed_write_finished(KeyType::Block, start);
+            }),
+            ("transaction_validation", VALIDATION_SAMPLE_EVERY.get(), |probe, start| {
+                probe.transaction_validated(Validity::Valid, start);
+            }),
+        ];
+        test_support::run_isolated(|| {
+            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+            let engine = test_support::manual_engine_with_clock(&registry, &clock);
+            let probe = Probe::register(&registry, 1).expect("the metrics register");
+            for (ms, (name, weight, hook)) in (1..).zip(cases) {
+                for (starts_paused, ends_paused) in [(false, false), (true, false), (false, true)] {
+                    clock.drive_timers(|| {
+                        probe.set_paused(starts_paused);
+                        let started_at = probe.stamp();
+                        clock.advance(Duration::from_millis(ms));
+                        probe.set_paused(ends_paused);
+                        hook(&probe, started_at);
+                    });
+                }
+                let snapshot = engine.refresh();
+                let found = snapshot.histogram(&format!("hotstuff_{name}_duration_seconds"));
+                let found = found.map(|found| (found.count(), found.sum())).expect(name);
+                let weight = u64::from(weight);
+                assert_eq!(found, (weight, u128::from(weight * ms * 1_000_000)), "{name}");
+            }
+        });
+    }
 
     #[test]
     fn a_paused_probe_records_nothing_and_reads_no_clock() {

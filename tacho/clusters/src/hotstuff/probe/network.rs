@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tachometer::group;
 
-use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, to_ns};
+use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, elapsed_ns, to_ns};
 use crate::clock::Stamp;
 use crate::hotstuff::config::ReplicaId;
 use crate::profiler::enter_hook;
@@ -27,8 +27,7 @@ impl Probe {
         }
     }
 
-    /// Sets the number of reachable peers, and the number of peers that are running but cut off by
-    /// a partition.
+    /// Sets the number of connected peers, and the number that neither answer nor refuse.
     pub fn set_peer_counts(&self, reachable: usize, partitioned: usize) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {
@@ -37,7 +36,7 @@ impl Probe {
         }
     }
 
-    /// The network was partitioned.
+    /// This replica was cut off from a peer, after it could reach every running peer.
     pub fn network_partitioned(&self) {
         let _section = enter_hook();
         if let Some(handles) = self.active_handles() {
@@ -83,17 +82,14 @@ impl Probe {
         }
     }
 
-    /// Records the latency of a message that this replica sent at `sent_at` and that `peer` took
-    /// from its inbox at `taken_at`. The receiver calls this hook on the sender's probe, so no
-    /// acknowledgement message is needed.
-    pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
+    /// `peer` answered the ping that this replica sent at `sent_at`.
+    pub fn ping_answered(&self, peer: ReplicaId, sent_at: Stamp) {
         let _section = enter_hook();
-        if sent_at != Stamp::NONE
-            && taken_at != Stamp::NONE
-            && let Some(member) = self.active_handles().and_then(|handles| handles.member(peer))
+        if let Some(member) = self.active_handles().and_then(|handles| handles.member(peer))
             && let Some(peer) = &member.peer
+            && let Some(duration_ns) = elapsed_ns(sent_at)
         {
-            peer.latency.record(taken_at.ns_since(sent_at));
+            peer.latency.record(duration_ns);
         }
     }
 
