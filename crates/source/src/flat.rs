@@ -1,37 +1,79 @@
 //! Converts samples to engine series. A histogram with `le` buckets or a summary becomes several
 //! series.
 
-use super::{
-    ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
-};
+use super::{ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue};
 use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::external::{ExternalValue, SeriesKey};
+use tachometer_engine::external::{ExternalValue, LabelPairs, SeriesKey, Update};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_support::input::text::truncate;
 
 /// One engine series, derived from a sample.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct FlatSeries<'a> {
-    pub(super) family: &'a SampleFamily,
-    pub(super) labels: &'a [(String, String)],
+struct FlatSeries<'a> {
+    family: &'a SampleFamily,
+    labels: &'a [(String, String)],
     /// Appended to the family's name, such as `_bucket`.
-    pub(super) suffix: &'static str,
+    suffix: &'static str,
     /// The name and value of the `le` or `quantile` label, if there is one.
-    pub(super) bound_label: Option<(&'static str, f64)>,
-    pub(super) kind: Kind,
-    pub(super) value: ExternalValue<'a>,
+    bound_label: Option<(&'static str, f64)>,
+    kind: Kind,
+    value: ExternalValue<'a>,
 }
 
-/// Calls `visit` with each engine series that `samples` yields.
-pub(super) fn flatten<'a>(samples: &'a Samples, mut visit: impl FnMut(FlatSeries<'a>)) {
-    for family in &samples.families {
-        for sample in &family.series {
-            flatten_sample(family, sample, &mut visit);
+/// Sets the engine series of `family` in `update`. `labels` converts the labels of a sample and the
+/// label of its bound to those of the series.
+///
+/// Only tachometer's JSON format has whole histograms, and only some formats have info metrics. So
+/// that the formats can be mixed, such a series takes the form that its metric already has.
+pub(super) fn set_family(
+    update: &mut Update<'_>,
+    family: &SampleFamily,
+    labels: impl Fn(&[(String, String)], Option<(&'static str, f64)>) -> LabelPairs,
+) {
+    let name = || escape_metric_name(&family.name);
+    let is_histogram = family.kind == SampleKind::Histogram;
+    let histogram = if is_histogram { update.histogram_to_join(&name()) } else { None };
+    let info = if family.name.ends_with("_info") { update.definition_of(&name()) } else { None };
+    for sample in &family.series {
+        if let Some(target) = &histogram
+            && let Some(buckets) = buckets_of(&sample.value)
+        {
+            let key = SeriesKey::new(&family.name, &sample.labels);
+            update.join_histogram(key, target, buckets, || labels(&sample.labels, None));
+            continue;
         }
+        flatten_sample(family, sample, &mut |mut flat| {
+            if let Some(info) = &info
+                && [flat.kind, info.kind]
+                    .iter()
+                    .all(|kind| matches!(kind, Kind::Info | Kind::Gauge))
+                && sample.as_number() == Some(1.0)
+            {
+                flat.kind = info.kind;
+            }
+            let describe = || (flat.definition(), labels(flat.labels, flat.bound_label));
+            update.set(flat.key(), flat.kind, flat.value, describe);
+        });
     }
 }
 
+/// Pairs of an upper bound and a cumulative count, followed by the count and the sum.
+type BucketsAndTotals<'a> = (&'a [(f64, f64)], f64, f64);
+
+fn buckets_of(value: &SampleValue) -> Option<BucketsAndTotals<'_>> {
+    match value {
+        SampleValue::Classic(ClassicHistogram { buckets, count, sum }) => {
+            Some((buckets, *count, sum.unwrap_or(f64::NAN)))
+        }
+        SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => {
+            Some((classic, *count, *sum))
+        }
+        _ => None,
+    }
+}
+
+/// Calls `visit` with each engine series that `sample` yields.
 fn flatten_sample<'a>(
     family: &'a SampleFamily,
     sample: &'a Sample,
@@ -97,7 +139,7 @@ fn scalar_kind(family: &SampleFamily, value: f64) -> Kind {
 }
 
 impl FlatSeries<'_> {
-    pub(super) fn key(&self) -> SeriesKey<'_> {
+    fn key(&self) -> SeriesKey<'_> {
         let bound = self.bound_label.map(|(_, bound)| bound);
         SeriesKey { name: &self.family.name, suffix: self.suffix, labels: self.labels, bound }
     }
@@ -120,7 +162,7 @@ impl FlatSeries<'_> {
         }
     }
 
-    pub(super) fn definition(&self) -> Definition {
+    fn definition(&self) -> Definition {
         let (precision, buckets) = match self.value {
             ExternalValue::Histogram(histogram) => {
                 let explicit =

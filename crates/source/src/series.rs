@@ -1,7 +1,7 @@
 //! Publishes the samples of a source as series of the engine, with the source's labels added. Two
 //! more series can describe the last poll: `up`, and the time at which the poll started.
 
-use super::flat::{FlatSeries, escape_label_name, flatten};
+use super::flat::{escape_label_name, set_family};
 use super::{PollSettings, Samples};
 use std::time::Duration;
 use tachometer_engine::external::{
@@ -134,10 +134,9 @@ impl SourceSeries {
         self.has_up = up.is_some();
         let refusals = self.table.update(|update| {
             self.info.set_poll_series(update, up);
-            flatten(samples, |flat| {
-                let describe = || (flat.definition(), self.info.labels(&flat));
-                update.set(flat.key(), flat.kind, flat.value, describe);
-            });
+            for family in &samples.families {
+                set_family(update, family, |labels, bound| self.info.labels(labels, bound));
+            }
         });
         // If the engine rejected the series that holds the poll time, do not count it as left out,
         // because the history falls back to snapshot times. Skip only one rejection with that name,
@@ -224,11 +223,10 @@ impl SourceInfo {
 
     /// Returns the labels that a series has in the engine. If one of its original labels has the
     /// name of an added label, the original gets the prefix `exported_`, as in Prometheus.
-    fn labels(&self, flat: &FlatSeries<'_>) -> LabelPairs {
-        let labels = flat.labels.iter();
+    fn labels(&self, labels: &[(String, String)], bound_label: Option<(&str, f64)>) -> LabelPairs {
         let mut labels: Vec<_> =
-            labels.map(|(name, value)| (escape_label_name(name), value.clone())).collect();
-        if let Some((name, bound)) = flat.bound_label {
+            labels.iter().map(|(name, value)| (escape_label_name(name), value.clone())).collect();
+        if let Some((name, bound)) = bound_label {
             labels.push((name.to_owned(), canonical_bound(bound)));
         }
         for (name, value) in &self.added_labels {

@@ -4,10 +4,35 @@
 //! The count and the sum are preserved. A value that is known only by its bucket is treated as that
 //! bucket's upper bound.
 
+use crate::limits::MAX_JSON_COUNT;
 use crate::{Definition, HistogramSnapshot, Kind};
 use tachometer_model::definition::{DefinitionExt as _, recorded_bounds, shape_of};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
+
+/// Returns a histogram in the unit of `target` from untrusted pairs of an upper bound and a
+/// cumulative count. Bounds that do not ascend are skipped, and the counts are made to agree with
+/// `count`.
+pub(super) fn from_buckets(
+    buckets: &[(f64, f64)],
+    count: f64,
+    sum: f64,
+    target: &Definition,
+) -> HistogramSnapshot {
+    let count = (count as u64).min(MAX_JSON_COUNT);
+    let (mut bounds, mut cumulative) = (Vec::new(), Vec::new());
+    for &(bound, up_to_bound) in buckets {
+        if bound.is_finite() && bounds.last().is_none_or(|last| bound > *last) {
+            bounds.push(bound);
+            let previous = cumulative.last().copied().unwrap_or(0);
+            cumulative.push((up_to_bound as u64).clamp(previous, count));
+        }
+    }
+    let largest_sum = count as f64 * (u64::MAX / target.unit.divisor()) as f64;
+    let sum = if target.kind == Kind::Histogram && sum > largest_sum { largest_sum } else { sum };
+    let empty = HistogramSnapshot::empty_of(target);
+    empty.with_received_explicit(bounds, cumulative.into(), count, sum)
+}
 
 /// Converts `histogram` to the bucket layout of the metric `target`. Returns `None` if the
 /// conversion is unnecessary or impossible. `last` is the previous result for the same series.

@@ -4,7 +4,7 @@
 //! The update edits a copy of the table's values. Snapshots see the copy once the update finishes.
 
 use super::LabelPairs;
-use super::reshape::reshape;
+use super::reshape::{from_buckets, reshape};
 use super::table::{Entry, InterruptedSeries, Origin, Table};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, Unit};
@@ -179,6 +179,45 @@ impl<'a> Update<'a> {
         self.set_series(key, kind, value, &describe, is_counted_from_zero);
     }
 
+    /// Returns the definition of the metric `name`, if the registry has that metric.
+    pub fn definition_of(&self, name: &str) -> Option<Arc<Definition>> {
+        self.table.registry.upgrade()?.definition_of(name)
+    }
+
+    /// Returns the histogram with which the series `NAME_bucket` would conflict, if there is one.
+    /// Such buckets can only be [joined](Update::join_histogram) to that histogram.
+    pub fn histogram_to_join(&self, name: &str) -> Option<Arc<Definition>> {
+        self.table.registry.upgrade()?.histogram_to_join(name)
+    }
+
+    /// Sets a series of the histogram `target` from pairs of an upper bound and a cumulative count.
+    /// `labels` is only called for a new series.
+    pub fn join_histogram(
+        &mut self,
+        key: SeriesKey<'_>,
+        target: &Definition,
+        (buckets, count, sum): (&[(f64, f64)], f64, f64),
+        labels: impl Fn() -> LabelPairs,
+    ) {
+        let received = from_buckets(buckets, count, sum, target);
+        // The conversion cannot fail, because `received` has the unit of `target`.
+        let Some(histogram) = reshape(&received, target, self.last_histogram(key)) else { return };
+        let is_counted_from_zero = self.table.origin == Origin::Collected;
+        let histogram = Arc::new(histogram);
+        let (value, describe) =
+            (ExternalValue::Histogram(&histogram), || (target.clone(), labels()));
+        self.set_series(key, target.kind, value, &describe, is_counted_from_zero);
+    }
+
+    /// Returns the previous value of the histogram series `key`.
+    fn last_histogram(&mut self, key: SeriesKey<'_>) -> Option<&HistogramSnapshot> {
+        key.encode_into(&mut self.key);
+        match self.table.series.get(&self.key[..])?.store_index {
+            StoreIndex::Histogram(index) => Some(&self.values.histograms[index].histogram),
+            StoreIndex::Scalar(_) => None,
+        }
+    }
+
     /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns that
     /// metric's definition and the converted histogram.
     fn reshape_if_needed(
@@ -186,15 +225,11 @@ impl<'a> Update<'a> {
         key: SeriesKey<'_>,
         histogram: &HistogramSnapshot,
     ) -> Option<(Arc<Definition>, Arc<HistogramSnapshot>)> {
-        let Table { reshaped_histograms, series, update_number, .. } = &mut *self.table;
-        let (target, last_set) = reshaped_histograms.get_mut(key.name)?;
-        *last_set = *update_number;
-        key.encode_into(&mut self.key);
-        let last = match series.get(&self.key[..]).map(|entry| entry.store_index) {
-            Some(StoreIndex::Histogram(index)) => Some(&*self.values.histograms[index].histogram),
-            _ => None,
-        };
-        Some((target.clone(), Arc::new(reshape(histogram, target, last)?)))
+        let (target, last_set) = self.table.reshaped_histograms.get_mut(key.name)?;
+        *last_set = self.table.update_number;
+        let target = target.clone();
+        let histogram = reshape(histogram, &target, self.last_histogram(key))?;
+        Some((target, Arc::new(histogram)))
     }
 
     /// Whether the histogram `name` is published as `_bucket`, `_sum` and `_count` series.

@@ -125,6 +125,17 @@ impl Registry {
             .with_tables(|tables| tables.families.get(name).map(|family| family.definition.clone()))
     }
 
+    /// See [`Update::histogram_to_join`](crate::external::Update::histogram_to_join).
+    pub(crate) fn histogram_to_join(&self, name: &str) -> Option<Arc<Definition>> {
+        self.inner.with_tables(|tables| {
+            let family = tables.families.get(name)?;
+            // An imported float histogram gives way to `NAME_bucket` instead.
+            let stays = family.definition.kind == Kind::Histogram
+                || family.definition.kind == Kind::FloatHistogram && !family.is_imported;
+            stays.then(|| family.definition.clone())
+        })
+    }
+
     /// Stores the `values` that the quantile series `handle` was computed from. They are freed when
     /// the series is removed, so the caller must [end](Registry::end_external) the series.
     pub(crate) fn keep_quantile_values(&self, handle: &ExternalHandle, values: FinalQuantile) {
@@ -233,13 +244,21 @@ impl Tables {
             Refusal { name: definition.name.clone(), cause, error }
         };
         self.had_imported_series = true;
+        // A histogram at full resolution replaces the imported `_bucket`, `_sum` and `_count` series
+        // of its name. Their tables then join the histogram.
+        let replaces_buckets = definition.kind == Kind::Histogram
+            && !self.families.contains_key(&definition.name)
+            && (self.families.get(&format!("{}_bucket", definition.name)))
+                .is_some_and(|buckets| buckets.is_imported && is_counter(buckets.definition.kind));
         while let Some(conflicting) = self.conflicting_family(&definition) {
             let current = conflicting.definition.clone();
             // Evict an imported family whose series have all ended. Also evict the external float
             // histogram `NAME` if the new series is named `NAME_bucket`. The table that owns the
             // histogram then splits it into plain `_bucket`, `_sum` and `_count` series.
             let can_evict = conflicting.is_imported
-                && (!conflicting.has_live_series() || is_buckets_of(&definition, &current));
+                && (replaces_buckets
+                    || !conflicting.has_live_series()
+                    || is_buckets_of(&definition, &current));
             if !can_evict {
                 return Err(refuse(conflicting.conflict_cause(&definition), current.to_string()));
             }

@@ -12,6 +12,7 @@ mod http;
 mod include;
 mod interrupted;
 mod mapping;
+mod mixed_formats;
 mod real;
 mod scraped;
 mod set;
