@@ -8,9 +8,10 @@
 //!
 //! A resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
 //!
-//! There are two differences from Prometheus. First, an alert does not end merely because its input
+//! There are three differences from Prometheus. First, an alert does not end merely because its input
 //! data is missing; see `resolution.rs`. Second, a rule that has reached its maximum number of
-//! alerts keeps its existing alerts and omits new ones.
+//! alerts keeps its existing alerts and omits new ones. Third, a rule manager keeps an alert pending
+//! until a newer sample confirms it; see `confirmation.rs`.
 
 use super::evaluate::duration_to_ms;
 use super::file::Rule;
@@ -114,7 +115,8 @@ pub(crate) type StateChanges = Vec<(AlertState, Alert)>;
 /// Updates a rule's alerts from the current result of its expression.
 ///
 /// `results` maps the labels of each alert to its annotations and value. An active alert that is
-/// missing from `results` ends only if `has_cleared` returns `true` for it.
+/// missing from `results` ends only if `has_cleared` returns `true` for it. A pending alert
+/// fires only if `is_confirmed` does.
 ///
 /// Returns the state changes, and the number of new alerts that were omitted because `max_alerts`
 /// alerts were already active.
@@ -125,6 +127,7 @@ pub(crate) fn advance(
     rule: &Rule,
     max_alerts: usize,
     has_cleared: impl Fn(&Alert) -> bool,
+    is_confirmed: impl Fn(&Alert) -> bool,
 ) -> (StateChanges, usize) {
     let mut changes = Vec::new();
     let (for_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
@@ -177,7 +180,7 @@ pub(crate) fn advance(
             changes.push((AlertState::Inactive, alert.clone()));
         }
         let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
-        if alert.state == AlertState::Pending && elapsed_ms >= for_ms {
+        if alert.state == AlertState::Pending && elapsed_ms >= for_ms && is_confirmed(alert) {
             alert.state = AlertState::Firing;
             alert.fired_at_ms = Some(now_ms);
             changes.push((AlertState::Pending, alert.clone()));

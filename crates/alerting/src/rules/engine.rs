@@ -2,6 +2,7 @@
 
 use super::alert::{Alert, AlertState, Transition};
 use super::binding::{BindingBudget, BindingSlot};
+use super::confirmation::Evidence;
 use super::diagnosis::annotate;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
@@ -279,12 +280,13 @@ impl Rules {
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
-        self.evaluate_due(Duration::ZERO, now_ms, source, None, /* is_fresh */ true)
+        self.evaluate_due(Duration::ZERO, now_ms, source, None, /* is_fresh */ true, None)
     }
 
     /// Like [`Rules::evaluate`], for a caller that evaluates about once per `call_interval`. Groups
     /// whose interval is at most `call_interval` are always due. No alert resolves unless the
-    /// source has new data (`is_fresh`).
+    /// source has new data (`is_fresh`). If `source` is filled from snapshots, `snapshot_ms` is the
+    /// time of the latest one, and pending alerts need [confirmation](super::confirmation).
     ///
     /// `bind`, if set, lets each rule cache which series of `source` it selects. These caches (the
     /// bindings) are kept between calls, so `bind` must be the same in every call.
@@ -295,7 +297,9 @@ impl Rules {
         source: &dyn Source,
         bind: Option<&dyn Bind>,
         is_fresh: bool,
+        snapshot_ms: Option<i64>,
     ) -> Evaluation {
+        let evidence = snapshot_ms.map(|time_ms| Evidence::new(time_ms, now_ms, &self.groups));
         // Track the output series of rules that are failing, or that depend on a failing rule. A
         // rule that reads one of these series lacks input, so its alerts must not resolve.
         let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
@@ -343,8 +347,15 @@ impl Rules {
                 let on_read = |has_data| tracked.record_read(|| has_data);
                 let binding_inputs =
                     bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
-                let context =
-                    RuleContext { source, settings, now_ms, query_time_ms, limit, lacks_input };
+                let context = RuleContext {
+                    source,
+                    settings,
+                    now_ms,
+                    query_time_ms,
+                    limit,
+                    lacks_input,
+                    evidence: evidence.as_ref(),
+                };
                 let started = elapsed();
                 let result = context.evaluate(rule, state, binding_inputs, binding_budget);
                 state.has_no_data = rule.is_alert && tracked.found_no_data();

@@ -1,7 +1,8 @@
 //! Evaluates one rule: its query, the series it records, its alerts.
 
-use super::alert::{self, Alert, StateChanges};
+use super::alert::{self, Alert, AlertState, StateChanges};
 use super::binding::BindingBudget;
+use super::confirmation::Evidence;
 use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
 use super::template::{Template, TemplateInputs};
@@ -34,6 +35,8 @@ pub(crate) struct RuleContext<'a> {
     pub(crate) limit: u64,
     /// Whether input data is missing, in which case no alert may resolve.
     pub(crate) lacks_input: bool,
+    /// What confirms pending alerts. With `None`, time alone fires them, as in Prometheus.
+    pub(crate) evidence: Option<&'a Evidence>,
 }
 
 /// The samples that a rule records.
@@ -131,9 +134,22 @@ impl RuleContext<'_> {
             !self.lacks_input
                 && present_series.as_ref().is_none_or(|series| series.could_produce(&alert.labels))
         };
+        let is_due = |alert: &&Alert| {
+            alert.state == AlertState::Pending
+                && self.now_ms.saturating_sub(alert.active_at_ms) >= duration_to_ms(rule.hold)
+        };
+        let unconfirmed = self.unconfirmed(rule, &Vec::from_iter(alerts.values().filter(is_due)));
+        let is_confirmed = |alert: &Alert| !unconfirmed.contains(&alert.labels);
         let max_alerts = self.max_alerts();
-        let (changes, omitted) =
-            alert::advance(alerts, current_alerts, self.now_ms, rule, max_alerts, has_cleared);
+        let (changes, omitted) = alert::advance(
+            alerts,
+            current_alerts,
+            self.now_ms,
+            rule,
+            max_alerts,
+            has_cleared,
+            is_confirmed,
+        );
 
         let mut samples = Vec::new();
         for alert in alerts.values().filter(|alert| alert.is_active()) {

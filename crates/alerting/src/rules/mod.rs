@@ -6,6 +6,7 @@
 mod alert;
 mod binding;
 mod cause;
+mod confirmation;
 mod diagnosis;
 mod engine;
 mod error;

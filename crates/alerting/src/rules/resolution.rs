@@ -94,10 +94,15 @@ impl PresentSeries {
 
 /// Whether the time range has a sample, and the last one is not a staleness marker.
 pub(crate) fn is_present(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
+    latest_sample_ms(series, from_ms, to_ms).is_some()
+}
+
+/// Returns the time of the last sample in the time range, unless that is a staleness marker.
+pub(crate) fn latest_sample_ms(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<i64> {
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);
     let last = floats.last().map(|(time, value)| (*time, !is_stale(*value)));
     let histogram = series.latest_histogram(from_ms, to_ms).map(|(time, _)| (time, true));
     // The pairs compare by time first, so `max` picks the later sample.
-    last.max(histogram).is_some_and(|(_, is_present)| is_present)
+    last.max(histogram).and_then(|(time, is_present)| is_present.then_some(time))
 }

@@ -98,7 +98,7 @@ impl Subscriber for Evaluator {
 
         *self.last_snapshot.lock() = Some((now_ms, snapshot.elapsed()));
         if self.engine.is_manual() {
-            self.evaluate(Some(snapshot.generation()), now_ms);
+            self.evaluate(Some(snapshot.generation()), now_ms, now_ms);
             return;
         }
         let has_skipped = self.mailbox.post(snapshot.generation(), now_ms);
@@ -212,14 +212,16 @@ impl Evaluator {
     /// The main loop of the manager's thread.
     fn run(&self) {
         let mut clock = EvaluationClock::default();
+        let mut snapshot_ms = i64::MIN;
         loop {
             match self.mailbox.receive() {
                 Message::Snapshot(generation, now_ms) => {
-                    self.evaluate(Some(generation), clock.with_snapshot(now_ms));
+                    snapshot_ms = now_ms;
+                    self.evaluate(Some(generation), clock.with_snapshot(now_ms), snapshot_ms);
                 }
                 Message::Overdue => {
                     self.increment(|metrics| &metrics.overdue);
-                    self.evaluate(None, clock.without_snapshot(self.clock_ms()));
+                    self.evaluate(None, clock.without_snapshot(self.clock_ms()), snapshot_ms);
                 }
                 Message::Stop => return self.save_state(),
             }
@@ -238,8 +240,8 @@ impl Evaluator {
     }
 
     /// Evaluates the groups that are due, and calls observers and subscribers. `generation` is
-    /// `None` if no snapshot arrived.
-    fn evaluate(&self, generation: Option<u64>, now_ms: i64) {
+    /// `None` if no snapshot arrived. `snapshot_ms` is the time of the latest snapshot.
+    fn evaluate(&self, generation: Option<u64>, now_ms: i64, snapshot_ms: i64) {
         let started = Instant::now();
         // Counts this evaluation against the CPU budget until the guard is dropped.
         let _budget_guard = self.mailbox.throttle.begin();
@@ -251,8 +253,11 @@ impl Evaluator {
             if self.mailbox.is_engine_stopping() { Duration::MAX } else { self.engine.interval() };
         let source = &*self.source;
         let bind = self.source.as_bind();
+        // Only the samples of the engine's history depend on its snapshots.
+        let snapshot_ms = self.history.as_ref().map(|_| snapshot_ms);
+        let is_fresh = generation.is_some();
         let evaluate =
-            || rules.evaluate_due(call_interval, now_ms, source, bind, generation.is_some());
+            || rules.evaluate_due(call_interval, now_ms, source, bind, is_fresh, snapshot_ms);
         // After a panic, the remaining rules wait for the next snapshot. The panic payload is
         // discarded, because the panic hook has already printed it.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {

@@ -5,6 +5,7 @@ mod alert_config;
 mod binding;
 mod capacity;
 mod causes;
+mod confirmation;
 mod culprits;
 mod diagnosis;
 mod engine;
