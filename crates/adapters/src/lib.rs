@@ -33,6 +33,8 @@ pub mod openraft_0_10;
 mod openraft_common;
 #[cfg(feature = "opentelemetry")]
 pub mod opentelemetry;
+#[cfg(all(feature = "process", unix))]
+mod pauses;
 #[cfg(feature = "process")]
 #[cfg_attr(not(unix), path = "process_unsupported.rs")]
 pub mod process;

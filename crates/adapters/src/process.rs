@@ -22,6 +22,8 @@
 //! | `process_context_switches_total{kind}` | `getrusage`; not available for another process |
 //! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
+//! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1 or 2 |
+//! | `process_paused_seconds_total` | The lateness of a thread that wakes every 100 ms while an engine runs; not available for another process. A pause of a virtual machine counts only if the guest's clock includes it |
 //!
 //! Reading the files takes about twice as long as taking a snapshot, so the engine's periodic
 //! snapshots read them only every 15 seconds. A snapshot taken on request, such as for a scrape,
@@ -30,6 +32,7 @@
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
 //! affected gauges become NaN and the counters keep their values.
 
+use crate::pauses::Pauses;
 use crate::usage::usage;
 use procfs_core::FromRead;
 use procfs_core::process::{Stat, StatM};
@@ -39,9 +42,11 @@ use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
-use tachometer_catalogue::process::ProcessMetrics;
-use tachometer_engine::adapter::{attached, declare_bundle};
+use tachometer_catalogue::process::{ProcessMetrics, StarvationMetrics};
+use tachometer_engine::adapter::{attached, declare_bundle, when_running};
+use tachometer_engine::resources::Cgroup;
 use tachometer_engine::runtime::is_periodic_snapshot;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
 use tachometer_support::sync::Mutex;
@@ -101,10 +106,11 @@ struct RegisteredDirectories(Mutex<Vec<PathBuf>>);
 /// snapshot.
 fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut procfs = Procfs::new(directory);
-    let declaration = ProcessMetrics::declaration();
+    let declarations = [ProcessMetrics::declaration(), StarvationMetrics::declaration()];
     let mut handles = Vec::new();
     for (name, label, value) in procfs.read() {
-        let series = declaration.series().iter().find(|series| series.name() == name);
+        let mut declared = declarations.iter().flat_map(|bundle| bundle.series());
+        let series = declared.find(|series| series.name() == name);
         let (Some(series), Some(_)) = (series, value) else {
             handles.push(Handle::Absent);
             continue;
@@ -119,9 +125,20 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
             _ => Handle::Gauge(builder.gauge()?),
         });
     }
-    declare_bundle(registry, &declaration);
-    let state = Mutex::new(ProcessSeries { procfs, pid: std::process::id(), handles });
+    for declaration in &declarations {
+        declare_bundle(registry, declaration);
+    }
+    let pauses = procfs.is_self.then(|| Pauses::new(registry));
+    let state = ProcessSeries { procfs, pauses, pid: std::process::id(), handles };
+    let state = Arc::new(Mutex::new(state));
+    let weak_state = Arc::downgrade(&state);
     registry.before_snapshots(move || state.lock().update());
+    // Watch for pauses from the start, because the first snapshot may be a long time away.
+    when_running(registry, move || {
+        if let Some(state) = weak_state.upgrade() {
+            state.lock().add_pauses();
+        }
+    });
     Ok(())
 }
 
@@ -136,19 +153,31 @@ enum Handle {
 
 struct ProcessSeries {
     procfs: Procfs,
+    /// `None` for another process.
+    pauses: Option<Pauses>,
     /// The ID of the process that last updated the series. It changes in a forked child.
     pid: u32,
     /// One handle for each element of a `Reading`, in the same order.
     handles: Vec<Handle>,
 }
 
-/// The values of all series of [`ProcessMetrics`], in a fixed order. Each element holds the series'
-/// name, its label value if it has a label, and the value if it could be read. CPU time is in
-/// nanoseconds, although it is exported in seconds.
-type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
+/// The values of all series, in a fixed order. Each element holds the series' name, its label value
+/// if it has a label, and the value if it could be read. Counters of time are in nanoseconds,
+/// although they are exported in seconds.
+type Reading = [(&'static str, Option<&'static str>, Option<f64>); 19];
 
 impl ProcessSeries {
+    /// Adds the latest pauses to their counter, which is the last handle.
+    fn add_pauses(&mut self) {
+        if let (Some(pauses), Some(Handle::Counter(counter, _))) =
+            (&mut self.pauses, self.handles.last())
+        {
+            counter.add(pauses.take().as_nanos() as u64);
+        }
+    }
+
     fn update(&mut self) {
+        self.add_pauses();
         // In a forked child, both the kernel's statistics and the counters restart from zero.
         let pid = std::process::id();
         let has_forked = std::mem::replace(&mut self.pid, pid) != pid;
@@ -260,6 +289,8 @@ impl Procfs {
         let since_boot = stat.map(|stat| stat.starttime as f64 / ticks_per_second);
         let start = since_boot.and_then(|seconds| Some(self.boot_time()? + seconds));
 
+        let [throttled_ns, memory_limit] = self.cgroup();
+
         let switches = "context_switches_total";
         let reading = [
             ("cpu_seconds_total", None, cpu_ns),
@@ -278,9 +309,24 @@ impl Procfs {
             ("max_fds", None, max_files),
             ("virtual_memory_max_bytes", None, max_address_space),
             ("open_fds", None, self.open_files()),
+            ("cgroup_cpu_throttled_seconds_total", None, throttled_ns),
+            ("cgroup_memory_limit_bytes", None, memory_limit),
+            // No file has this total. `ProcessSeries::add_pauses` adds to it.
+            ("paused_seconds_total", None, self.is_self.then_some(0.0)),
         ];
         self.last_reading = Some((reading, Instant::now()));
         reading
+    }
+
+    /// Returns the throttled nanoseconds and the memory limit of the process's control group.
+    fn cgroup(&mut self) -> [Option<f64>; 2] {
+        // Another process may have other mounts, which its `root` leads to.
+        let root = if self.is_self { PathBuf::from("/") } else { self.directory.join("root") };
+        let read = |path: &Path| fs::read_to_string(root.join(path.strip_prefix("/").ok()?)).ok();
+        let groups = self.read_file("cgroup");
+        let cgroup = Cgroup::new(&groups, read);
+        let to_float = |value| if value == u64::MAX { f64::INFINITY } else { value as f64 };
+        [cgroup.throttled_ns().map(|ns| ns as f64), cgroup.memory_limit().map(to_float)]
     }
 
     /// Returns the bytes received and sent over the network.

@@ -1,6 +1,7 @@
-//! A safe wrapper for the system call `getrusage`, which `rustix` does not provide.
+//! Safe wrappers for the system calls `getrusage` and `clock_gettime`.
 
 use std::mem::MaybeUninit;
+use std::time::Duration;
 
 /// CPU time and context switches of the process, including threads that have exited.
 #[derive(Clone, Copy, Debug)]
@@ -23,4 +24,18 @@ pub(crate) fn usage() -> Option<Usage> {
         voluntary_switches: raw.ru_nvcsw as f64,
         involuntary_switches: raw.ru_nivcsw as f64,
     })
+}
+
+/// Reads a monotonic clock that, on Linux and macOS, also runs while the machine is suspended.
+pub(crate) fn time_since_boot() -> Duration {
+    #[cfg(target_os = "linux")]
+    const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
+    #[cfg(not(target_os = "linux"))]
+    const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
+    let mut raw = MaybeUninit::<libc::timespec>::zeroed();
+    // SAFETY: the pointer is to a local `timespec`, which the call fills or leaves unchanged.
+    unsafe { libc::clock_gettime(CLOCK, raw.as_mut_ptr()) };
+    // SAFETY: a `timespec` consists of integers, and all bytes were zeroed.
+    let raw = unsafe { raw.assume_init() };
+    Duration::new(raw.tv_sec as u64, raw.tv_nsec as u32)
 }

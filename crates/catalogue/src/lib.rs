@@ -44,6 +44,7 @@ pub fn declarations() -> Vec<Bundle> {
         mixnet::MixnetMetrics::declaration(),
         system::SystemMetrics::declaration(),
         process::ProcessMetrics::declaration(),
+        process::StarvationMetrics::declaration(),
         fleet::FleetMetrics::declaration(),
     ]);
     all

@@ -84,3 +84,33 @@ bundle! {
             => asks("How much is sent?"), titled("Network bytes sent");
     }
 }
+
+bundle! {
+    /// What keeps a process from running: pauses, and the limits of its control group.
+    #[non_exhaustive]
+    pub struct StarvationMetrics("process_", "Process starvation") {
+        /// Time for which the process did not run, for example because it was stopped or frozen.
+        /// Only pauses of more than 100 ms count.
+        pub paused: Counter = "paused_seconds_total", unit(Unit::Nanoseconds)
+            => asks("Was the process stopped, frozen or suspended?"), titled("Time paused, per second"),
+               alert(Alert::when_beyond("ProcessPaused", "rate(process_paused_seconds_total[1m])", Bound::Above(0.1))
+                   .component("host")
+                   .summary("The process was paused")
+                   .description("The process did not run for {{ $value | humanizePercentage }} of the last minute.")
+                   .action("Look for a stop signal, a debugger, a frozen container, a paused virtual machine or heavy swapping."));
+        /// Time for which the CPU limits of the process's control group and its ancestors held
+        /// threads back, summed over the CPUs.
+        pub cpu_throttled: Counter = "cgroup_cpu_throttled_seconds_total", unit(Unit::Nanoseconds)
+            => asks("Does a CPU limit hold the process back?"), titled("Time throttled, per second"),
+               alert(Alert::when_beyond("ProcessThrottled", "rate(process_cgroup_cpu_throttled_seconds_total[1m])", Bound::Above(0.25))
+                   .hold(Duration::from_secs(60))
+                   .component("host")
+                   .summary("A CPU limit holds the process back")
+                   .description("Threads wait {{ $value | humanizeDuration }} per second for the CPU quota of their control group.")
+                   .action("Raise the CPU limit of the container or service, or reduce its load."));
+        /// The lowest memory limit of the process's control group and its ancestors; +Inf if there
+        /// is none.
+        pub memory_limit: Gauge = "cgroup_memory_limit_bytes", unit(Unit::Bytes)
+            => asks("How much memory may the process's control group use?"), titled("Memory limit");
+    }
+}

@@ -13,7 +13,9 @@ pub use crate::record::builder::register_slot;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::registry::attached::attached;
-pub use crate::registry::collectors::{add_named_collector, add_weak_collector, when_running};
+pub use crate::registry::collectors::{
+    add_named_collector, add_weak_collector, keep_while_running, when_running,
+};
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};

@@ -75,12 +75,12 @@ pub(super) struct Metadata {
 /// Returns a bundle of default panels for the service's own metrics.
 ///
 /// If a `declared` bundle already describes the service, returns `None` without calling `metadata`.
-/// Any bundle other than the generic `process` bundle counts as describing the service.
+/// Any bundle other than the generic ones of the process counts as describing the service.
 pub(super) fn default_bundle(
     declared: &[Bundle],
     metadata: impl FnOnce() -> Option<BTreeMap<String, Vec<Metadata>>>,
 ) -> Option<Bundle> {
-    if declared.iter().any(|bundle| bundle.id != "process") {
+    if declared.iter().any(|bundle| !["process", "process_starvation"].contains(&&*bundle.id)) {
         return None;
     }
     let is_service_metric =

@@ -15,6 +15,8 @@ mod process;
 mod raft;
 mod raft_stages;
 mod repeated;
+#[cfg(target_os = "linux")]
+mod starvation;
 mod tokio;
 mod tower;
 mod trace;

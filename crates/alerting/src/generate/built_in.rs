@@ -30,7 +30,7 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
         ],
     ),
     ("Storage", &[("RaftMetrics", &["Snapshots", "Log"]), ("StorageMetrics", &[])]),
-    ("System", &[("ProcessMetrics", &[]), ("SystemMetrics", &[])]),
+    ("System", &[("ProcessMetrics", &[]), ("StarvationMetrics", &[]), ("SystemMetrics", &[])]),
     ("Event store", &[("EventStoreMetrics", &[]), ("ControlPlaneMetrics", &[])]),
     ("Nodes", &[("NodeMetrics", &[]), ("DeploymentMetrics", &[])]),
 ];

@@ -12,7 +12,7 @@ use tachometer::catalogue::hotstuff2::{
 };
 use tachometer::catalogue::mixnet::MixnetMetrics;
 use tachometer::catalogue::node::NodeMetrics;
-use tachometer::catalogue::process::ProcessMetrics;
+use tachometer::catalogue::process::{ProcessMetrics, StarvationMetrics};
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
 use tachometer::catalogue::system::SystemMetrics;
 use tachometer::declare::{Bundle, Series};
@@ -423,6 +423,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             network_transmit
         }
     );
+    drive!(recording, registry, StarvationMetrics { paused, cpu_throttled, memory_limit });
     drive!(
         recording,
         registry,

@@ -211,6 +211,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
         ("MixnetMetrics", mixnet::MixnetMetrics::NAMES),
         ("SystemMetrics", system::SystemMetrics::NAMES),
         ("ProcessMetrics", process::ProcessMetrics::NAMES),
+        ("StarvationMetrics", process::StarvationMetrics::NAMES),
         ("FleetMetrics", fleet::FleetMetrics::NAMES),
     ];
     all.into_iter().find(|(name, _)| *name == bundle).map(|(_, names)| names)

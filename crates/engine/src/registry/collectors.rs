@@ -123,6 +123,16 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
     start();
 }
 
+/// Keeps `value` until the engine of `registry` stops. Drops it at once if `registry` has no engine
+/// in this process.
+pub fn keep_while_running(registry: &Registry, value: Arc<dyn Any + Send + Sync>) {
+    registry.inner.with_tables(|tables| {
+        if tables.has_engine() {
+            tables.kept_while_running.push(value.clone());
+        }
+    });
+}
+
 impl RegistryInner {
     /// Runs the callbacks that [`when_running`] has deferred. Called when an engine starts on the
     /// registry.

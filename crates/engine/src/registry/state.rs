@@ -101,6 +101,8 @@ pub(crate) struct Tables {
     pub(super) start_callbacks: Vec<StartCallback>,
     /// The callbacks that run during each snapshot, for example to expire idle series of adapters.
     pub(super) sweepers: List<Weak<dyn Sweep>>,
+    /// See [`keep_while_running`](super::collectors::keep_while_running).
+    pub(super) kept_while_running: Vec<Arc<dyn std::any::Any + Send + Sync>>,
     /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
     /// that started the engine, so a forked child can tell that the engine is not its own.
     engine_fork_generation: Option<u64>,
@@ -162,7 +164,7 @@ impl RegistryInner {
             tables.engine_fork_generation = None;
             tables.last_snapshot = snapshot.map(|snapshot| (fork_generation, snapshot));
             tables.edits.discard();
-            tables.remove_ended(usize::MAX)
+            (tables.remove_ended(usize::MAX), std::mem::take(&mut tables.kept_while_running))
         });
     }
 }

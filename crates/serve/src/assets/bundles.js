@@ -33,8 +33,11 @@ function made(metric, { type, help, unit }) {
   return { ...base, kind: "lines", targets: [{ expression, legend: "" }] };
 }
 
+/** The bundles that every process has. */
+const PROCESS_BUNDLES = ["process", "process_starvation"];
+
 /** Whether a group of panels is a bundle that the service itself records. */
-export const describesService = ({ id, isIdle }) => !["process", "other"].includes(id) && !isIdle;
+export const describesService = ({ id, isIdle }) => ![...PROCESS_BUNDLES, "other"].includes(id) && !isIdle;
 
 /** Loads the bundles, and the metadata and names of all metrics. Unless `isStrict`, it goes on without the last two. */
 export async function inventory(isStrict = false) {
@@ -48,7 +51,7 @@ export function groups({ bundles, metadata, names }) {
   const declared = new Set();
   const out = [];
   // What a program is for comes before what it uses of the machine.
-  const isAbout = (bundle) => Number(bundle.id === "process");
+  const isAbout = (bundle) => Number(PROCESS_BUNDLES.includes(bundle.id));
   bundles.sort((a, b) => isAbout(a) - isAbout(b));
   for (const bundle of bundles) {
     const extra = companions(bundle);

@@ -158,6 +158,9 @@ scenarios! {
     "SystemNodesLost": {"system_total_nodes" "5x130 4x70"} / {"system_total_nodes" "5x200"};
     "ProcessFilesNearLimit": {"process_open_fds" "950x200"} {"process_max_fds" "1000x200"}
         / {"process_open_fds" "10x200"} {"process_max_fds" "1000x200"};
+    "ProcessPaused": {"process_paused_seconds_total" "0x140 10x60"} / {"process_paused_seconds_total" "0x140 1x60"};
+    "ProcessThrottled": {"process_cgroup_cpu_throttled_seconds_total" "0+2x200"}
+        / {"process_cgroup_cpu_throttled_seconds_total" "0+0.1x200"};
 
     "FleetTargetDown": {"fleet_target_up{instance=\"a\"}" "0x200"} / {"fleet_target_up{instance=\"a\"}" "1x200"};
     "FleetTargetProblem": {"tachometer_source_problem{source=\"a\",problem=\"line 3\"}" "1x200"}
