@@ -176,7 +176,7 @@ impl<S: Stream + ?Sized> Connection<S> {
     /// reference that can be upgraded only while the client is waiting.
     pub(crate) fn await_call(&mut self, call: &ApiCall, deadline: Instant) -> Weak<()> {
         if let State::Pending = self.state {
-            let opens_dashboard = call.is_dashboard_update() && !self.request_info.omits_body;
+            let opens_dashboard = call.asks_for_stream() && !self.request_info.omits_body;
             self.state = State::Evaluating { opens_dashboard };
         }
         self.has_query = call.queue() == Queue::Queries;

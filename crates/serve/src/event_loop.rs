@@ -312,7 +312,7 @@ impl EventLoop {
         for (id, call) in calls {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
 
-            let opens_dashboard = call.is_dashboard_update() && !connection.request_info.omits_body;
+            let opens_dashboard = call.asks_for_stream() && !connection.request_info.omits_body;
             let is_query = call.queue() == Queue::Queries;
             let refusal = if opens_dashboard && dashboards >= MAX_HTTP_LIVE_STREAMS {
                 too_many_dashboards()

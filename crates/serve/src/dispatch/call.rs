@@ -110,4 +110,9 @@ impl ApiCall {
     pub(crate) fn is_dashboard_update(&self) -> bool {
         self.endpoint == Endpoint::Live
     }
+
+    /// Whether the call asks for a stream of dashboard updates, rather than for a single one.
+    pub(crate) fn asks_for_stream(&self) -> bool {
+        self.is_dashboard_update() && !self.query.split('&').any(|pair| pair == "stream=false")
+    }
 }
