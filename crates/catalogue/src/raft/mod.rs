@@ -231,7 +231,7 @@ bundle! {
         /// Elections in which this node was a candidate.
         pub elections: EnumFamily<Counter, ElectionResult> = "elections_total"
             => asks("How often does this node start an election, and does it win?"), titled("Elections"),
-               plots("increase(raft_elections_total[$window])", ""), shown_in(PanelUnit::Number);
+               plots("round(increase(raft_elections_total[$window]))", ""), shown_in(PanelUnit::Number);
         /// Time from becoming a candidate to the end of the election.
         pub election_duration: Histogram = "election_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long do elections take?"), titled("Election duration");
@@ -242,7 +242,7 @@ bundle! {
         /// restart is not a change.
         pub leader_changes: Counter = "leader_changes_total"
             => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
-               plots("raft:leader_changes:increase5m", ""), shown_in(PanelUnit::Number),
+               plots("round(raft:leader_changes:increase5m)", ""), shown_in(PanelUnit::Number),
                // Rounded, because `increase` extrapolates three changes to slightly more than 3.
                // The remainder series of `Worst` is excluded, because it sums the changes of many
                // groups.
@@ -283,7 +283,7 @@ bundle! {
         /// Snapshots taken, by trigger.
         pub snapshots_created: EnumFamily<Counter, SnapshotTrigger> = "snapshots_created_total"
             => asks("How often are snapshots taken, and why?"), titled("Snapshots taken"),
-               plots("increase(raft_snapshots_created_total[$window])", ""), shown_in(PanelUnit::Number);
+               plots("round(increase(raft_snapshots_created_total[$window]))", ""), shown_in(PanelUnit::Number);
         /// Time to take a snapshot.
         pub snapshot_create_duration: Histogram =
             "snapshot_create_duration_seconds", unit(Unit::Nanoseconds)
@@ -299,7 +299,7 @@ bundle! {
         pub snapshot_transfers: EnumFamily<Counter, (Direction, Outcome)> =
             "snapshot_transfers_total"
             => asks("Do followers need snapshots to catch up, and do they get them?"), titled("Snapshots sent and received"),
-               plots("increase(raft_snapshot_transfers_total[$window])", ""), shown_in(PanelUnit::Number);
+               plots("round(increase(raft_snapshot_transfers_total[$window]))", ""), shown_in(PanelUnit::Number);
 
         "RPC":
         /// RPCs to peers, by result.
@@ -356,7 +356,7 @@ bundle! {
         /// Times that the log was purged after a snapshot.
         pub log_compactions: Counter = "log_compactions_total"
             => asks("Is the log purged?"), titled("Log purges"),
-               plots("increase(raft_log_compactions_total[$window])", ""), shown_in(PanelUnit::Number);
+               plots("round(increase(raft_log_compactions_total[$window]))", ""), shown_in(PanelUnit::Number);
         /// Time to append a batch of entries to the log durably.
         pub log_append_duration: Histogram = "log_append_duration_seconds", unit(Unit::Nanoseconds)
             => asks("Is the disk slow?"), titled("Log append");
@@ -369,7 +369,7 @@ bundle! {
         /// `remove_node`.
         pub config_changes: EnumFamily<Counter, ConfigChange> = "config_changes_total"
             => asks("Did the membership change?"), titled("Membership changes"),
-               plots("increase(raft_config_changes_total[$window])", ""), shown_in(PanelUnit::Number);
+               plots("round(increase(raft_config_changes_total[$window]))", ""), shown_in(PanelUnit::Number);
     }
     derived {
         "Commits":
@@ -380,7 +380,8 @@ bundle! {
         "Elections":
         /// Leader changes in the last 5 minutes.
         "raft:leader_changes:increase5m" = "increase(raft_leader_changes_total[5m])"
-            => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes");
+            => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes"),
+               plots("round(raft:leader_changes:increase5m)", "");
         "RPC":
         /// Fraction of the RPCs to a peer that failed in the last minute.
         "raft:rpc_errors:ratio1m" =
