@@ -1,5 +1,7 @@
-//! Turns the response of `/api/v1/alerts` into rows. Alerts with a common cause, such as one failed
-//! node, share a row.
+//! Turns alerts into rows. Alerts with a common cause, such as one failed node, share a row.
+//!
+//! A process that diagnoses causes sends the rows in an [`Update`]. For any other, the response of
+//! `/api/v1/alerts` is grouped here.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
@@ -13,6 +15,58 @@ use super::view::Alert;
 #[derive(Debug, Deserialize)]
 pub(super) struct Alerts {
     pub alerts: Vec<RawAlert>,
+}
+
+/// The parts of a response of `/api/v1/live` that describe alerts.
+#[derive(Debug, Deserialize)]
+pub(super) struct Update {
+    alerts: Vec<RawAlert>,
+    causes: Vec<Cause>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Cause {
+    node: Option<String>,
+    since: String,
+    groups: usize,
+    rules: Vec<RuleCounts>,
+    /// Positions in [`Update::alerts`].
+    alerts: Vec<usize>,
+    diagnosis: Option<Diagnosis>,
+}
+
+#[derive(Debug, Deserialize)]
+struct RuleCounts {
+    firing: u32,
+    pending: u32,
+}
+
+#[derive(Debug, Deserialize)]
+struct Diagnosis {
+    text: String,
+}
+
+impl Update {
+    /// Returns a row for each cause. If any cause has a diagnosis, the rows keep their order.
+    pub(super) fn into_rows(self, now: Duration) -> Vec<Alert> {
+        let row = |cause: Cause| {
+            let members: Vec<_> =
+                cause.alerts.iter().filter_map(|&at| self.alerts.get(at)).collect();
+            let count = |rule: &RuleCounts| rule.firing as usize + rule.pending as usize;
+            let mut row = merge_alerts(&members, cause.groups, cause.node, now)?;
+            // The update lists only the worst alerts of each rule.
+            row.other_alerts = cause.rules.iter().map(count).sum::<usize>().saturating_sub(1);
+            row.has_pending = cause.rules.iter().any(|rule| rule.pending > 0);
+            row.age = age(&cause.since, now);
+            row.diagnosis = cause.diagnosis.map(|diagnosis| diagnosis.text);
+            Some(row)
+        };
+        let mut rows: Vec<Alert> = self.causes.into_iter().filter_map(row).collect();
+        if rows.iter().all(|row| row.diagnosis.is_none()) {
+            sort(&mut rows);
+        }
+        rows
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -34,20 +88,15 @@ impl RawAlert {
     fn severity(&self) -> &str {
         self.labels.get("severity").map_or("", String::as_str)
     }
-
-    /// Returns how long the alert has been active at the Unix time `now`.
-    fn age(&self, now: Duration) -> Option<Duration> {
-        let active_at = humantime::parse_rfc3339_weak(self.active_at.as_deref()?).ok()?;
-        Some(now.saturating_sub(active_at.duration_since(UNIX_EPOCH).ok()?))
-    }
 }
 
-/// Groups alerts by cause, with one row per cause. The sort keys are, in order:
-///
-/// 1. Firing before pending.
-/// 2. More severe before less severe.
-/// 3. Rows that name a node before those that do not.
-/// 4. Newer before older.
+/// Returns the time from an RFC 3339 timestamp until the Unix time `now`.
+fn age(timestamp: &str, now: Duration) -> Option<Duration> {
+    let time = humantime::parse_rfc3339_weak(timestamp).ok()?;
+    Some(now.saturating_sub(time.duration_since(UNIX_EPOCH).ok()?))
+}
+
+/// Groups alerts by cause, with one row per cause.
 pub(super) fn group_by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
     let state =
@@ -58,13 +107,23 @@ pub(super) fn group_by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     let mut rows = Vec::new();
     for cause in causes {
         let members: Vec<&RawAlert> = cause.alerts.iter().map(|&index| &alerts[index]).collect();
-        rows.push(merge_alerts(&members, cause.group_count(&labels), cause.node, now));
+        rows.extend(merge_alerts(&members, cause.group_count(&labels), cause.node, now));
     }
+    sort(&mut rows);
+    rows
+}
+
+/// Sorts rows by these keys, in order:
+///
+/// 1. Firing before pending.
+/// 2. More severe before less severe.
+/// 3. Rows that name a node before those that do not.
+/// 4. Newer before older.
+fn sort(rows: &mut [Alert]) {
     rows.sort_by_key(|row| {
         let age = row.age.unwrap_or(Duration::MAX);
         (row.state != "firing", severity_rank(&row.severity), row.node.is_none(), age)
     });
-    rows
 }
 
 /// Returns a sort key that is lowest for the most severe alerts.
@@ -80,8 +139,8 @@ fn merge_alerts(
     groups: usize,
     node: Option<String>,
     now: Duration,
-) -> Alert {
-    let first = members[0];
+) -> Option<Alert> {
+    let first = *members.first()?;
     let firing_alerts = members.iter().copied().filter(|alert| alert.is_firing());
     let worst = firing_alerts.min_by_key(|alert| severity_rank(alert.severity())).unwrap_or(first);
     let mut common_labels = Vec::new();
@@ -91,7 +150,8 @@ fn merge_alerts(
             common_labels.push(format!("{name}={value}"));
         }
     }
-    Alert {
+    let annotation = |name| first.annotations.get(name).cloned().unwrap_or_default();
+    Some(Alert {
         name: first.labels.get("alertname").cloned().unwrap_or_default(),
         severity: worst.severity().to_owned(),
         labels: if node.is_some() { String::new() } else { common_labels.join(" ") },
@@ -99,8 +159,10 @@ fn merge_alerts(
         other_alerts: members.len() - 1,
         groups,
         has_pending: members.iter().any(|alert| !alert.is_firing()),
-        summary: first.annotations.get("summary").cloned().unwrap_or_default(),
+        summary: annotation("summary"),
+        description: annotation("description"),
+        diagnosis: None,
         state: worst.state.clone(),
-        age: members.iter().filter_map(|alert| alert.age(now)).max(),
-    }
+        age: members.iter().filter_map(|alert| age(alert.active_at.as_deref()?, now)).max(),
+    })
 }

@@ -83,13 +83,33 @@ pub(super) fn default_bundle(
     if declared.iter().any(|bundle| !["process", "process_starvation"].contains(&&*bundle.id)) {
         return None;
     }
-    let is_service_metric =
-        |name: &str| !name.starts_with("tachometer_") && !name.starts_with("process_");
+    let is_service_metric = |name: &str| {
+        !name.starts_with("tachometer_")
+            && !name.starts_with("process_")
+            && !["ALERTS", "ALERTS_FOR_STATE"].contains(&name)
+    };
     let metadata = metadata()?;
-    let service_metrics = metadata.iter().filter(|(name, _)| is_service_metric(name));
-    let mut panels: Vec<PanelSpec> = service_metrics
-        .filter_map(|(name, entries)| default_panel(name, &entries.first()?.kind))
-        .collect();
+    let kind = |name: &str| Some(&*metadata.get(name)?.first()?.kind);
+    // A peak gauge and its extremes share a panel.
+    let is_peak_gauge = |name: &str| {
+        ["", "_min", "_max"].iter().all(|suffix| kind(&format!("{name}{suffix}")) == Some("gauge"))
+    };
+    let panel = |name: &String| {
+        if without_extreme(name).is_some_and(is_peak_gauge) {
+            return None;
+        }
+        let mut panel = default_panel(name, kind(name)?)?;
+        if is_peak_gauge(name) {
+            let target = |(suffix, legend): (&str, &str)| Target {
+                expression: format!("{name}{suffix}"),
+                legend: legend.to_owned(),
+            };
+            panel.targets = [("_max", "max"), ("", "now"), ("_min", "min")].map(target).into();
+        }
+        Some(panel)
+    };
+    let service_metrics = metadata.keys().filter(|name| is_service_metric(name));
+    let mut panels: Vec<PanelSpec> = service_metrics.filter_map(panel).collect();
     for panel in panels.iter_mut().take(MAX_HEADLINES) {
         panel.headline = true;
     }
@@ -103,6 +123,11 @@ pub(super) fn default_bundle(
     Some(Bundle { id: String::new(), title: "Metrics".to_owned(), sections })
 }
 
+/// Returns `NAME` for `NAME_min` and `NAME_max`.
+fn without_extreme(name: &str) -> Option<&str> {
+    name.strip_suffix("_min").or(name.strip_suffix("_max"))
+}
+
 /// Returns a panel that plots a counter's rate, a histogram's quantiles or a gauge's value. An info
 /// metric gets no panel.
 fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
@@ -110,7 +135,7 @@ fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
     let quantile = |(quantile, legend)| {
         target(format!("histogram_quantile({quantile}, sum(rate({name}[$window])))"), legend)
     };
-    let stem = name.strip_suffix("_total").unwrap_or(name);
+    let stem = name.strip_suffix("_total").or(without_extreme(name)).unwrap_or(name);
     let unit = ["seconds", "bytes", "ratio"].into_iter().find(|unit| stem.ends_with(unit));
     let (targets, unit) = match (kind, unit.unwrap_or("number")) {
         ("info", _) => return None,

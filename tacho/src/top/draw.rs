@@ -6,14 +6,16 @@ use ratatui::style::{Color, Style, Stylize};
 use ratatui::text::{Line as Row, Span};
 use ratatui::widgets::{Block, BorderType, Paragraph, Wrap};
 
+use super::draw_alerts::{alerts, severity_style};
 use super::format::format_value;
+use super::slowest::Operation;
 use super::state::State;
-use super::view::{Alert, Line, Panel, View};
+use super::view::{Line, Panel, View};
 use crate::terminal::needs_escape;
 use crate::text::{format_integer, format_whole_seconds};
 
-/// The maximum number of alerts shown. The rest are only counted.
-const MAX_ALERTS: usize = 5;
+/// The number of operations that the overview lists, unless the user asks for all.
+const FEW_OPERATIONS: usize = 3;
 /// The maximum number of lines (plotted series) shown in a panel.
 const MAX_LINES: usize = 4;
 /// The maximum number of lines shown in a timeline, which is a panel that plots states. The limit
@@ -39,7 +41,7 @@ const COLOURS: [Color; 6] = [
 const MIN_PANEL_HEIGHT: u16 = 3;
 
 pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
-    let alerts = alerts(view);
+    let alerts = alerts(view, frame.area().width);
     let query_height = view.query_result.as_ref().map_or(0, query_result_height);
     let parts = [
         Constraint::Length(2),
@@ -59,6 +61,7 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), query_area),
         None => {}
     }
+    let panels = draw_slowest(frame, view, state, panels);
     let last_panel = draw_panels(frame, view, state, panels);
     frame.render_widget(Paragraph::new(key_help(view, state, last_panel)), help_area);
     // Ratatui drops control characters, but not bidirectional controls, so remove those here. They
@@ -68,17 +71,6 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
             let symbol = cell.symbol().replace(needs_escape, "");
             cell.set_symbol(if symbol.is_empty() { " " } else { &symbol });
         }
-    }
-}
-
-/// Returns the style of a status or severity. Warnings use a background colour, because yellow text
-/// is unreadable on white.
-fn severity_style(name: &str) -> Style {
-    match name {
-        "healthy" => Style::new().green(),
-        "warning" | "degraded" | "pending" | "unknown" => Style::new().black().on_yellow(),
-        "critical" | "page" | "failing" => Style::new().white().on_red().bold(),
-        _ => Style::new().dim(),
     }
 }
 
@@ -127,58 +119,6 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         second.push(Span::from(reason.as_str()).dim());
     }
     vec![Row::from(first), Row::from(second)]
-}
-
-/// The rows below the heading: problems of monitoring itself, and then the alerts.
-fn alerts(view: &View) -> Vec<Row<'_>> {
-    let problem = |label, text: String| {
-        Row::from(vec![Span::styled(label, severity_style("warning")), Span::from(text)])
-    };
-    let degraded = view.health.degraded.iter().take(MAX_ALERTS);
-    let mut rows: Vec<_> = degraded
-        .map(|degradation| problem("degraded", format!(" {}", degradation.description)))
-        .collect();
-    match &view.alerts_error {
-        Some(error) => rows.push(problem("unknown ", format!(" Cannot read the alerts: {error}"))),
-        None => rows.extend(alert_rows(&view.alerts)),
-    }
-    rows
-}
-
-fn alert_rows(alerts: &[Alert]) -> Vec<Row<'_>> {
-    if alerts.is_empty() {
-        return vec![Row::from("No alerts.").dim()];
-    }
-    let mut rows: Vec<Row<'_>> = alerts.iter().take(MAX_ALERTS).map(alert_row).collect();
-    if alerts.len() > MAX_ALERTS {
-        let pending = alerts[MAX_ALERTS..].iter().filter(|alert| alert.state != "firing").count();
-        let pending = if pending == 0 { String::new() } else { format!(", {pending} pending") };
-        rows.push(Row::from(format!("… and {} more{pending}", alerts.len() - MAX_ALERTS)).dim());
-    }
-    rows
-}
-
-fn alert_row(alert: &Alert) -> Row<'_> {
-    let style =
-        if alert.state == "firing" { severity_style(&alert.severity) } else { Style::new().dim() };
-    let mut spans = vec![Span::styled(format!("{:8} {:9}", alert.state, alert.severity), style)];
-    // Put the node or labels first, so that a narrow terminal does not cut them off.
-    let subject = alert.node.as_deref().unwrap_or(&alert.labels);
-    if !subject.is_empty() {
-        spans.push(Span::from(format!("{subject} ")).bold());
-    }
-    if alert.groups > 1 {
-        spans.push(Span::from(format!("({} groups) ", format_integer(alert.groups as u64))));
-    }
-    spans.push(Span::from(alert.summary.as_str()));
-    if let Some(age) = alert.age {
-        spans.push(Span::from(format!(" for {}", format_whole_seconds(age))).dim());
-    }
-    spans.push(Span::from(format!("  {}", alert.name)).dim());
-    if alert.other_alerts > 0 {
-        spans.push(Span::from(format!(" +{}", alert.other_alerts)).dim());
-    }
-    Row::from(spans)
 }
 
 /// Draws the tab bar, scrolled to include the selected tab.
@@ -243,6 +183,24 @@ fn height(panel: &Panel) -> u16 {
     let lines = panel.lines.len().clamp(1, limit)
         + usize::from(panel.lines.len() > limit || panel.omitted_series > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
+}
+
+/// Draws the slowest operations at the bottom of `area`, and returns the area above them.
+fn draw_slowest(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) -> Rect {
+    if view.slowest.is_empty() {
+        return area;
+    }
+    let (count, hint) =
+        if state.lists_all_slowest { (usize::MAX, "s fewer") } else { (FEW_OPERATIONS, "s more") };
+    let rows: Vec<Row<'_>> = view.slowest.iter().take(count).flat_map(Operation::rows).collect();
+    let needed = u16::try_from(rows.len() + 2).unwrap_or(u16::MAX);
+    let height = if state.lists_all_slowest { area.height } else { needed.min(area.height / 2) };
+    let [above, own] =
+        Layout::vertical([Constraint::Fill(1), Constraint::Length(height)]).areas(area);
+    let title = vec![Span::from(" Slowest operations ").bold(), Span::from(format!(" {hint} "))];
+    let block = Block::bordered().border_type(BorderType::Rounded).border_style(Style::new().dim());
+    frame.render_widget(Paragraph::new(rows).block(block.title(title)), own);
+    above
 }
 
 /// Draws as many panels as fit, and returns the one-based number of the last one drawn.

@@ -1,14 +1,18 @@
 //! `tacho top`: shows a running process's health, alerts and panels in the terminal.
 //!
 //! `poller` polls the process, `view` holds the results, and `state` holds the user's selection.
-//! `draw` renders the data and the selection, and `format` formats numbers. `bundles` describes the
+//! `draw` and `draw_alerts` render them, and `format` formats numbers. `bundles` describes the
 //! panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
+//! `names` names the nodes, and `slowest` describes the slowest operations.
 
 mod alerts;
 mod bundles;
 mod draw;
+mod draw_alerts;
 mod format;
+mod names;
 mod poller;
+mod slowest;
 mod state;
 mod view;
 mod worst;

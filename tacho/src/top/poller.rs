@@ -9,13 +9,15 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tachometer::Backend;
 use tachometer::backend::{BackendError, parse_answer};
-use tachometer::query::{Answer, InstantSample, Labels, Sample, SampleRange};
+use tachometer::query::{Answer, InstantSample, Sample, SampleRange};
 use tachometer_support::input::json::Document;
 
-use super::alerts::{Alerts, group_by_cause};
+use super::alerts::{Alerts, Update, group_by_cause};
 use super::bundles::{self, Bundle, PanelSpec};
+use super::names::Names;
+use super::slowest::{self, Operation};
 use super::state::{POINTS, Selection};
-use super::view::{Health, Line, Panel, View};
+use super::view::{Alert, Health, Line, Panel, View};
 use super::worst::{self, Order};
 use crate::access::{credentials_error, explain_error};
 use crate::limits::MAX_TOP_RESPONSE_VALUES;
@@ -66,6 +68,7 @@ pub struct Poller {
     bundles: Option<Vec<Bundle>>,
     /// Panels for the metrics of a service that has no bundle of its own.
     default_bundle: Option<Bundle>,
+    names: Names,
     /// The process's time at the last poll.
     now: Duration,
     /// The view from the last successful poll.
@@ -75,7 +78,14 @@ pub struct Poller {
 impl Poller {
     pub fn new(backend: Backend, url: &str) -> Poller {
         let last_view = View { url: url.to_owned(), ..View::default() };
-        Poller { backend, bundles: None, default_bundle: None, now: Duration::ZERO, last_view }
+        Poller {
+            backend,
+            bundles: None,
+            default_bundle: None,
+            names: Names::default(),
+            now: Duration::ZERO,
+            last_view,
+        }
     }
 
     fn url(&self) -> &str {
@@ -109,22 +119,28 @@ impl Poller {
         self.default_bundle =
             bundles::default_bundle(declared, || self.get_json("/api/v1/metadata").ok());
 
-        let alerts = self.alerts();
+        self.names = self.names(Grid::new(self.now, selection.range, POINTS));
+
+        let (mut alerts, alerts_error) = match self.alerts(&health) {
+            Ok(alerts) => (alerts, None),
+            Err(error) => (Vec::new(), Some(error.to_string())),
+        };
+        for node in alerts.iter_mut().filter_map(|alert| alert.node.as_mut()) {
+            *node = self.names.cause(node);
+        }
         let view = View {
             url: self.url().to_owned(),
             poll_error: None,
             since_last_response: Duration::ZERO,
             health,
-            alerts: alerts
-                .as_ref()
-                .map(|response| group_by_cause(&response.alerts, self.now))
-                .unwrap_or_default(),
-            alerts_error: alerts.err().map(|error| error.to_string()),
+            alerts,
+            alerts_error,
             tabs: self.tabs(),
             panels: self
                 .panel_specs(selection.tab)
                 .map(|spec| self.panel(spec, selection))
                 .collect(),
+            slowest: self.slowest(selection).unwrap_or_default(),
             query_result: selection
                 .expression
                 .as_ref()
@@ -157,13 +173,55 @@ impl Poller {
         Ok(response.data)
     }
 
-    /// Fetches the active alerts. A process without rules responds with 404.
-    fn alerts(&self) -> anyhow::Result<Alerts> {
-        match self.backend.get("/api/v1/alerts", &[])? {
-            (200, text) => Ok(parse::<Response<Alerts>>(&text)?.data),
-            (404, _) => Ok(Alerts { alerts: Vec::new() }),
-            (status, _) => Err(anyhow!("/api/v1/alerts returned status {status}")),
+    /// Fetches the rows of the active alerts. A process without rules responds with 404.
+    fn alerts(&self, health: &Health) -> anyhow::Result<Vec<Alert>> {
+        // A release without diagnoses would answer `/api/v1/live` with an endless stream.
+        let has_diagnoses = health.diagnoses.is_some();
+        let (path, parameters): (_, &[_]) = if has_diagnoses {
+            ("/api/v1/live", &[("stream", "false"), ("limit", "5")])
+        } else {
+            ("/api/v1/alerts", &[])
+        };
+        match self.backend.get(path, parameters)? {
+            (200, text) if has_diagnoses => {
+                Ok(parse::<Response<Update>>(&text)?.data.into_rows(self.now))
+            }
+            (200, text) => {
+                Ok(group_by_cause(&parse::<Response<Alerts>>(&text)?.data.alerts, self.now))
+            }
+            (404, _) => Ok(Vec::new()),
+            (status, _) => Err(anyhow!("{path} returned status {status}")),
         }
+    }
+
+    /// Fetches the slowest operations for the overview. Returns `None` if the process lists none.
+    fn slowest(&self, selection: &Selection) -> Option<Vec<Operation>> {
+        if selection.tab != 0 {
+            return None;
+        }
+        let [start, end] = [self.now.saturating_sub(selection.range), self.now]
+            .map(|time| format!("{:.3}", time.as_secs_f64()));
+        let form = [("start", &*start), ("end", &*end), ("limit", &slowest::LIMIT.to_string())];
+        let (_, text) = self.backend.get("/api/v1/slowest", &form).ok()?;
+        let mut operations = parse::<Response<Vec<Operation>>>(&text).ok()?.data;
+        for operation in &mut operations {
+            operation.rename_labels(&self.names);
+        }
+        Some(operations)
+    }
+
+    /// Finds out what the bundles call a replica, and which node runs on each target of a fleet.
+    fn names(&self, grid: Grid) -> Names {
+        let sections = self.all_bundles().flat_map(|bundle| &bundle.sections);
+        let panels: Vec<&PanelSpec> = sections.flat_map(|section| &section.panels).collect();
+        let mut labels = panels.iter().flat_map(|panel| &panel.labels);
+        let is_replica_called_node = labels.any(|label| label.name == "node");
+        let is_fleet = panels.iter().any(|panel| panel.metric == "fleet_target_up");
+        let targets = if is_fleet { self.instant_query("fleet_target_node", grid) } else { None };
+        let ids = targets.iter().flatten().filter_map(|InstantSample { labels, .. }| {
+            Some((labels.get("instance")?.to_owned(), labels.get("node")?.to_owned()))
+        });
+        Names { is_replica_called_node, ids: ids.collect() }
     }
 
     fn all_bundles(&self) -> impl Iterator<Item = &Bundle> {
@@ -232,7 +290,7 @@ impl Poller {
                 name_labels.extend(["group", "node", "replica"]);
             }
 
-            match self.lines(&expression, &target.legend, &name_labels, grid, order) {
+            match self.lines(&expression, &target.legend, &name_labels, &self.names, grid, order) {
                 Ok((lines, mut total)) => {
                     if series_count > MAX_LINES {
                         total = total.max(series_count);
@@ -259,7 +317,9 @@ impl Poller {
     /// Evaluates an expression that the user typed.
     fn run_user_query(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
         let grid = Grid::new(self.now, selection.range, POINTS);
-        let (lines, line_count) = self.lines(expression, "", &[], grid, Order::Highest)?;
+        // The result of a query has the real names of its labels.
+        let names = Names::default();
+        let (lines, line_count) = self.lines(expression, "", &[], &names, grid, Order::Highest)?;
         let omitted_series = line_count - lines.len();
         let title = expression.to_owned();
         let unit = "number".to_owned();
@@ -306,6 +366,7 @@ impl Poller {
         expression: &str,
         legend: &str,
         labels: &[&str],
+        names: &Names,
         Grid { start_ms, end_ms, step_ms, points }: Grid,
         order: Order<'_>,
     ) -> Result<(Vec<Line>, usize), String> {
@@ -314,12 +375,8 @@ impl Poller {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        // A timeline (a chart of states) is small if it has at most `MAX_LINES` series, in which
-        // case the caller passes no `labels`. In a small timeline, keep only what each replica
-        // reports about itself. A large timeline is not filtered, because its worst series are
-        // often one replica's report about another.
-        let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
-        let series = if is_small_timeline { self_reports(series) } else { series };
+        let is_timeline = matches!(order, Order::States(_));
+        let series = if is_timeline { names.one_series_per_node(series, order) } else { series };
         let mut name_labels = differing_labels(&series);
         name_labels.extend(labels.iter().map(|&label| label.to_owned()));
         let line = |range: &SampleRange| {
@@ -330,7 +387,7 @@ impl Poller {
                     *point = Some(*value);
                 }
             }
-            Line { name: line_name(range, legend, &name_labels), points, threshold: None }
+            Line { name: line_name(range, legend, &name_labels, names), points, threshold: None }
         };
         let mut lines: Vec<Line> = series.iter().map(line).collect();
         order.sort(&mut lines);
@@ -360,22 +417,6 @@ fn prioritize_exceeded_thresholds(panel: &mut Panel) {
     panel.lines = lines;
 }
 
-/// If several replicas each report on all nodes, keeps only each replica's report on itself, as the
-/// dashboard does. The `replica` label names the reporter, and the `node` label the subject.
-pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
-    let is_self_report =
-        |range: &SampleRange| Some(range.labels.get("node")? == range.labels.get("replica")?);
-    let self_report_count =
-        series.iter().filter(|range| is_self_report(range) == Some(true)).count();
-    if self_report_count > 1 && series.iter().all(|range| is_self_report(range).is_some()) {
-        series.retain(|range| is_self_report(range) == Some(true));
-        for range in &mut series {
-            range.labels = Labels::new(range.labels.iter().filter(|(name, _)| *name != "replica"));
-        }
-    }
-    series
-}
-
 /// The labels in which the series differ.
 fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
     let mut values = std::collections::BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -392,7 +433,12 @@ fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
 
 /// Names a series by the legend, plus the distinguishing labels that the legend does not use. A
 /// lone series needs no labels.
-fn line_name(series: &SampleRange, legend: &str, name_labels: &BTreeSet<String>) -> String {
+fn line_name(
+    series: &SampleRange,
+    legend: &str,
+    name_labels: &BTreeSet<String>,
+    names: &Names,
+) -> String {
     let mut name = legend.to_owned();
     let mut in_legend = BTreeSet::new();
     for (label, value) in series.labels.iter() {
@@ -407,10 +453,11 @@ fn line_name(series: &SampleRange, legend: &str, name_labels: &BTreeSet<String>)
         .labels
         .iter()
         .filter(|(label, _)| name_labels.contains(*label) && !in_legend.contains(label));
+    let has_node = series.labels.get("node").is_some();
     for (label, value) in extra_labels {
         let part = match label {
             "__name__" => value.to_owned(),
-            _ => format!("{label}={value}"),
+            _ => format!("{}={value}", names.label(label, has_node)),
         };
         name = format!("{name} {part}");
     }

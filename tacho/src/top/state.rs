@@ -36,6 +36,8 @@ pub struct State {
     range: Duration,
     /// The scroll position: the index of the first visible panel.
     pub first_panel: usize,
+    /// Whether the slowest operations take the place of the overview's panels.
+    pub lists_all_slowest: bool,
     is_paused: bool,
     expression: Option<String>,
     /// The expression being typed, if the prompt is open.
@@ -48,6 +50,7 @@ impl State {
             tab: 0,
             range,
             first_panel: 0,
+            lists_all_slowest: false,
             is_paused: false,
             expression: None,
             prompt_text: None,
@@ -106,6 +109,10 @@ impl State {
                 self.prompt_text = Some(self.expression.clone().unwrap_or_default())
             }
             KeyCode::Char(' ') => self.is_paused = !self.is_paused,
+            KeyCode::Char('s') => {
+                self.lists_all_slowest = !self.lists_all_slowest || self.tab != 0;
+                self.select_tab(0);
+            }
             KeyCode::Tab | KeyCode::Right | KeyCode::Char('l') => {
                 self.select_tab((self.tab + 1) % tabs)
             }

@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
+use serde_json::json;
 use tachometer::query::{Labels, SampleRange};
 
 use super::format::format_value;
-use super::poller::self_reports;
+use super::names::Names;
 use super::render_plain;
 use super::state::State;
 use super::view::{Alert, Component, Degradation, Health, Line, Panel, Threshold, View};
+use super::worst::Order;
 
 fn line(name: &str, points: &[f64]) -> Line {
     Line {
@@ -62,6 +64,8 @@ fn view() -> View {
             state: "firing".into(),
             severity: "warning".into(),
             summary: "Raft follower 2 lags".into(),
+            description: String::new(),
+            diagnosis: None,
             labels: String::new(),
             age: Some(Duration::from_secs(12)),
         }],
@@ -199,17 +203,53 @@ fn keys_navigate_query_pause_and_quit() {
 }
 
 #[test]
-fn replicas_reporting_on_all_nodes_get_one_row_each() {
-    let report = |node: &str, replica: &str| SampleRange {
-        labels: Labels::new([("node", node), ("replica", replica)]),
-        floats: vec![(0, 1.0)],
+fn reports_about_a_node_are_merged_into_one_series() {
+    let states = [(0.0, "none".to_owned()), (1.0, "leader".into()), (3.0, "follower".into())];
+    let report = |node: &str, instance: &str, values: &[f64]| SampleRange {
+        labels: Labels::new([("node", node), ("instance", instance)]),
+        floats: (0..).zip(values.iter().copied()).collect(),
         histograms: Vec::new(),
     };
-    let all = vec![report("1", "1"), report("2", "1"), report("1", "2"), report("2", "2")];
-    let labels_kept: Vec<_> = self_reports(all).into_iter().map(|range| range.labels).collect();
-    assert_eq!(labels_kept, [Labels::new([("node", "1")]), Labels::new([("node", "2")])]);
-    // If only one replica reports, its reports on the other nodes are kept too.
-    assert_eq!(self_reports(vec![report("1", "1"), report("2", "1")]).len(), 2);
+    // Node 3 dies after the first point. Node 2 stops, and then reports that no node has a role.
+    let reports = vec![
+        report("1", "a", &[1.0, 1.0]),
+        report("1", "b", &[1.0, 0.0]),
+        report("3", "a", &[0.0, 0.0]),
+        report("3", "c", &[3.0]),
+        report("3", "d", &[3.0, 3.0]),
+    ];
+    let order = Order::States(&states);
+    let ids = [("a", "1"), ("b", "2"), ("c", "3")].map(|(name, id)| (name.into(), id.into()));
+    let names = Names { ids: ids.into(), ..Names::default() };
+    let merged = names.one_series_per_node(reports.clone(), order);
+    let merged: Vec<_> = merged.into_iter().map(|range| (range.labels, range.floats)).collect();
+    let node = |id: &str| Labels::new([("node", id)]);
+    assert_eq!(
+        merged,
+        [(node("1"), vec![(0, 1.0), (1, 1.0)]), (node("3"), vec![(0, 3.0), (1, 0.0)])]
+    );
+    // Without IDs, a node's own report cannot be told from the others.
+    assert_eq!(Names::default().one_series_per_node(reports, order).len(), 5);
+}
+
+#[test]
+fn a_key_lists_all_slowest_operations_in_place_of_the_panels() {
+    let operation = |id: u32| {
+        let stages = json!([{ "name": "apply", "duration": 0.5 }]);
+        json!({ "metric": "m", "labels": {}, "id": id.to_string(), "duration": 0.5, "stages": stages })
+    };
+    let mut view = view();
+    view.slowest = serde_json::from_value((1..=9).map(operation).collect()).unwrap();
+    let mut state = State::new(Duration::from_secs(300));
+    for (operations, has_panels) in [(3, true), (9, false), (3, true)] {
+        let text = render(&view, &state);
+        assert_eq!(text.matches("apply 500 ms").count(), operations, "{text}");
+        assert_eq!(text.contains("╭ Role"), has_panels, "{text}");
+        state.handle_key(KeyEvent::new(KeyCode::Char('s'), KeyModifiers::NONE), &view);
+    }
+    for size in [(1, 1), (10, 3), (40, 8)] {
+        render_plain(&view, &state, size).unwrap();
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 
+use super::slowest::Operation;
 use crate::time::unix_now;
 
 /// How long the process may take to respond before it is shown as unresponsive.
@@ -31,6 +32,8 @@ pub struct View {
     pub tabs: Vec<String>,
     /// The panels of the selected tab.
     pub panels: Vec<Panel>,
+    /// The slowest operations of the time range, slowest first. Only the overview has them.
+    pub slowest: Vec<Operation>,
     /// The result or error of the user's query.
     pub query_result: Option<Result<Panel, String>>,
 }
@@ -60,6 +63,8 @@ pub struct Health {
     pub degraded: Vec<Degradation>,
     /// Only present if the status takes the alerts into account.
     pub rules: Option<serde::de::IgnoredAny>,
+    /// Only present if the process diagnoses the causes of its alerts.
+    pub diagnoses: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -157,6 +162,9 @@ pub struct Alert {
     pub state: String,
     pub severity: String,
     pub summary: String,
+    pub description: String,
+    /// The process's sentence about the node and the cause, if it has one.
+    pub diagnosis: Option<String>,
     /// The labels that all the alerts share, apart from name, severity and component. Empty if
     /// `node` is set.
     pub labels: String,

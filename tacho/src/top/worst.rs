@@ -10,6 +10,7 @@ use tachometer::query::{InstantSample, METRIC_NAME};
 use tachometer_alerting::generate::add_matchers;
 
 use super::bundles::PanelSpec;
+use super::names::REPORTERS;
 use super::view::Line;
 
 /// The number of series that the ranking selects.
@@ -60,7 +61,7 @@ impl<'a> Order<'a> {
 
     /// Returns a score for `value` that is higher for worse values. A state scores its one-based
     /// position in [`BAD_STATES`], or 0 if it is not a bad state.
-    fn badness(self, value: f64) -> f64 {
+    pub fn badness(self, value: f64) -> f64 {
         match self {
             Order::Highest => value,
             Order::Lowest => -value,
@@ -122,7 +123,10 @@ pub(super) fn restrict(
         values.entry(name).or_default().insert(value);
     }
     let is_common = |name: &str| worst.iter().all(|sample| sample.labels.get(name).is_some());
-    values.retain(|name, _| *name != METRIC_NAME && is_common(name));
+    // All reports about the nodes of the worst groups are needed to merge them.
+    let has_reports = matches!(order, Order::States(_)) && is_common("node");
+    let is_free = |name: &str| has_reports && (name == "node" || REPORTERS.contains(&name));
+    values.retain(|name, _| *name != METRIC_NAME && is_common(name) && !is_free(name));
     // The pattern starts with an empty alternative, so that it also matches a series that lacks the
     // label.
     let matcher = |(name, values): (&&str, &BTreeSet<&str>)| {

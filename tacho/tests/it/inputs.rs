@@ -57,7 +57,7 @@ fn names(directory: &Path) -> Vec<String> {
 }
 
 /// Serves what `respond` returns for each request line, until the process ends. Returns the URL.
-fn server(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> String {
+pub fn server(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {

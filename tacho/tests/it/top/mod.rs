@@ -5,6 +5,7 @@
 
 mod picture;
 mod scale;
+mod sentences;
 mod terminal;
 
 use std::path::Path;
@@ -80,6 +81,8 @@ fn top_follows_a_cluster_through_a_restart() {
     };
     terminal.wait("a role", role);
     assert!(terminal.screen().alternate_screen() && !terminal.is_cooked());
+
+    terminal.wait_for_row(&["group=demo/0 node=", "  id ", "raft_write_"]);
 
     // The values must keep changing.
     let first = terminal.wait("a generation", generation);
