@@ -1,6 +1,6 @@
 // The alerts, with one row for each cause.
 
-import { byId, make } from "./dom.js";
+import { byId, make, prose } from "./dom.js";
 import { clock, counted, inUnit, lasting, moment } from "./format.js";
 import { showGroup } from "./groups.js";
 import { causeName, labelName } from "./nodes.js";
@@ -32,7 +32,7 @@ function detail({ labels, annotations = {}, value, state }) {
   const about = [alertname, state, `value ${inUnit(Number(value), "number")}`, ...names, component ? `component ${component}` : ""];
   const link = group && make("button", { type: "button", class: "link", title: "Show only this group", onclick: () => showGroup(group) }, group);
   return make("li", { class: `said ${severity}`, "data-alert": alertname, "data-kind": state },
-    make("p", {}, make("strong", {}, annotations.summary || alertname), annotations.description ? `: ${annotations.description}` : ""),
+    make("p", {}, make("strong", {}, annotations.summary || alertname), ...prose(annotations.description ? `: ${annotations.description}` : "")),
     make("p", { class: "quiet" }, link, link ? " · " : "", about.filter(Boolean).join(" · ")));
 }
 
@@ -45,25 +45,46 @@ function details({ rules, alerts }) {
   return make("details", {}, make("summary", {}, parts.filter(Boolean).join(", ")), make("ul", {}, ...alerts.map(detail), rest));
 }
 
+/** The sentences of a row, by their class. They contain measurements, so they change more often than the rest of the row. */
+function sentences({ state, diagnosis, alerts: [{ labels, annotations = {} }] }) {
+  const { summary, action = "" } = annotations;
+  // A description may say that the condition has lasted, which is not yet true of a pending alert.
+  const description = state === "firing" && annotations.description || "";
+  if (!diagnosis?.text) return { lead: summary || labels.alertname, description, action };
+  return { lead: diagnosis.text, description: [summary || labels.alertname, description].filter(Boolean).join(": "), action };
+}
+
+/** Writes the sentences of a cause into its row. */
+function describe(element, cause) {
+  for (const [name, text] of Object.entries(sentences(cause))) {
+    const part = element.querySelector(`.${name}`);
+    if (!part || part.dataset.text === text) continue;
+    part.dataset.text = text;
+    part.replaceChildren(...text ? prose(text) : []);
+  }
+}
+
 /** A cause: the node at fault, the groups that it affects, what is wrong, and what to check next. */
 function row(cause, now) {
-  const { groups, state, alerts: [{ labels, annotations = {} }] } = cause;
+  const { groups, state, diagnosis, alerts: [{ labels }] } = cause;
   const node = cause.node && causeName(cause.node);
   const severity = cause.severity ?? "";
   const isResolved = state === "resolved";
   const since = seconds(cause.since);
   const [badge, tone] = isResolved ? [state, "good"] : isFiring(cause) ? [severity || state, severity] : [state, state];
-  return make("li", { class: `alert ${state} ${severity}`, "data-alert": labels.alertname, "data-kind": state, "data-node": node },
+  const element = make("li", { class: `alert ${state} ${severity}`, "data-alert": labels.alertname, "data-kind": state, "data-node": node },
     make("p", { class: "line" },
       make("span", { class: `badge ${tone}` }, badge),
       node ? make("strong", { class: "node" }, node) : null,
       groups > 1 ? make("span", { class: "badge affected" }, counted(groups, "group")) : null,
-      make(node ? "span" : "strong", {}, annotations.summary || labels.alertname),
+      diagnosis?.text ? null : make(node ? "span" : "strong", { class: "lead" }),
       groups === 1 && labels.group ? make("span", { class: "quiet" }, `in ${labels.group}`) : null,
       make("span", { class: "when", title: isResolved ? "" : `for ${lasting(now - since)}` },
         isResolved ? `resolved at ${clock(cause.resolvedAt)}` : `${state} since ${moment(since)}`)),
-    isResolved || !annotations.action ? null : make("p", { class: "action" }, annotations.action),
-    isResolved ? null : details(cause));
+    diagnosis?.text ? make("p", { class: "lead diagnosis" }) : null,
+    ...isResolved ? [] : [make("p", { class: "description" }), make("p", { class: "action" }), details(cause)]);
+  describe(element, cause);
+  return element;
 }
 
 /** Notes the rules that have stopped firing. A rule whose alerts are merely attributed to another node has not. */
@@ -114,23 +135,32 @@ function heading(active, pending, group, elsewhere) {
   return `${counts.join(", ") || "No alerts"}${scope}${elsewhere ? ` (${elsewhere} more in other groups)` : ""}`;
 }
 
-/** Shows the causes of a tick, the worst and newest first. `group` is the filter with which the tick was requested. */
+/** Shows the causes of a tick, the most important first. `group` is the filter with which the tick was requested. */
 export function showAlerts({ alerts, causes, notes = [] }, group, now) {
   if (group !== shownGroup) forget();
   shownGroup = group;
   // A cause that lists no alerts affects only other groups.
   const all = causes.filter((cause) => cause.alerts.length).map((cause) => ({ ...cause, alerts: cause.alerts.map((at) => alerts[at]) }));
   remember(all, now);
-  all.sort((a, b) => rankOf(a) - rankOf(b) || !a.node - !b.node || seconds(b.since) - seconds(a.since));
+  // A server that diagnoses the causes also knows which of them matters most.
+  if (!causes.some(({ diagnosis }) => diagnosis)) {
+    all.sort((a, b) => rankOf(a) - rankOf(b) || !a.node - !b.node || seconds(b.since) - seconds(a.since));
+  }
   const [active, pending] = [all.filter(isFiring), all.filter((cause) => !isFiring(cause))];
   const gone = [...resolved.values()].sort((a, b) => b.resolvedAt - a.resolvedAt).slice(0, RESOLVED_ROWS);
   trouble = active.length ? causeName(active[0].node ?? active[0].alerts[0].labels.alertname) : "";
   if (active.length > 1) trouble += ` and ${active.length - 1} more`;
   const items = [...active.slice(0, ROWS), ...pending.slice(0, ROWS)];
   const title = heading(active.length, pending.length, group, causes.length - all.length);
-  const outline = items.map(({ node, groups, rules, since, alerts: [first] }) => [node, groups, rules, since, node ?? labelsOf(first)]);
+  const outline = items.map(({ node, groups, rules, since, diagnosis, alerts: [first] }) => {
+    return [node, groups, rules, since, Boolean(diagnosis?.text), node ?? labelsOf(first)];
+  });
   const signature = JSON.stringify([title, group, labelName("replica"), outline, gone.map((one) => one.resolvedAt), notes]);
-  if (signature === shown) return;
+  if (signature === shown) {
+    const elements = byId("alerts").querySelectorAll(".alert");
+    items.forEach((cause, index) => describe(elements[index], cause));
+    return;
+  }
   shown = signature;
   const keyOf = ({ dataset }) => dataset.node ?? dataset.alert;
   const unfolded = new Set([...byId("alerts").querySelectorAll(".alert > details[open]")].map((one) => keyOf(one.parentElement)));

@@ -2,9 +2,11 @@
 
 import { Live } from "./api.js";
 import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
-import { describesService, groups, inventory, layOut, staged } from "./bundles.js";
+import { describesService, groups, inventory, layOut, panelsOf } from "./bundles.js";
+import { NodeTable, throughput } from "./cluster.js";
 import { byId, colour, make, say } from "./dom.js";
 import { explore } from "./explore.js";
+import { resetExtent, shownRange } from "./extent.js";
 import { clock, lasting, moment } from "./format.js";
 import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
@@ -12,6 +14,7 @@ import { showHealth } from "./health.js";
 import { chooseNodeWord, labelName } from "./nodes.js";
 import { Panel, view } from "./panel.js";
 import { showRange, startRange } from "./range.js";
+import { findOperations } from "./slowest.js";
 import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
 import { QUANTILES } from "./heatmap.js";
 
@@ -24,6 +27,8 @@ const OPENED = 60;
 const MOST_QUERIES = 180;
 
 const panels = new Map();
+/** The table of a Raft cluster's nodes, if there is such a cluster. */
+let nodeTable = null;
 let last = null;
 let heardAt = performance.now();
 let heardTime = Date.now() / 1000;
@@ -85,8 +90,15 @@ function soon() {
     for (const panel of panels.values()) {
       if (panel.isShown && panel.isDue) panel.load();
     }
+    updateOverview();
     renewStream();
   }, 120);
+}
+
+/** Updates what has queries of its own instead of a part in the stream. */
+async function updateOverview() {
+  nodeTable?.update(last.time);
+  if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
 }
 
 /** Restarts the stream if its queries have changed. A panel only knows its queries once it has loaded. */
@@ -98,6 +110,12 @@ function renewStream() {
 
 function reload() {
   for (const panel of panels.values()) panel.isDue = true;
+  soon();
+}
+
+/** Redraws the panels after the start of the charts or the names of the nodes have changed. */
+function refit() {
+  for (const panel of panels.values()) panel.refit();
   soon();
 }
 
@@ -178,6 +196,7 @@ function onTick(tick, parameters) {
     if (panel.isDue) { panel.load(); continue; }
     if (panel.wanted().queries.every((query) => values.has(query))) panel.tick(tick.time, values, heatmaps);
   }
+  updateOverview();
   if (isNew) exploring.tick();
   showState();
 }
@@ -246,20 +265,19 @@ function showTab(name, text) {
   icon.href = tone ? `data:image/svg+xml,${encodeURIComponent(disc)}` : icon.dataset.mark;
 }
 
-/** Identifies the bundles, and the undeclared metrics that are charted at once. */
-const layoutOf = (all) => JSON.stringify(all.flatMap(({ id, isIdle, sections }) => {
-  const headlines = sections.flatMap((section) => section.panels).filter(({ headline }) => headline).map(({ metric }) => metric);
-  return id === "other" ? headlines : [id, isIdle];
+/** Identifies the bundles, and the panels that are charted at once. */
+const layoutOf = (all) => JSON.stringify(all.flatMap((group) => {
+  const headlines = panelsOf([group]).filter(({ headline }) => headline).map(({ metric, isInOverview }) => [metric, isInOverview]);
+  return group.id === "other" ? headlines : [group.id, group.isIdle, headlines];
 }));
 let layoutTimer = null;
 
-/** Rebuilds the page when bundles or metrics appear, such as a `static` on its first use. Checks less and less often. */
+/** Rebuilds the page when bundles or metrics appear, such as a `static` or a fleet's first node. Checks less and less often. */
 function watchLayout(all, pause) {
   const layout = layoutOf(all);
-  const isSettled = all.some(describesService) && !all.some(({ isIdle }) => isIdle);
   clearTimeout(layoutTimer);
   layoutTimer = setTimeout(async () => {
-    const current = document.hidden || isSettled ? layout : await inventory(true).then(groups).then(layoutOf, () => layout);
+    const current = document.hidden ? layout : await inventory(true).then(groups).then(layoutOf, () => layout);
     if (current !== layout) { build(); return; }
     if (byId("search").hidden && !document.hidden) loadGroups();
     watchLayout(all, Math.min(2 * pause, 60_000));
@@ -271,12 +289,16 @@ async function build() {
     const known = await inventory();
     const all = groups(known);
     watchLayout(all, 2000);
-    chooseNodeWord(all.filter(describesService).flatMap(({ sections }) => sections).flatMap((section) => section.panels));
+    chooseNodeWord(panelsOf(all.filter(describesService)));
     showLatestAlerts();
     showFilters();
     for (const element of [...panels.keys()]) remove(element);
+    resetExtent(refit);
     byId("panels").replaceChildren(...layOut(all, place, soon));
-    byId("staged").replaceChildren(...staged(all).map(place));
+    const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
+    nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit);
+    const cluster = nodeTable ? [nodeTable.element, place(throughput(prefix))] : [];
+    byId("staged").replaceChildren(...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();
     document.querySelector(".panel.wide")?.scrollIntoView({ block: "nearest" });
@@ -327,7 +349,8 @@ follow((changed) => {
 byId("theme").addEventListener("click", switchTheme);
 byId("link").addEventListener("click", async () => {
   // A link to what is seen now is one to its time, not to the last minutes before somebody looks.
-  const { from, to } = state.to === null ? { from: Math.floor(now() - state.range), to: Math.ceil(now()) } : state;
+  const shown = shownRange(now());
+  const [from, to] = [Math.floor(shown.from), Math.ceil(shown.to)];
   const address = new URL(location.href);
   const given = new URLSearchParams(address.hash.slice(1));
   given.delete("range");

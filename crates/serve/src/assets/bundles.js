@@ -1,6 +1,7 @@
 // What panels there are: of the bundles in use, as they declare them, and for every other metric one made of its type.
 
 import { ask } from "./api.js";
+import { addBand } from "./bands.js";
 import { make } from "./dom.js";
 import { change, state } from "./state.js";
 import { companions } from "./timeline.js";
@@ -15,7 +16,7 @@ const COMMON = /^(tachometer|process)_/;
 const UNITS = [[/_seconds(_total)?$/, "seconds"], [/_bytes(_total)?$/, "bytes"], [/_ratio$/, "ratio"]];
 
 function unitOf(metric, type, unit) {
-  const plain = UNITS.find(([pattern, name]) => pattern.test(metric) || unit === name)?.[1] ?? "number";
+  const plain = UNITS.find(([pattern, name]) => pattern.test(metric.replace(/_(min|max)$/, "")) || unit === name)?.[1] ?? "number";
   if (type !== "counter") return plain;
   return plain === "bytes" ? "bytes_per_second" : plain === "seconds" ? "number" : "per_second";
 }
@@ -66,7 +67,8 @@ export function groups({ bundles, metadata, names }) {
     // What nobody records here, an event store's panels beside a Raft cluster's, stays folded up behind the others.
     const isRecorded = ({ metric }) => names.includes(metric) || names.includes(`${metric}_bucket`);
     const isIdle = names.length > 0 && !sections.some(({ panels }) => panels.some(isRecorded));
-    out.push({ id: bundle.id, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
+    const raftPrefix = bundle.name === "RaftMetrics" && !isIdle ? bundle.prefix : null;
+    out.push({ id: bundle.id, raftPrefix, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
   }
   out.sort((a, b) => a.isIdle - b.isIdle);
   const others = new Map();
@@ -82,11 +84,18 @@ export function groups({ bundles, metadata, names }) {
       known.set(name, { type: name.endsWith("_total") ? "counter" : "gauge", help: "", unit: "" });
     }
   }
+  const isGauge = (metric) => known.get(metric)?.type === "gauge";
+  /** Gives a peak gauge its band, whose edges then count as declared. */
+  const banded = (panel) => {
+    for (const edge of addBand(panel, isGauge)) declared.add(edge);
+    return panel;
+  };
+  panelsOf(out).forEach(banded);
   for (const [metric, about] of [...known].sort(([a], [b]) => a.localeCompare(b))) {
     const name = about.type === "counter" && names.includes(`${metric}_total`) ? `${metric}_total` : metric;
     if (declared.has(name) || about.type === "info" || /^ALERTS(_FOR_STATE)?$/.test(name)) continue;
     const word = name.split(/[_:]/)[0];
-    others.set(word, [...(others.get(word) ?? []), made(name, about)]);
+    others.set(word, [...(others.get(word) ?? []), banded(made(name, about))]);
   }
   const isDescribed = out.some(describesService);
   const own = isDescribed ? [] : [...others.values()].flat().filter(({ metric }) => !COMMON.test(metric));
@@ -104,17 +113,28 @@ export function groups({ bundles, metadata, names }) {
     if (own.length > 0) out.unshift(other);
     else out.push(other);
   }
-  for (const panel of out.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels)) {
-    const stages = `${panel.metric.replace(/(_duration)?_seconds$/, "")}_stage_seconds`;
-    panel.hasStages = panel.kind === "heatmap" && [stages, `${stages}_total`].some((name) => names.includes(name));
-  }
+  markOverview(out, names);
   return out;
 }
 
-/** The headline latencies that have stages. They are shown with the alerts, and `layOut` leaves them out. */
-export function staged(all) {
-  const panels = all.flatMap(({ sections }) => sections).flatMap((section) => section.panels).filter((panel) => panel.headline && panel.hasStages);
-  return panels.map((panel) => ({ ...panel, question: `${panel.question} Click a time to see the stages.`.trim() }));
+export const panelsOf = (all) => all.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels);
+
+/**
+ * Marks the latencies that are shown with the alerts, and that `layOut` leaves out: the headlines that have stages, or else a Raft
+ * cluster's commit latency.
+ */
+function markOverview(all, names) {
+  const hasStages = ({ metric, kind }) => {
+    const stages = `${metric.replace(/(_duration)?_seconds$/, "")}_stage_seconds`;
+    return kind === "heatmap" && [stages, `${stages}_total`].some((name) => names.includes(name));
+  };
+  const headlines = panelsOf(all).filter(({ headline }) => headline);
+  for (const panel of headlines.filter(hasStages)) {
+    Object.assign(panel, { isInOverview: true, question: `${panel.question} Click a time to see the stages.`.trim() });
+  }
+  if (headlines.some(hasStages)) return;
+  const commits = all.map(({ raftPrefix }) => `${raftPrefix}commit_latency_seconds`);
+  for (const panel of headlines.filter(({ metric }) => commits.includes(metric))) panel.isInOverview = true;
 }
 
 /**
@@ -125,7 +145,7 @@ export function layOut(all, place, onOpen) {
   const out = [];
   for (const group of all) {
     const isHeadline = (panel) => panel.headline && !group.isIdle;
-    const headlines = group.sections.flatMap((section) => section.panels).filter((panel) => isHeadline(panel) && !panel.hasStages);
+    const headlines = group.sections.flatMap((section) => section.panels).filter((panel) => isHeadline(panel) && !panel.isInOverview);
     // States over time first: they are as wide as the page.
     headlines.sort((a, b) => (b.kind === "timeline") - (a.kind === "timeline"));
     const grid = headlines.length ? make("div", { class: "grid" }, ...headlines.map((panel) => place(panel))) : null;

@@ -10,6 +10,8 @@ const CURSOR = "page";
 const DRAG = 8;
 const HEIGHT = 190;
 const ENLARGED_HEIGHT = 420;
+/** The last two digits of a band's hexadecimal colour. */
+const BAND_OPACITY = "38";
 
 /** Times, and a row of values for each series. Shared by all lines of a chart. */
 export class Frame {
@@ -64,6 +66,12 @@ export class Frame {
   put(key, labels, target, value) {
     const { values } = this.row(key, labels, target);
     if (!Number.isNaN(value)) values[values.length - 1] = value;
+  }
+
+  /** The time of the first value, or Infinity. */
+  firstTime() {
+    const rows = [...this.rows.values()];
+    return this.times.find((_, at) => rows.some(({ values }) => values[at] !== null)) ?? Infinity;
   }
 
   /** The rows that have something, by target and labels. */
@@ -250,12 +258,14 @@ export class Chart {
   }
 }
 
-/** Draws a line for each of `rows`, or just for the row whose key is `only`. */
+/** Draws a line for each of `rows`, or just for the row whose key is `only`. A row's `band` holds the rows of its lower and upper edge. */
 export function drawLines(chart, frame, rows, span, only = null) {
   const { panel } = chart;
   const isAlone = rows.some((row) => row.key === only);
-  const signature = `lines ${isAlone ? only : ""} ${rows.map((row) => row.key).join()}`;
+  const signature = `lines ${isAlone ? only : ""} ${rows.map((row) => row.key + Boolean(row.band)).join()}`;
   const thresholds = panel.thresholds ?? [];
+  const banded = rows.filter((row) => row.band && (!isAlone || row.key === only));
+  const edges = banded.flatMap(({ band }) => band);
   const build = (base) => ({
     ...base,
     scales: { x: { time: true }, y: { range: (u, low, high) => bounds(low, high, thresholds) } },
@@ -263,10 +273,14 @@ export function drawLines(chart, frame, rows, span, only = null) {
     series: [{}, ...rows.map((row, index) => ({
       stroke: () => seriesColour(index), width: 1.75, spanGaps: false, dash: row.isWatched ? [6, 3] : undefined,
       points: { show: false }, show: !isAlone || row.key === only,
-    }))],
+    })), ...edges.map(() => ({ stroke: "transparent", spanGaps: false, points: { show: false } }))],
+    bands: banded.map((row, index) => {
+      const lower = 1 + rows.length + 2 * index;
+      return { series: [lower + 1, lower], fill: () => `${seriesColour(rows.indexOf(row))}${BAND_OPACITY}` };
+    }),
     hooks: { ...base.hooks, draw: [(u) => drawThresholds(u, thresholds, panel.unit)] },
   });
-  chart.draw(signature, build, [frame.times, ...rows.map((row) => row.values)], span);
+  chart.draw(signature, build, [frame.times, ...[...rows, ...edges].map((row) => row.values)], span);
 }
 
 /** From zero where that is near; with thresholds that are near. */

@@ -1,5 +1,8 @@
 // Elements of the page. Everything that came from outside becomes text, never markup.
 
+/** Replaces the controls that would change the direction of the text after them with their escape sequences. */
+const harmless = (text) => text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (control) => `\\u${control.charCodeAt(0).toString(16)}`);
+
 /** Makes an element: `make("p", {class: "x", onclick: f}, "text", child)`. */
 export function make(tag, properties = {}, ...children) {
   const element = document.createElement(tag);
@@ -7,11 +10,16 @@ export function make(tag, properties = {}, ...children) {
     if (value === undefined || value === null || value === false) continue;
     if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
     else if (name === "colour") element.style.setProperty("--colour", value);
+    else if (name === "title") element.title = harmless(value);
     else element.setAttribute(name, value === true ? "" : value);
   }
-  element.append(...children.filter((child) => child !== undefined && child !== null));
+  const present = children.filter((child) => child !== undefined && child !== null);
+  element.append(...present.map((child) => typeof child === "string" ? harmless(child) : child));
   return element;
 }
+
+/** The parts of a sentence, with the text between backticks as code. */
+export const prose = (text) => text.split(/`([^`]+)`/).map((part, index) => make(index % 2 ? "code" : "span", {}, part));
 
 /** What went wrong with a question. If it says where in the expression: its line, with a mark under the place. */
 export function failure({ message, query }) {
@@ -38,7 +46,8 @@ export const byId = (id) => document.getElementById(id);
 
 /** Sets a text, only if it is another one: screen readers read what changes. */
 export function say(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+  const shown = harmless(text);
+  if (element.textContent !== shown) element.textContent = shown;
 }
 
 let colours = new Map();

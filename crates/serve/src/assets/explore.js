@@ -66,7 +66,7 @@ export function explore(place, remove, onNew) {
       if (isChart) {
         shown = place({
           metric: text, title: text, question: "", kind: "lines", unit: "number", targets: [{ expression: text, legend: "" }],
-          thresholds: [], states: [], histogram: null, isUnranked: true, labelName: (name) => name,
+          thresholds: [], states: [], histogram: null, isUnranked: true, isQuery: true, labelName: (name) => name,
         });
         parts.push(make("div", { class: "grid one" }, shown));
       }

@@ -41,6 +41,9 @@ export class Columns {
     return hit.length ? { from: hit[0].time - Math.max(this.step, 3 * spacing), to: hit.at(-1).time } : { from, to };
   }
 
+  /** The time of the first column that has values, or Infinity. */
+  firstTime() { return this.all.find(({ count }) => count > 0)?.time ?? Infinity; }
+
   /** The lowest and the highest row that has values. */
   bounds() {
     let low = Infinity;

@@ -7,10 +7,32 @@
 export const REPORTERS = ["replica", "node", "node_id"];
 /** Labels that name the peer that a series is about. */
 export const PEERS = ["peer", "follower", "validator"];
+/** Labels that together identify a cluster. */
+export const CLUSTERS = ["cluster", "job", "namespace", "region"];
 /** Labels that together identify a consensus group. */
-export const GROUPS = ["cluster", "job", "namespace", "region", "group", "shard", "partition"];
+export const GROUPS = [...CLUSTERS, "group", "shard", "partition"];
 
 let isReplicaCalledNode = false;
+/** The ID of the node on each instance that runs only one. @type {Map<string, string>} */
+const ids = new Map();
+
+/**
+ * Remembers which node runs on each instance, and returns whether any of that is new.
+ * @param {{ id: string, instance: string }[]} nodes
+ */
+export function learnIds(nodes) {
+  const alone = nodes.filter(({ id, instance }) => id && instance && nodes.filter((other) => other.instance === instance).length === 1);
+  const changed = alone.filter(({ id, instance }) => ids.get(instance) !== id);
+  for (const { id, instance } of changed) ids.set(instance, id);
+  return changed.length > 0;
+}
+
+/**
+ * The ID of the node that recorded a series, if it is known.
+ * @param {Labels} labels
+ * @returns {string | undefined}
+ */
+export const reporterId = ({ replica, instance }) => replica ?? ids.get(instance);
 
 /**
  * Shows `replica` as "node" if any panel has a `node` label, as in the Raft bundle.
@@ -46,6 +68,7 @@ export const causeName = (node) => node.replace(/^replica(?= )/, labelName("repl
 export function nodesOf(labels) {
   const [own, other] = [REPORTERS, PEERS].map((names) => names.find((name) => labels[name]));
   const word = own === "replica" ? labelName(own) : "node";
-  const reporter = [own && `${word} ${labels[own]}`, labels.instance].filter(Boolean).join(" on ");
+  const id = own ? labels[own] : reporterId(labels);
+  const reporter = [id && `${word} ${id}`, labels.instance].filter(Boolean).join(" on ");
   return { reporter, peer: other ? `${word} ${labels[other]}` : "" };
 }

@@ -1,22 +1,23 @@
 // A panel: a question, and the chart that answers it. It knows what to ask for a range and for each tick, and draws what comes.
 
-import { answer, ask } from "./api.js";
+import { answer } from "./api.js";
+import { withBands } from "./bands.js";
 import { Chart, Frame, drawLines, empty, keyOf, latest } from "./chart.js";
 import { colour, failure, make, notes, say, seriesColour } from "./dom.js";
 import { EventList } from "./events.js";
+import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, drawHeatmap } from "./heatmap.js";
 import { labelName } from "./nodes.js";
+import { POINTS, plan } from "./plan.js";
 import { filtered } from "./promql.js";
 import { Slowest } from "./slowest.js";
 import { TOTAL, split, totalRate } from "./split.js";
 import { change, state } from "./state.js";
-import { LANES, drawTimeline, ownViews } from "./timeline.js";
+import { LANES, drawTimeline, oneRowPerNode } from "./timeline.js";
 import { Tools, panelId } from "./tools.js";
-import { MANY, WORST, count, narrowed, orderOf } from "./worst.js";
+import { MANY, WORST, orderOf } from "./worst.js";
 
-/** Values across a chart, about. */
-const POINTS = 300;
 /** Seconds that a timeline shows one by one. */
 const FINE = 900;
 /** Series in a legend, unless all are asked for. */
@@ -25,17 +26,13 @@ const LEGEND = 8;
 const LONG_NAME = 40;
 /** The interval in seconds at which a panel with many series is reloaded, instead of being updated with each tick. */
 const RELOAD = 5;
-/** A heat map has fewer columns if it would otherwise read more histogram samples than this. */
-const HEATMAP_SAMPLES = MANY * POINTS;
-const MIN_COLUMNS = 10;
 
 /**
  * What is looked at now: beginning, end, and how far the values are apart. Expressions leave `$window` to the listener, which knows what
  * there is of that time.
  */
-export function view(now, shortest, points = POINTS) {
-  const to = state.to ?? now;
-  const from = state.from ?? now - state.range;
+export function view(now, shortest, points = POINTS, isFitted = false) {
+  const { from, to } = isFitted ? shownRange(now) : { from: state.from ?? now - state.range, to: state.to ?? now };
   const least = Math.max(shortest, 0.5);
   const step = Math.max(least, Math.ceil((to - from) / points / least) * least);
   return { from, to, step, isLive: state.to === null };
@@ -68,9 +65,8 @@ export class Panel {
     this.caption = make("span", { class: "caption" });
     this.events = new EventList();
     this.tools = new Tools(spec, () => this.view());
-    this.slowest = this.isHeatmap && spec.unit === "seconds" ? new Slowest(this.id, spec.histogram, () => this.view()) : null;
+    this.slowest = this.isHeatmap && spec.unit === "seconds" ? new Slowest(this.id, spec.histogram, () => shownRange(clockOf().now)) : null;
     if (this.slowest) this.tools.buttons.prepend(this.slowest.button);
-    this.body.classList.toggle("selectable", Boolean(this.slowest));
     this.notes = make("div");
     const question = spec.question ? make("p", { class: "question" }, spec.question) : null;
     const alerts = (spec.thresholds ?? []).map(({ alert, severity }) => {
@@ -85,7 +81,10 @@ export class Panel {
     this.chart = new Chart(this.body, spec, {
       onCursor: (index) => this.point(index),
       onSelect: onRange,
-      onClick: (from, to) => this.slowest?.select(this.columns?.covered(from, to, clockOf().least) ?? { from: from - this.loaded.step, to }),
+      onClick: (from, to) => {
+        if (!this.slowest?.isOffered) return;
+        this.slowest.select(this.columns?.covered(from, to, clockOf().least) ?? { from: from - this.loaded.step, to });
+      },
     });
     this.body.append(empty("loading"));
     this.arrange();
@@ -95,6 +94,7 @@ export class Panel {
   arrange() {
     this.tools.show();
     this.slowest?.show();
+    this.body.classList.toggle("selectable", Boolean(this.slowest?.isOffered));
     const spec = split(this.declared, state.split.get(this.id));
     if (spec.splitBy !== this.spec.splitBy) {
       this.controller?.abort();
@@ -138,39 +138,16 @@ export class Panel {
     return filtered(both, state.filter);
   }
 
-  view(points = this.spec.points ?? (this.isTimeline ? FINE : POINTS)) {
+  /** The range to query. A chart with only a `few` points spends them on the time that is shown. */
+  view(few = undefined) {
     const { now, least } = this.clockOf();
-    return view(now, least, points);
+    return view(now, least, few ?? this.spec.points ?? (this.isTimeline ? FINE : POINTS), few !== undefined);
   }
 
   /** What it wants to be told with each tick. */
   wanted() {
     if (!this.isShown || state.to !== null || this.isLarge !== false) return { queries: [], heatmaps: [] };
     return { queries: this.targets().map(({ text }) => text), heatmaps: this.isHeatmap ? [this.cells()] : [] };
-  }
-
-  /** Counts the panel's series, and decides which expressions to query and at how many points. */
-  async plan({ from, to, step }, signal) {
-    const all = this.targets();
-    if (this.spec.isUnranked) return { targets: all, isLarge: false };
-    const at = { time: to, range: to - from, step };
-    const own = this.isTimeline ? all.slice(0, this.spec.targets.length) : all;
-    const { histogram, splitBy } = this.spec;
-    const [histograms, ...totals] = await Promise.all([
-      this.isHeatmap || (histogram && splitBy) ? count(filtered(`${histogram} or ${histogram}_count`, state.filter), at, signal) : 0,
-      ...own.map(({ text }) => count(text, at, signal)),
-    ]);
-    if (Math.max(histograms, ...totals) <= MANY) return { targets: all, isLarge: false };
-    // A timeline's terms and elections are left out, because those of different groups are unrelated.
-    const targets = await Promise.all(own.map(async (target, index) => {
-      const text = totals[index] > MANY ? await narrowed(target.text, orderOf(this.spec, index), at, signal) : target.text;
-      return { ...target, text, total: totals[index] };
-    }));
-    const readsAll = histograms > MANY && (this.isHeatmap || totals[0] <= MANY);
-    const points = readsAll ? Math.max(MIN_COLUMNS, Math.floor(HEATMAP_SAMPLES / histograms)) : undefined;
-    const rate = totalRate(this.spec);
-    const total = rate && await ask("query", { ...at, query: filtered(rate.expression, state.filter) }, signal);
-    return { targets, isLarge: true, points, total: series(total)[0]?.value };
   }
 
   /** Queries the whole range. */
@@ -182,7 +159,7 @@ export class Panel {
     if (this.filter !== state.filter && !this.spec.isUnranked) this.isLarge = null;
     this.filter = state.filter;
     try {
-      const { targets, isLarge, points, total } = await this.plan(this.view(), controller.signal);
+      const { targets, isLarge, points, total } = await plan(this.spec, this.targets(), this.view(), controller.signal);
       controller.signal.throwIfAborted();
       this.isLarge = isLarge;
       const shown = this.view(points);
@@ -213,6 +190,7 @@ export class Panel {
       }
       this.notes.replaceChildren((this.spec.isQuiet ? null : notes([map, ...answers])) ?? "");
       this.loaded = shown;
+      this.isCoarse = points !== undefined;
       this.error = null;
       this.draw(shown.isLive ? this.clockOf().now : shown.to);
     } catch (error) {
@@ -263,8 +241,9 @@ export class Panel {
 
   draw(now) {
     if (!this.body.isConnected || this.body.clientWidth === 0) return;
-    const to = state.to ?? now;
-    const window = { from: state.from ?? to - state.range, to };
+    if (!this.isCoarse && !this.spec.isQuery) noteData(Math.min(this.frame.firstTime(), this.columns?.firstTime() ?? Infinity));
+    const window = shownRange(now);
+    this.element.dataset.seconds = Math.round(window.to - window.from);
     const labels = [...this.frame.rows.values()].map((row) => row.labels);
     this.names = telling(labels).filter((name) => name !== "__name__" || this.spec.targets.length === 1);
     // The worst series often share a group or a node, which must still be named.
@@ -272,7 +251,7 @@ export class Panel {
     if (this.isLarge) this.names = [...new Set(["group", ...declared, "node", "replica", ...this.names])];
     const { splitBy = TOTAL } = this.spec;
     if (splitBy !== TOTAL && !this.names.includes(splitBy)) this.names.push(splitBy);
-    const unlabelled = splitBy === TOTAL ? this.spec.title : `no ${labelName(splitBy)}`;
+    const unlabelled = this.asked[0]?.summed ? "total" : splitBy === TOTAL ? this.spec.title : `no ${labelName(splitBy)}`;
     for (const row of this.frame.rows.values()) {
       const { legend, title } = this.asked[row.target] ?? {};
       row.name = named(row.labels, title ? "" : legend, this.names, title ?? unlabelled, this.spec.labelName);
@@ -284,7 +263,7 @@ export class Panel {
       row.isHidden = row.isWatched && !isBeyond(threshold, latest(row));
       if (threshold) row.name = `alert: ${row.name === this.spec.title ? threshold.alert : row.name}`;
     }
-    if (this.only && !this.frame.shown().some((row) => row.key === this.only)) this.only = null;
+    if (!this.isTimeline && !this.frame.shown().some((row) => row.key === this.only)) this.only = null;
     let rows;
     if (this.isTimeline) rows = this.drawTimeline(window);
     else if (this.isHeatmap) rows = this.drawHeatmap(window);
@@ -303,7 +282,7 @@ export class Panel {
   worstFirst(rows) {
     const orders = this.asked.map((_, target) => orderOf(this.spec, target));
     const ranked = rows.map((row) => {
-      const value = latest(row);
+      const value = latest(row.band?.[1] ?? row);
       const badness = value === null ? -Infinity : orders[row.target].badness(value);
       const isRounded = !this.isLarge && rows.length <= LEGEND;
       return { row, isMet: isBeyond(this.spec.thresholds?.[row.target] ?? {}, value), badness: isRounded ? Number(badness.toPrecision(2)) : badness };
@@ -314,18 +293,20 @@ export class Panel {
   /** Keeps only the worst of too many rows, and says so below the chart. */
   worstOf(rows, most = MANY) {
     const sorted = this.worstFirst(rows);
-    const kept = this.isLarge || rows.length > most ? sorted.slice(0, Math.min(WORST, most)) : sorted;
+    const { summed } = this.asked[0] ?? {};
+    const kept = (this.isLarge && !summed) || rows.length > most ? sorted.slice(0, Math.min(WORST, most)) : sorted;
     // An alert's expression repeats the series of the panel's own expressions.
     const own = this.asked.slice(this.spec.thresholds?.length ?? 0);
     const total = Math.max(rows.length, (own.length ? own : this.asked).reduce((sum, target) => sum + (target.total ?? 0), 0));
     this.extreme = total > kept.length ? orderOf(this.spec, kept[0]?.target ?? 0).extreme : null;
-    say(this.portion, this.extreme ? `The ${kept.length} ${this.extreme} of ${total.toLocaleString("en")} series:` : "");
+    if (summed) say(this.portion, `All ${summed.toLocaleString("en")} series:`);
+    else say(this.portion, this.extreme ? `The ${kept.length} ${this.extreme} of ${total.toLocaleString("en")} series:` : "");
     return kept;
   }
 
   drawLines(window) {
-    const all = this.frame.shown().filter((row) => !row.isHidden);
-    const worst = this.worstOf(all);
+    const all = withBands(this.frame.shown(), this.asked).filter((row) => !row.isHidden);
+    const worst = this.spec.sumOf ? all : this.worstOf(all);
     // Lines keep their order, and so their colours, when their ranks change.
     const drawn = all.filter((row) => worst.includes(row));
     drawLines(this.chart, this.frame, drawn, window, this.only);
@@ -336,8 +317,8 @@ export class Panel {
     const first = this.spec.targets.length;
     const rows = this.frame.shown();
     const reported = rows.filter((row) => row.target < first);
-    // Among many series, the worst are often what one replica reports about another.
-    const own = this.spec.lanes?.(reported) ?? (this.isLarge ? reported : ownViews(reported));
+    const own = this.spec.lanes?.(reported) ?? oneRowPerNode(reported, orderOf(this.spec, first - 1).badness);
+    if (!own.some((row) => row.key === this.only)) this.only = null;
     const states = this.spec.isUnranked ? this.worstFirst(own) : this.worstOf(own, LANES);
     const names = (this.isLarge ? this.names : telling(own.map((row) => row.labels))).filter((name) => name !== "__name__");
     // One of two labels that always agree is enough.
@@ -377,12 +358,15 @@ export class Panel {
     const text = (row) => {
       const value = at === null ? latest(row) : row.values[at];
       if (this.isTimeline) return this.words?.get(value) ?? (value === null ? "–" : String(value));
-      return inUnit(value, this.spec.unit);
+      const edges = row.band?.map((edge) => inUnit(at === null ? latest(edge) : edge.values[at], this.spec.unit));
+      return inUnit(value, this.spec.unit) + (edges ? ` (${edges.join(" to ")})` : "");
     };
     this.list(rows.filter((row) => !this.only || this.only === row.key).map((row) => ({ row, text: text(row) })));
     const main = this.isHeatmap ? rows.find((row) => row.name === "p99") : rows.length === 1 || this.extreme ? rows[0] : null;
     const total = this.totalAt(at);
+    const busiest = this.spec.sumOf && (rows.find((row) => latest(row) > 0) ?? rows[0]);
     if (total !== null) say(this.figure, `total ${inUnit(total, this.spec.unit)}`);
+    else if (busiest) say(this.figure, `${busiest.name} ${text(busiest)}`);
     else say(this.figure, main && !this.isTimeline ? `${this.isHeatmap ? "p99 " : this.extreme ? `${this.extreme} ` : ""}${text(main)}` : "");
     const words = rows.slice(0, LEGEND).map((row) => `${row.name} ${text(row)}`).join(", ");
     this.body.setAttribute("aria-label", `${this.spec.title}: ${words || "no values"}`);
@@ -401,7 +385,7 @@ export class Panel {
   list(entries) {
     const isNamed = this.only || this.isLarge || this.isHeatmap || this.isTimeline || (this.spec.splitBy ?? TOTAL) !== TOTAL;
     const isOne = entries.length === 1 && !isNamed;
-    const shown = isOne ? [] : entries.slice(0, this.isUnfolded ? entries.length : this.isLarge ? LEGEND / 2 : LEGEND);
+    const shown = isOne ? [] : entries.slice(0, this.isUnfolded ? entries.length : this.extreme && this.isLarge ? LEGEND / 2 : LEGEND);
     const signature = `${shown.map(({ row }) => row.key + row.colour).join()}|${entries.length}`;
     if (signature !== this.listed) {
       this.listed = signature;
@@ -449,6 +433,13 @@ export class Panel {
       else filter[name] = value;
     }
     change({ filter });
+  }
+
+  /** Follows a change in the start of the charts. */
+  refit() {
+    const { from } = shownRange(this.clockOf().now);
+    this.isDue ||= this.isCoarse && Math.abs(from - this.loaded.from) > this.loaded.step;
+    this.redraw();
   }
 
   redraw() { if (this.frame) this.draw(this.clockOf().now); }

@@ -2,8 +2,9 @@
 // The header's controls for the time range: presets, panning, zooming out, and a form for typing a range.
 
 import { byId, make } from "./dom.js";
+import { shownRange } from "./extent.js";
 import { dateAndTime, lasting } from "./format.js";
-import { RANGES, change, state } from "./state.js";
+import { DEFAULT_RANGE, RANGES, change, state } from "./state.js";
 import { moved, parseRange } from "./times.js";
 
 /** @param {string} id */
@@ -15,8 +16,9 @@ const input = (id) => /** @type {HTMLInputElement} */ (byId(id));
 export function showRange() {
   const isLive = state.to === null;
   for (const button of element("range").querySelectorAll("button[data-range]")) {
-    button.ariaPressed = String(isLive && Number(button.getAttribute("data-range")) === state.range);
+    button.ariaPressed = String(isLive && !state.isFitted && Number(button.getAttribute("data-range")) === state.range);
   }
+  element("fit").ariaPressed = String(isLive && state.isFitted);
   element("custom").classList.toggle("chosen", !isLive || !RANGES.some(([seconds]) => seconds === state.range));
   // A disabled button would lose the keyboard focus.
   element("later").ariaDisabled = String(isLive);
@@ -46,16 +48,17 @@ function toggleForm(isOpen) {
  * @param {() => number} now Returns the time of the newest data.
  */
 export function startRange(now) {
-  element("range").prepend(...RANGES.map(([seconds, name]) => make("button", {
+  element("fit").after(...RANGES.map(([seconds, name]) => make("button", {
     type: "button", "data-range": String(seconds), "aria-label": `the last ${lasting(seconds)}`,
     onclick: () => change({ range: seconds, from: null, to: null }),
   }, name)));
   const movements = { earlier: { shift: -0.5 }, later: { shift: 0.5 }, wider: { scale: 2 } };
   for (const [id, movement] of Object.entries(movements)) {
     element(id).addEventListener("click", () => {
-      change(moved({ from: state.from ?? now() - state.range, to: state.to ?? now() }, movement, now()));
+      change(moved(shownRange(now()), movement, now()));
     });
   }
+  element("fit").addEventListener("click", () => change({ range: DEFAULT_RANGE, isFitted: true, from: null, to: null }));
   element("now").addEventListener("click", () => change({ from: null, to: null }));
   element("custom").addEventListener("click", () => toggleForm(element("times").hidden));
   element("times").addEventListener("keydown", ({ key }) => { if (key === "Escape") toggleForm(false); });

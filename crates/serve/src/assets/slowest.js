@@ -12,12 +12,15 @@ import { change, state } from "./state.js";
 /** @typedef {{ from: number, to: number }} Span */
 /**
  * An entry of `/api/v1/slowest`. Times and durations are in seconds.
- * @typedef {{ metric: string, labels: Record<string, string>, id: string, start: number, duration: number, stages: Stage[] }} Operation
+ * @typedef {{ metric: string, labels: Record<string, string>, id: string, start: number, duration: number, stages: Stage[],
+ *   note?: string }} Operation
  */
 
 /** The number of operations that are listed initially (`FEW`) and after "Show more" (`MOST`). */
 const FEW = 10;
 const MOST = 500;
+/** The time between searches for the first operation, in milliseconds. */
+const SEARCH_INTERVAL = 3000;
 /** The number of series colours in the style sheet. */
 const COLOURS = 8;
 
@@ -67,7 +70,7 @@ function table(operations) {
   const names = [...new Set(["group", ...different])];
   const hasSeveralMetrics = operations.some(({ metric }) => metric !== operations[0].metric);
   const rows = operations.map((operation) => {
-    const { metric, labels, id, start, duration } = operation;
+    const { metric, labels, id, start, duration, note: remark } = operation;
     const place = [hasSeveralMetrics && metric, named(labels, "", names, "")].filter(Boolean).join(" · ");
     const [node, stage] = [nodesOf(labels).reporter, longestStage(operation)];
     return make("tr", {},
@@ -75,8 +78,8 @@ function table(operations) {
       make("td", { class: "place" }, make("div", { title: `${node} ${place}`.trim() }, make("strong", { class: "node" }, node), " ", place)),
       make("td", { class: "id number" }, id),
       make("td", { class: "duration number" }, seconds(duration)),
-      make("td", { class: "timing" }, bar(operation, operations[0].duration, colourOf)),
-      make("td", { class: "longest" }, ...stage ? [swatch(stage.name), `${stageName(stage.name)} ${seconds(stage.duration)}`] : []));
+      make("td", { class: "timing" }, bar(operation, operations[0].duration, colourOf), remark ? make("p", { class: "remark" }, remark) : null),
+      make("td", { class: "longest" }, ...stage ? [swatch(stage.name), make("bdi", {}, stageName(stage.name)), ` ${seconds(stage.duration)}`] : []));
   });
   const headings = [["Started"], ["Where"], ["ID", "number"], ["Duration", "number"], ["Stages"], ["Longest stage"]];
   return [
@@ -131,12 +134,28 @@ async function load(metric, { from, to }, signal) {
     if (others.length) return [note(`This histogram has no operations at this time. These are from ${origin}.`), listing(others)];
     return [note(filter
       ? "None of the slowest operations at this time match the filter."
-      : "No operations were kept for this time. Only a process that times them in stages has any, and a fleet or a backend has none.")];
+      : "No operations were kept for this time. Only a process that times them in stages has any, and a backend has none.")];
   } catch (caught) {
     const error = /** @type {Error & { query: string, status?: number }} */ (caught);
     if (error.status !== 404) return [failure(error)];
     return [note("This server does not keep the slowest operations. Open the dashboard of the process that records them.")];
   }
+}
+
+let hasOperations = false;
+let searchedAt = -Infinity;
+
+/**
+ * Looks for any operation in `span`, until one is found. Until then, panels do not offer to list them.
+ * @param {Span} span
+ * @returns {Promise<boolean>} Whether this call found the first one.
+ */
+export async function findOperations({ from, to }) {
+  if (hasOperations || performance.now() - searchedAt < SEARCH_INTERVAL) return false;
+  searchedAt = Infinity;
+  hasOperations = await ask("slowest", { start: from, end: to, limit: 1 }).then((found) => found.length > 0, () => false);
+  searchedAt = performance.now();
+  return hasOperations;
 }
 
 /** The part of a heat map's panel that lists the operations. */
@@ -173,6 +192,9 @@ export class Slowest {
   /** @returns {Span | null} The time that is selected on this panel. */
   get span() { return state.selected?.panel === this.panel ? state.selected : null; }
 
+  /** Whether the panel has its button, and a click on its chart selects a time. */
+  get isOffered() { return hasOperations || this.span !== null; }
+
   /** @param {Span | null} span */
   select(span) {
     change({ selected: span && { panel: this.panel, from: Math.floor(span.from), to: Math.ceil(span.to) } });
@@ -181,6 +203,7 @@ export class Slowest {
   /** Updates the list to match the state. */
   async show() {
     const { span } = this;
+    this.button.hidden = !this.isOffered;
     const signature = JSON.stringify(span && [span, state.filter]);
     if (signature === this.signature) return;
     this.signature = signature;

@@ -20,6 +20,8 @@ import { state } from "./state.js";
  * @property {boolean} [low_is_worse]
  * @property {string} [bundle] The title of its bundle.
  * @property {boolean} [isUnranked] Whether it shows all of its series, as the result of a query does.
+ * @property {boolean} [headline]
+ * @property {string} [sumOf] The metric that its targets add up, if they are totals already.
  * @property {string} [splitBy] The label by which its series are combined, or `TOTAL`.
  * @property {string} [statistic] How they are combined, in a word.
  */
@@ -28,7 +30,7 @@ import { state } from "./state.js";
 export const TOTAL = "*";
 
 /** Matches the rate or increase of a counter, whose series can be added. */
-const ADDITIVE = /^(?:sum without \([^)]*\) \()?(rate|increase)\([\w:]+(?:\{[^}]*\})?\[[^\]]+\]\)\)?$/;
+const ADDITIVE = /^(?:round\(|sum without \([^)]*\) \()?(rate|increase)\([\w:]+(?:\{[^}]*\})?\[[^\]]+\]\)\)?$/;
 /** Matches the counters of the consensus bundles in which every node of a group counts the same events. */
 const REPLICATED = /_(committed|state_transitions|quorum_certificates|(leader|view|config)_changes)_total$/;
 
@@ -44,7 +46,7 @@ const firstOwn = ({ targets, thresholds }) => targets.length > thresholds.length
 const ownTargets = (spec) => spec.targets.slice(firstOwn(spec));
 
 /** @param {Spec} spec */
-export const canSplit = (spec) => spec.kind !== "timeline" && !spec.isUnranked;
+export const canSplit = (spec) => spec.kind !== "timeline" && !spec.isUnranked && !spec.sumOf;
 /** @param {Spec} spec */
 export const canAdd = (spec) => !isHeatmap(spec) && ownTargets(spec).every(({ expression }) => ADDITIVE.test(expression));
 
@@ -86,7 +88,8 @@ export function split(spec, label) {
     return { ...lines, statistic: "p99", targets: [{ expression, legend: "" }] };
   }
   const isLowWorse = spec.thresholds[firstOwn(spec)]?.operator.startsWith("<") ?? spec.low_is_worse;
-  const targets = ownTargets(spec).map(({ expression, legend }) => ({
+  const targets = ownTargets(spec).map(({ expression, legend, ...others }) => ({
+    ...others,
     expression: canAdd(spec) ? sumBy(spec, expression, label === TOTAL ? [] : [label])
       : `${isLowWorse ? "min" : "max"} by (${label}) (${expression})`,
     legend: legend.includes("{{") ? "" : legend,
@@ -97,8 +100,9 @@ export function split(spec, label) {
 
 /**
  * The total of a panel that shows the rate of one counter. `expression` queries it, and `of` computes it from all series of `target`.
+ * `parts` queries it by the counter's own labels, such as `result`.
  * @param {Spec} spec
- * @returns {{ target: number, expression: string, of: (series: [Record<string, string>, number][]) => number } | null}
+ * @returns {{ target: number, expression: string, parts: string, of: (series: [Record<string, string>, number][]) => number } | null}
  */
 export function totalRate(spec) {
   const own = ownTargets(spec);
@@ -107,6 +111,7 @@ export function totalRate(spec) {
   return {
     target: firstOwn(spec),
     expression: sumBy(spec, own[0].expression, []),
+    parts: sumBy(spec, own[0].expression, spec.labels.map(({ name }) => name)),
     of(series) {
       /** @type {Map<string | number, number>} */
       const parts = new Map();

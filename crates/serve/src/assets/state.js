@@ -6,11 +6,15 @@ import { MAX_RANGE } from "./times.js";
 /** Ranges that are offered, in seconds. @type {[number, string][]} */
 export const RANGES = [[300, "5m"], [900, "15m"], [3600, "1h"], [21_600, "6h"], [86_400, "24h"]];
 
+export const DEFAULT_RANGE = 300;
+
 const listeners = new Set();
 
 export const state = {
   /** The last so many seconds; with `from` and `to`, those instead. */
-  range: 300,
+  range: DEFAULT_RANGE,
+  /** Whether no range has been chosen, so that the charts begin where the data does. */
+  isFitted: true,
   /** @type {number | null} */
   from: null,
   /** @type {number | null} */
@@ -49,7 +53,8 @@ function read() {
     const value = Number(given.get(name));
     return given.has(name) && Number.isFinite(value) && value > 0 ? value : null;
   };
-  state.range = Math.min(number("range") ?? 300, MAX_RANGE);
+  state.range = Math.min(number("range") ?? DEFAULT_RANGE, MAX_RANGE);
+  state.isFitted = number("range") === null;
   state.from = number("from");
   state.to = number("to");
   if (state.from === null || state.to === null || state.to <= state.from) state.from = state.to = null;
@@ -78,7 +83,7 @@ const STEPS = ["range", "from", "to", "filter", "query", "split", "enlarged", "s
 function write(isStep) {
   const out = new URLSearchParams();
   if (state.from !== null) { out.set("from", state.from); out.set("to", state.to); }
-  else if (state.range !== 300) out.set("range", state.range);
+  else if (!state.isFitted) out.set("range", state.range);
   for (const [name, value] of Object.entries(state.filter)) out.append("filter", `${name}=${value}`);
   for (const id of state.open) out.append("open", id);
   for (const [id, label] of state.split) out.append("split", `${id}=${label}`);
@@ -94,7 +99,7 @@ function write(isStep) {
 
 /** Changes what is shown, and the address. */
 export function change(what) {
-  Object.assign(state, what);
+  Object.assign(state, "range" in what && { isFitted: false }, what);
   const names = new Set(Object.keys(what));
   write(STEPS.some((name) => names.has(name)));
   for (const listener of listeners) listener(names);

@@ -3,6 +3,7 @@
 import { timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
 import { clock } from "./format.js";
+import { reporterId } from "./nodes.js";
 
 const LANE = 22;
 /** The width of the column of lane names, in pixels. It fits the longest name, except on a phone. */
@@ -46,10 +47,23 @@ export function companions(bundle) {
 
 const rank = (metric) => ["leader_changes", "view_changes", "elections", "view_timeouts"].findIndex((word) => metric.includes(word));
 
-/** Of replicas that each tell of all nodes, what each tells of itself. */
-export function ownViews(rows) {
-  const own = rows.filter(({ labels }) => labels.node !== undefined && labels.node === labels.replica);
-  return own.length > 1 && rows.every(({ labels }) => labels.node && labels.replica) ? own : rows;
+/**
+ * Merges the reports of several nodes about the same node into one row. The row has the node's own report, or while there is none,
+ * the worst report of its peers according to `badness`. Rows are left apart if it is unknown which nodes recorded them.
+ */
+export function oneRowPerNode(rows, badness) {
+  if (!rows.every(({ labels }) => labels.node) || !rows.some(({ labels }) => reporterId(labels))) return rows;
+  const subjects = new Map();
+  for (const row of rows) {
+    const { replica, instance, ...labels } = row.labels;
+    const key = JSON.stringify([row.target, Object.entries(labels).sort()]);
+    if (!subjects.has(key)) subjects.set(key, { ...row, key, labels, own: [], others: [] });
+    subjects.get(key)[reporterId(row.labels) === labels.node ? "own" : "others"].push(row);
+  }
+  const worst = (reports, at) => reports.map(({ values }) => values[at]).filter((value) => value !== null).sort((a, b) => badness(b) - badness(a))[0];
+  return [...subjects.values()].map(({ own, others, ...row }) => {
+    return { ...row, values: row.values.map((_, at) => worst(own, at) ?? worst(others, at) ?? null) };
+  });
 }
 
 /** Runs of the same value. */

@@ -39,11 +39,15 @@ export async function count(text, at, signal) {
   return Number(data?.result[0]?.value?.[1] ?? 0);
 }
 
-/** Restricts the selectors of an expression to the label values of its worst series, unless that could change their values. */
-export async function narrowed(text, order, at, signal) {
+/**
+ * Restricts the selectors of an expression to the label values of its worst series, unless that could change their values. The labels
+ * in `free` are not restricted.
+ * @param {string[]} [free]
+ */
+export async function narrowed(text, order, at, signal, free = []) {
   if (CROSS_SERIES.test(text)) return text;
   const worst = (await ask("query", { ...at, query: order.ranking(text) }, signal)).result.map(({ metric }) => metric);
-  const isCommon = (name) => name !== "__name__" && /^[A-Za-z_]\w*$/.test(name) && worst.every((labels) => name in labels);
+  const isCommon = (name) => !["__name__", ...free].includes(name) && /^[A-Za-z_]\w*$/.test(name) && worst.every((labels) => name in labels);
   const names = Object.keys(worst[0] ?? {}).filter(isCommon);
   return filtered(text, Object.fromEntries(names.map((name) => [name, [...new Set(worst.map((labels) => labels[name]))]])));
 }

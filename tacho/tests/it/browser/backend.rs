@@ -9,8 +9,8 @@ use serde_json::json;
 
 use crate::browser::driver::Browser;
 use crate::browser::{
-    LATENCY, TIMELINE, check_elections, check_latency, check_phone_layout, check_query_box, pixels,
-    save_screenshot, set_theme, wait_for_panels, wait_for_state,
+    LATENCY, LIGHT_LOAD, TIMELINE, check_elections, check_latency, check_phone_layout,
+    check_query_box, pixels, save_screenshot, set_theme, wait_for_panels, wait_for_state,
 };
 use crate::common::running::{BUILT_IN_RULES, Cluster, election_rule};
 use test_support::servers::Server;
@@ -47,7 +47,7 @@ fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
     let config = folder.join("tacho.toml");
     let text = format!("[history]\nenabled = false\nbackend = \"http://{}\"\n", prometheus.address);
     std::fs::write(&config, text).expect("the file is written");
-    let arguments = ["--config".to_owned(), config.display().to_string()];
+    let arguments = ["--config".to_owned(), config.display().to_string(), LIGHT_LOAD.to_owned()];
     let cluster = Cluster::start("127.0.0.1:0", "9s", &arguments);
     let targets = json!([{ "targets": [cluster.address.to_string()] }]).to_string();
     // Rename the file into place, so that Prometheus never reads it half written.
@@ -77,6 +77,12 @@ fn dashboard_works_with_a_prometheus_backend() {
     let prometheus = prometheus();
     let cluster = cluster(folder.path(), &prometheus);
     let browser = Browser::start(1440, 1200);
+    // The dashboard reloads its panels if the estimate of the scrape interval changes. That is the
+    // median time between samples, so wait for enough of them to outweigh a failed scrape.
+    browser.wait("ten scrapes", |_| {
+        let path = "/api/v1/query?query=count_over_time(raft_running%5B1m%5D)%3E%3D10";
+        prometheus.http_request("GET", path, "", b"").1.contains("replica").then_some(())
+    });
     browser.go(&cluster.dashboard_url());
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
@@ -101,17 +107,26 @@ fn dashboard_works_with_a_prometheus_backend() {
         .collect();
     assert!(console_errors.is_empty(), "on the console: {console_errors:?}");
 
-    // Once the visible panels have loaded, the dashboard sends no more range queries.
+    // Once the visible panels have loaded, the dashboard sends no more range queries. Alerts move
+    // the panels below them, and a panel that comes into view loads the time that it has missed. So
+    // use a window in which all panels stay visible.
+    let tall = json!({ "width": 1440, "height": 5000, "deviceScaleFactor": 1, "mobile": false });
+    browser.cdp("Emulation.setDeviceMetricsOverride", &tall);
+    browser.go("about:blank");
+    browser.go(&cluster.dashboard_url());
+    wait_for_panels(&browser);
     let count =
         || ["/api/v1/query_range", "/api/v1/query"].map(|path| request_count(&prometheus, path));
-    std::thread::sleep(Duration::from_secs(2));
-    browser.wait("all ranges", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
+    browser.wait("all ranges", |browser| {
+        (browser.count(".panel:not([aria-busy=false])") == 0).then_some(())
+    });
     let [ranges_before, instants_before] = count();
     std::thread::sleep(Duration::from_secs(11));
     let [ranges_after, instants_after] = count();
     assert_eq!(ranges_after - ranges_before, 0.0, "ranges");
     assert!(instants_after > instants_before, "the latest values are queried");
     wait_for_state(&browser, "live");
+    assert_eq!(browser.count("#nodes tbody tr"), 3, "{:?}", browser.text("#nodes"));
 
     drop(prometheus);
     wait_for_state(&browser, "stale");

@@ -199,8 +199,8 @@ fn check_time_range(browser: &Browser, now: u64) {
     }
 }
 
-/// Checks the notes that replace the list of slowest operations when there is nothing to list. The
-/// service records plain durations rather than stages, so no operations are kept.
+/// Checks that the list of slowest operations is not offered, and the notes that replace it if a
+/// link opens it. The service records plain durations rather than stages, so no operations are kept.
 fn check_missing_operations(browser: &Browser, now: u64) {
     let wait_for_note = |start: &str| {
         browser.wait(start, |browser| {
@@ -208,9 +208,15 @@ fn check_missing_operations(browser: &Browser, now: u64) {
         })
     };
     wait_for_text(browser, DURATION, ".legend .name", "p50");
-    browser.run(&format!("document.querySelector('{DURATION} .chart').focus()"));
-    browser.press(ENTER);
+    let press_enter = || {
+        browser.run(&format!("document.querySelector('{DURATION} .chart').focus()"));
+        browser.press(ENTER);
+    };
+    press_enter();
+    assert_eq!(browser.count("[data-tool=slowest]:not([hidden]), .slowest:not([hidden])"), 0);
+    browser.run("location.hash += '&slowest=shop_request_duration_seconds=1-2'");
     wait_for_note("No operations were kept for this time.");
+    press_enter();
     let hash = browser.run("return decodeURIComponent(location.hash)").to_string();
     assert!(
         hash.contains(&format!("slowest=shop_request_duration_seconds={}-{now}", now - 3)),

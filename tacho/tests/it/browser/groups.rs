@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::browser::driver::{Browser, ENTER};
-use crate::browser::{TIMELINE, save_screenshot};
+use crate::browser::{TIMELINE, save_screenshot, wait_for_nodes};
 use crate::common::broker::Broker;
 
 const LAG: &str = "[data-metric=raft_follower_lag_seconds]";
@@ -65,6 +65,14 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     browser.wait_for_health("critical");
     assert_eq!(browser.text("#health .why").as_deref(), Some("consensus has a critical problem"));
 
+    let nodes = json!([
+        ["node 1", "running", "334", "–", "–"],
+        ["node 2", "running", "666", "0 s", "–"],
+        ["node 3", "unreachable", "0", "8.8 min", "–"],
+    ]);
+    wait_for_nodes(&browser, &nodes);
+    assert!(on_first_screen(&browser, "#nodes tbody").is_some());
+
     // The event log has one row for each rule and node, however many groups are affected.
     let events = "return [...document.querySelectorAll('#happened .events li')].map((row) => \
                   [...row.children].slice(1).map((cell) => cell.textContent)).sort()";
@@ -74,7 +82,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     ]);
     browser.wait("the event log", |browser| (browser.run(events) == expected).then_some(()));
 
-    wait_for_first_entry(&browser, TIMELINE, &["node 3 · reporting node 1", "none"]);
+    wait_for_first_entry(&browser, TIMELINE, &["node 3", "none"]);
     wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "follower 3", "8.8 min"]);
     // Each of the 334 groups that node 1 leads has two followers.
     let portion = browser.text(&format!("{LAG} .portion"));
@@ -83,6 +91,8 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     browser.wait("the total of all groups", |browser| {
         browser.text(&format!("{COMMITTED} .figure")).filter(|text| text == "total 57 k/s")
     });
+    // The chart draws that total too.
+    assert_eq!(browser.text(&format!("{COMMITTED} .legend")).as_deref(), Some("total57 k/s"));
     let names =
         "return [...document.querySelectorAll('.name, .node')].map((one) => one.textContent)";
     let names = browser.run(names).to_string();

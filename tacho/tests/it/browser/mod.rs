@@ -4,10 +4,12 @@
 //! With `PAGE_SCREENSHOTS=FOLDER`, the tests save screenshots in that directory.
 
 mod backend;
+mod cluster;
 mod controls;
 mod driver;
 mod groups;
 mod history;
+mod sentences;
 mod service;
 mod slowest;
 mod timeline;
@@ -17,11 +19,13 @@ use std::time::Duration;
 
 use crate::common::running::{Cluster, rules};
 use driver::{Browser, DOWN, ENTER, LEFT, TAB};
-use serde_json::json;
+use serde_json::{Value, json};
 use test_support::loopback::free_address;
 
 const TIMELINE: &str = "[data-metric=raft_node_state]";
 const LATENCY: &str = "[data-metric=raft_commit_latency_seconds]";
+/// The flag for a load that leaves CPU time for the browser.
+const LIGHT_LOAD: &str = "--rate=200";
 
 /// Returns `Some` if the dashboard is in `state`: `live`, `stale`, `gone` or `past`.
 fn is_in_state(browser: &Browser, state: &str) -> Option<()> {
@@ -35,9 +39,23 @@ fn wait_for_state(browser: &Browser, state: &str) {
 /// Scrolls to the dashboard's panels, which only load while they are visible, and waits for them.
 fn wait_for_panels(browser: &Browser) {
     browser.wait("panels", |browser| {
-        browser.run("document.getElementById('panels').scrollIntoView()");
+        scroll_to(browser, "#panels");
         (browser.count("#panels canvas") >= 6).then_some(())
     });
+}
+
+/// Scrolls an element to the top, if it exists. Do this in each poll for a panel's content: a panel
+/// only loads while it is visible, and alerts or a new layout can move it out of view.
+fn scroll_to(browser: &Browser, selector: &str) {
+    browser.run(&format!("document.querySelector({selector:?})?.scrollIntoView()"));
+}
+
+/// Waits until the table of nodes has the `expected` rows of cells. Durations in milliseconds are
+/// rounded, because they come from a histogram.
+fn wait_for_nodes(browser: &Browser, expected: &Value) {
+    let script = "return [...document.querySelectorAll('#nodes tbody tr')].map((row) => [...row.children].map((cell) => \
+                  cell.textContent.replace(/[\\d.]+(?= ms)/, Math.round)))";
+    browser.wait(&expected.to_string(), |browser| (browser.run(script) == *expected).then_some(()));
 }
 
 /// Saves a screenshot if `PAGE_SCREENSHOTS` is set.
@@ -85,8 +103,8 @@ fn pixels(browser: &Browser, panel: &str, name: &str) -> u64 {
 
 /// Checks that an election appears on the timeline, and as an alert that fires and resolves.
 fn check_elections(browser: &Browser) {
-    browser.run(&format!("document.querySelector('{TIMELINE}').scrollIntoView()"));
     let event = browser.wait("an election on the timeline", |browser| {
+        scroll_to(browser, TIMELINE);
         let text = browser.text(&format!("{TIMELINE} .events li"))?;
         (text.contains("term") && text.contains("leader")).then_some(text)
     });
@@ -108,14 +126,17 @@ fn check_elections(browser: &Browser) {
 
 /// Checks the latency heat map and its quantiles.
 fn check_latency(browser: &Browser) {
-    // Panels only fetch their data once they are visible.
-    browser.run(&format!("document.querySelector('{LATENCY}').scrollIntoView()"));
-    let figure = browser.wait("a figure of the latency", |browser| {
-        let figure = browser.text(&format!("{LATENCY} .figure"))?;
-        (figure.starts_with("p99 ") && !figure.contains('–')).then_some(figure)
+    // Read both at once, because the panel is replaced if the process registers more metrics.
+    let texts = format!(
+        "return ['.figure', '.legend'].map((part) => document.querySelector(`{LATENCY} ${{part}}`)?.textContent)"
+    );
+    let (figure, legend) = browser.wait("a figure of the latency", |browser| {
+        scroll_to(browser, LATENCY);
+        let texts = browser.run(&texts);
+        let (figure, legend) = (texts[0].as_str()?.to_owned(), texts[1].as_str()?.to_owned());
+        (figure.starts_with("p99 ") && !figure.contains('–')).then_some((figure, legend))
     });
     assert!(figure.ends_with('s'), "{figure}");
-    let legend = browser.text(&format!("{LATENCY} .legend")).expect("a legend");
     assert!(["p50", "p99", "p99.9"].iter().all(|name| legend.contains(name)), "{legend}");
     assert_eq!(browser.count(&format!("{LATENCY} [data-alert=RaftCommitLatencyHigh]")), 1);
 }
@@ -244,10 +265,8 @@ fn check_keyboard_navigation(browser: &Browser) {
     let outline = browser.run("return getComputedStyle(document.activeElement).outlineStyle");
     assert_ne!(outline, "none");
     let cursor_time = format!("{TIMELINE} .at");
+    browser.press(LEFT);
     browser.wait("the time at the cursor", |browser| {
-        // Press the key in each attempt. All charts share the cursor, which is hidden whenever
-        // scrolling moves a chart out from under the mouse.
-        browser.press(LEFT);
         browser.text(&cursor_time).filter(|text| text.contains(':'))
     });
     // Every control needs an accessible name, and every image an alternative text.
@@ -260,6 +279,7 @@ fn check_keyboard_navigation(browser: &Browser) {
     browser.run(&format!("document.querySelector(\"{section} summary\").focus()"));
     browser.press(ENTER);
     browser.wait("a section that unfolds", |browser| {
+        scroll_to(browser, section);
         (browser.count(&format!("{section} canvas")) > 2).then_some(())
     });
     browser.run("document.activeElement.click()");
@@ -294,7 +314,8 @@ fn set_theme(browser: &Browser, theme: &str) {
 fn dashboard_shows_a_cluster_and_reports_its_loss() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
-    let cluster = Cluster::start(&address, "9s", &rules(folder.path(), "4s"));
+    let arguments = [rules(folder.path(), "4s"), vec![LIGHT_LOAD.to_owned()]].concat();
+    let cluster = Cluster::start(&address, "9s", &arguments);
     let url = cluster.dashboard_url();
     let browser = Browser::start(1440, 1200);
     browser.go(&url);
@@ -303,6 +324,10 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     wait_for_panels(&browser);
     check_latency(&browser);
     check_elections(&browser);
+    browser.wait("one leader among three nodes", |browser| {
+        let leaders = browser.text("#nodes tbody")?.matches("leader1").count();
+        (leaders == 1 && browser.count("#nodes tbody tr") == 3).then_some(())
+    });
     save_screenshot(&browser, "page-light.png");
     set_theme(&browser, "dark");
     save_screenshot(&browser, "page-dark.png");
@@ -333,16 +358,21 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     // Suspend the process, resume it, kill it, and start a new one.
     cluster.process.signal(libc::SIGSTOP);
     wait_for_state(&browser, "stale");
-    let banner = browser.text("#stale").expect("a banner");
-    assert!(banner.contains("No data has arrived since"), "{banner}");
+    // If the last update was already old, the banner first says so.
+    browser.wait("a banner", |browser| {
+        browser.text("#stale").filter(|text| text.contains("No data has arrived since"))
+    });
     cluster.process.signal(libc::SIGCONT);
     wait_for_state(&browser, "live");
     drop(cluster);
     wait_for_state(&browser, "gone");
     assert!(browser.text("#state").is_some_and(|text| text == "no response"));
-    let _cluster = Cluster::start(&address, "9s", &rules(folder.path(), "4s"));
+    browser
+        .run("for (const panel of document.querySelectorAll('.panel')) panel.dataset.old = true");
+    let _cluster = Cluster::start(&address, "9s", &arguments);
     wait_for_state(&browser, "live");
     // The restarted process has a new history, which the dashboard must load in full.
+    browser.wait("new panels", |browser| (browser.count(".panel[data-old]") == 0).then_some(()));
     wait_for_panels(&browser);
     check_latency(&browser);
     let console_errors = browser.console_errors();

@@ -1,12 +1,12 @@
 //! The dashboard of a service that has only plain metrics, and declares no bundles of panels.
 
 use tachometer::rules::RuleFile;
-use tachometer::{Counter, Gauge, Registry};
+use tachometer::{Counter, Gauge, Registry, Unit};
 use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::runtime::EngineExt as _;
 
 use crate::browser::driver::Browser;
-use crate::browser::save_screenshot;
+use crate::browser::{pixels, save_screenshot};
 use crate::common::broker::Process;
 
 fn rules() -> RuleFile {
@@ -39,6 +39,37 @@ fn static_metrics_are_charted_even_if_first_used_after_the_page_has_loaded() {
     run(|| QUEUE.set(3.0));
     wait_for_figure("queue", "3");
     save_screenshot(&browser, "static.png");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_peak_gauge_is_one_panel_with_a_band_and_a_maximum_has_its_unit() {
+    let registry = Registry::new();
+    let wait = registry.metric("wait_seconds", "The wait.").unit(Unit::Seconds);
+    let wait = wait.peak_gauge().expect("a gauge");
+    registry.gauge("write_seconds_max", "The slowest write.").expect("a gauge").set(0.25);
+    let has_health = false;
+    let mut process = Process::start(&registry, rules(), has_health);
+    for _ in 0..20 {
+        wait.set(9.0);
+        wait.set(2.0);
+        process.advance(1);
+    }
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    for (metric, figure) in [("wait_seconds", "2 s (0 s to 9 s)"), ("write_seconds_max", "250 ms")]
+    {
+        let selector = format!("[data-metric={metric}] .figure");
+        browser.wait(figure, |browser| browser.text(&selector).filter(|text| text == figure));
+    }
+    assert_eq!(browser.count("#panels .panel"), 2);
+    // The band covers most of the chart, and is translucent, unlike the line.
+    let covered = "const canvas = document.querySelector('[data-metric=wait_seconds] canvas');
+        const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
+        return 4 * data.filter((value, at) => at % 4 === 3 && value > 0 && value < 100).length / data.length";
+    browser.wait("the band", |browser| browser.run(covered).as_f64().filter(|share| *share > 0.4));
+    assert!(pixels(&browser, "[data-metric=wait_seconds]", "series-0") > 100);
+    save_screenshot(&browser, "peak.png");
 }
 
 #[test]

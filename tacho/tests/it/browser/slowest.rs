@@ -12,8 +12,6 @@ use crate::common::running::Cluster;
 use crate::common::scrape::get;
 
 const PANEL: &str = "[data-metric=raft_write_duration_seconds]";
-/// The dashboard's default time range, in seconds.
-const RANGE: f64 = 300.0;
 /// The shortest stage that counts as a stall. A stall takes 300 ms, and the margin allows for the
 /// difference between the timer's clock and the engine's.
 const STALL_SECONDS: f64 = 0.29;
@@ -89,6 +87,7 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
     let selected_time =
         "const found = /slowest=.*=(\\d+)-(\\d+)/.exec(decodeURIComponent(location.hash));
                          return found && (Number(found[1]) + Number(found[2])) / 2";
+    let seconds = format!("return Number(document.querySelector('{PANEL}').dataset.seconds)");
     browser.go(&server.dashboard_url());
     let mut position = 1.0_f64;
     browser.wait(&format!("{write:?} in the list"), |browser| {
@@ -96,7 +95,8 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
         position = position.clamp(0.002, 0.998);
         browser.click_at(&format!("{PANEL} .u-over"), position)?;
         // The click misses if a new alert has just moved the chart.
-        position += (write.end - browser.run(selected_time).as_f64()?) / RANGE;
+        position +=
+            (write.end - browser.run(selected_time).as_f64()?) / browser.run(&seconds).as_f64()?;
         let result = format!("{PANEL} .slowest :is(table, .note, .error)");
         browser.wait("the list", |browser| browser.text(&result));
         if !is_listed(browser, stage, write) {

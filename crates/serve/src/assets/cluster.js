@@ -1,0 +1,114 @@
+// @ts-check
+// The overview of a Raft cluster: a table with a row for each node, and a panel of the total throughput.
+
+import { ask } from "./api.js";
+import { failure, make } from "./dom.js";
+import { inUnit } from "./format.js";
+import { factsQuery, membersOf } from "./members.js";
+import { GROUPS, learnIds } from "./nodes.js";
+import { filtered } from "./promql.js";
+import { state } from "./state.js";
+
+/** @typedef {import("./members.js").Member} Member */
+
+/** The approximate period over which the disk's latency is measured, in seconds. */
+const DISK_WINDOW = 15;
+/** A log write that has been in progress for this many seconds is shown instead of the latency of finished writes. */
+const STUCK = 1;
+const HEADINGS = [
+  ["Node"], ["State"], ["Leads", "The number of groups that the node leads"],
+  ["Lag", "The age of the oldest entry that the node is missing"], ["Disk p99", "The 99th percentile of the time to append to the log"],
+];
+
+/**
+ * The panel of the cluster's total throughput.
+ * @param {string} prefix The prefix of the Raft bundle's metrics.
+ */
+export function throughput(prefix) {
+  /** @param {string} matcher */
+  const writes = (matcher) => `sum(rate(${prefix}proposals_total{${matcher}}[$window]))`;
+  const committed = `${prefix}entries_committed_total`;
+  return {
+    metric: "throughput", title: "Throughput", question: "How much do all groups write, and do writes fail?",
+    kind: "lines", unit: "per_second", thresholds: [], states: [], labels: [], histogram: null, sumOf: committed,
+    targets: [
+      { expression: writes('result="ok"'), legend: "writes" },
+      { expression: writes('result!="ok"'), legend: "failed writes" },
+      // Every node of a group commits the same entries.
+      { expression: `sum(max by (${GROUPS.join(", ")}) (rate(${committed}[$window])))`, legend: "entries" },
+    ],
+  };
+}
+
+/**
+ * @param {Member} member
+ * @param {boolean} hasSeveralClusters
+ * @returns {HTMLElement}
+ */
+function row({ cluster, id, instance, state: word, tone, note, leads, lag, disk, writing = 0 }, hasSeveralClusters) {
+  const name = id ? `node ${id}` : instance || "this node";
+  const place = [id && instance, hasSeveralClusters && cluster].filter(Boolean).join(" · ");
+  const isStuck = writing >= STUCK;
+  return make("tr", { "data-node": name },
+    make("th", { scope: "row" }, make("bdi", {}, name), place ? make("bdi", { class: "quiet" }, ` ${place}`) : null),
+    make("td", {}, make("span", { class: `badge ${tone}` }, word), note ? make("span", { class: "quiet" }, ` ${note}`) : null),
+    make("td", { class: "number" }, leads?.toLocaleString("en") ?? "–"),
+    make("td", { class: "number" }, inUnit(lag, "seconds")),
+    make("td", { class: isStuck ? "number error" : "number" }, isStuck ? `stuck ${inUnit(writing, "seconds")}` : inUnit(disk, "seconds")));
+}
+
+export class NodeTable {
+  /**
+   * @param {string} prefix The prefix of the Raft bundle's metrics.
+   * @param {() => void} onNewIds Called when the table has learned which node runs on an instance.
+   */
+  constructor(prefix, onNewIds) {
+    this.query = factsQuery(prefix);
+    this.onNewIds = onNewIds;
+    /** The time and the filter of the rows. */
+    this.shown = "";
+    /** The next query starts no earlier than this time of `performance.now()`. */
+    this.restsUntil = 0;
+    /** @type {HTMLElement} */
+    this.rows = make("tbody");
+    /** @type {HTMLElement} */
+    this.problem = make("div");
+    const headings = HEADINGS.map(([text, title]) => make("th", { scope: "col", class: title && "number", title }, text));
+    /** @type {HTMLElement} */
+    this.element = make("article", { id: "nodes", "aria-label": "Nodes" },
+      make("h4", {}, "Nodes"),
+      make("div", { class: "table" }, make("table", {}, make("thead", {}, make("tr", {}, ...headings)), this.rows)), this.problem);
+  }
+
+  /**
+   * Shows the nodes at the end of the time range.
+   * @param {number} now The time of the newest data.
+   */
+  async update(now) {
+    const time = state.to ?? now;
+    // A filter for one node would hide what its peers report about it.
+    const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => GROUPS.includes(name)));
+    const wanted = JSON.stringify([time, filter]);
+    const started = performance.now();
+    if (wanted === this.shown || started < this.restsUntil) return;
+    this.restsUntil = Infinity;
+    try {
+      const { result } = await ask("query", { query: filtered(this.query, filter), time, step: DISK_WINDOW });
+      this.show(membersOf(result));
+      this.shown = wanted;
+    } catch (error) {
+      this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
+    } finally {
+      // Rest for as long as the query took, so that the table does not keep a large process busy.
+      this.restsUntil = performance.now() + (performance.now() - started);
+    }
+  }
+
+  /** @param {Member[]} members */
+  show(members) {
+    const hasSeveralClusters = members.some(({ cluster }) => cluster !== members[0].cluster);
+    this.rows.replaceChildren(...members.map((member) => row(member, hasSeveralClusters)));
+    this.problem.replaceChildren(members.length ? "" : make("p", { class: "empty" }, "No node has data at this time"));
+    if (learnIds(members)) this.onNewIds();
+  }
+}

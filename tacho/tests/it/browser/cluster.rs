@@ -1,0 +1,202 @@
+//! The overview of a Raft cluster, for each way in which its nodes can be labelled. The nodes run on
+//! a manual clock.
+
+use serde_json::json;
+use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics};
+use tachometer::rules::RuleFile;
+use tachometer::{Family, Gauge, Registry, Unregister as _};
+
+use crate::browser::driver::{Browser, LEFT};
+use crate::browser::history::StoreMetrics;
+use crate::browser::{TIMELINE, check_phone_layout, save_screenshot, scroll_to, wait_for_nodes};
+use crate::common::broker::Process;
+
+const THROUGHPUT: &str = "[data-metric=throughput]";
+
+fn gauges<const N: usize>(registry: &Registry, name: &str, keys: [&str; N]) -> Family<Gauge, N> {
+    registry.metric(name.to_owned(), "Identifies a node.").family(keys).expect("a family")
+}
+
+/// One of three nodes, of which node 1 leads. Node N takes N ms to append, and lags by N seconds.
+struct Node {
+    id: u32,
+    raft: RaftMetrics,
+    /// The roles of nodes 1 to 3, as this node sees them.
+    roles: [Gauge; 3],
+    _followers: Vec<PeerMetrics>,
+}
+
+impl Node {
+    fn start(registry: &Registry, id: u32) -> Node {
+        let raft = RaftMetrics::register(registry).expect("a bundle");
+        raft.running.set(1.0);
+        raft.isr_size.set(if id == 1 { 3.0 } else { 0.0 });
+        let roles = ["1", "2", "3"].map(|node| raft.node_state.member([node]));
+        for (role, state) in
+            roles.iter().zip([NodeState::Leader, NodeState::Follower, NodeState::Follower])
+        {
+            role.set(state.value());
+        }
+        let follower = |id: u32| {
+            let peer = raft.peer(&id.to_string());
+            peer.lag_seconds.set(id.into());
+            peer
+        };
+        let followers = [2, 3].into_iter().filter(|_| id == 1).map(follower).collect();
+        Node { id, raft, roles, _followers: followers }
+    }
+}
+
+fn serve(registry: &Registry) -> Process {
+    let has_health = true;
+    Process::start(registry, RuleFile::parse("rules.yml", "groups: []").expect("rules"), has_health)
+}
+
+/// Records 20 writes per second, which the nodes commit in 10 entries.
+fn run(process: &mut Process, nodes: &[Node], seconds: u32) {
+    for _ in 0..seconds {
+        for Node { id, raft, .. } in nodes {
+            raft.entries_committed.add(10);
+            raft.log_append_duration.record(u64::from(*id) * 1_000_000);
+        }
+        nodes[0].raft.proposals.at(Outcome::Ok).add(20);
+        nodes[0].raft.commit_latency.record(4_000_000);
+        process.advance(1);
+    }
+}
+
+fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
+    browser.wait(text, |browser| browser.text(selector).filter(|found| found == text));
+}
+
+/// Starts three nodes as the targets `n1` to `n3` of a fleet, and returns them with `fleet_target_up`.
+fn fleet(registry: &Registry) -> (Vec<Node>, Family<Gauge, 1>) {
+    let up = gauges(registry, "fleet_target_up", ["instance"]);
+    let node = |id: u32| {
+        let instance = format!("n{id}");
+        up.at([&instance]).set(1.0);
+        Node::start(&registry.scope([("instance", &*instance)]).expect("a scope"), id)
+    };
+    ((1..=3).map(node).collect(), up)
+}
+
+fn kill_node_3(nodes: &mut Vec<Node>, up: &Family<Gauge, 1>) {
+    nodes.pop().expect("node 3").raft.unregister();
+    up.at(["n3"]).set(0.0);
+    nodes[0].roles[2].set(NodeState::None.value());
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_fleet_has_a_row_for_each_node_even_if_it_is_dead() {
+    let registry = Registry::new();
+    let (mut nodes, up) = fleet(&registry);
+    let targets = gauges(&registry, "fleet_target_node", ["instance", "node"]);
+    for id in ["1", "2", "3"] {
+        targets.at([&format!("n{id}"), id]).set(1.0);
+    }
+    // A target that is not a Raft node has no row.
+    up.at(["proxy"]).set(0.0);
+    let mut process = serve(&registry);
+    run(&mut process, &nodes, 40);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    let mut expected = json!([
+        ["node 1 n1", "leader", "1", "–", "1 ms"],
+        ["node 2 n2", "follower", "0", "2 s", "2 ms"],
+        ["node 3 n3", "follower", "0", "3 s", "3 ms"],
+    ]);
+    wait_for_nodes(&browser, &expected);
+    // A legend's text has no separators.
+    let legend = format!("#overview {THROUGHPUT} .legend");
+    wait_for_text(&browser, &legend, "writes20/sfailed writes0/sentries10/s");
+    browser.wait("the latency", |browser| browser.text("#overview .heatmap:has(canvas)"));
+
+    // The charts begin with the first of the 40 samples, unless a range is chosen.
+    let wait_for_span = |seconds: u32| {
+        let selector = format!("{THROUGHPUT}[data-seconds='{seconds}']");
+        browser.wait(&selector, |browser| browser.text(&selector));
+    };
+    wait_for_span(39);
+    browser.click("[data-range='300']");
+    wait_for_span(300);
+    assert_eq!(browser.run("return location.hash"), "#range=300");
+    browser.click("#fit");
+    wait_for_span(39);
+
+    // Each node has one lane, although all three report on it.
+    let lanes = format!("{TIMELINE} .legend");
+    scroll_to(&browser, TIMELINE);
+    wait_for_text(&browser, &lanes, "node 1leadernode 2followernode 3follower");
+    browser.run(&format!("document.querySelector('{TIMELINE} .chart').focus()"));
+    browser.press(LEFT);
+
+    kill_node_3(&mut nodes, &up);
+    run(&mut process, &nodes, 10);
+    expected[2] = json!(["node 3 n3", "down", "–", "3 s", "–"]);
+    wait_for_nodes(&browser, &expected);
+    // The chart is rebuilt with the dead node first, and keeps its cursor.
+    wait_for_text(&browser, &lanes, "node 3nonenode 1leadernode 2follower");
+    let cursor_time = browser.text(&format!("{TIMELINE} .at")).expect("an element");
+    assert!(cursor_time.contains(':'), "{cursor_time:?}");
+    save_screenshot(&browser, "fleet.png");
+    check_phone_layout(&browser, "fleet-phone.png");
+    assert_eq!(browser.console_errors(), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_fleet_without_node_ids_has_a_row_for_each_instance() {
+    let registry = Registry::new();
+    let (mut nodes, up) = fleet(&registry);
+    let mut process = serve(&registry);
+    run(&mut process, &nodes, 10);
+    kill_node_3(&mut nodes, &up);
+    run(&mut process, &nodes, 10);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    let expected = json!([
+        ["n1", "running", "1", "–", "1 ms"],
+        ["n2", "running", "0", "–", "2 ms"],
+        ["n3", "down", "–", "–", "–"],
+    ]);
+    wait_for_nodes(&browser, &expected);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn one_node_shows_itself_and_what_it_knows_of_its_peers() {
+    let registry = Registry::new();
+    // The node starts after the page has been laid out for another bundle, as in a fleet.
+    StoreMetrics::register(&registry).expect("a bundle");
+    let mut process = serve(&registry);
+    process.advance(1);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    browser.wait("the other bundle", |browser| browser.text("[data-bundle=store]"));
+    let nodes = [Node::start(&registry, 1)];
+    gauges(&registry, "raft_node_info", ["node"]).at(["1"]).set(1.0);
+    let ages = gauges(&registry, "raft_operations_oldest_age_seconds", ["operation"]);
+    nodes[0].roles[2].set(NodeState::None.value());
+    run(&mut process, &nodes, 10);
+    let mut expected = json!([
+        ["node 1", "leader", "1", "–", "1 ms"],
+        ["node 2", "follower", "0", "2 s", "–"],
+        ["node 3", "unreachable", "0", "3 s", "–"],
+    ]);
+    wait_for_nodes(&browser, &expected);
+
+    // The latency of the finished writes says nothing about a disk that hangs.
+    ages.at(["log_write"]).set(7.0);
+    process.advance(1);
+    expected[0][4] = json!("stuck 7 s");
+    wait_for_nodes(&browser, &expected);
+
+    // A stopped node knows nothing about its peers.
+    ages.at(["log_write"]).set(0.0);
+    nodes[0].raft.running.set(0.0);
+    nodes[0].raft.current_leader.set(-1.0);
+    nodes[0].roles.iter().for_each(|role| role.set(NodeState::None.value()));
+    process.advance(1);
+    wait_for_nodes(&browser, &json!([["node 1", "stopped", "0", "–", "1 ms"]]));
+}
