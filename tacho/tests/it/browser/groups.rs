@@ -62,8 +62,8 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     let row = browser.wait("a firing row", |browser| on_first_screen(browser, &firing));
     assert!(row.contains("node 3") && row.contains("334 groups"), "{row}");
     assert_eq!(browser.count(".alert"), 1);
-    browser.wait_for_health("critical");
-    assert_eq!(browser.text("#health .why").as_deref(), Some("consensus has a critical problem"));
+    browser.wait_for_health("warning");
+    assert_eq!(browser.text("#health .why").as_deref(), Some("consensus has a warning"));
 
     let nodes = json!([
         ["node 1", "running", "334", "–", "–"],

@@ -47,7 +47,7 @@ async fn every_panel_has_data_and_every_alert_fires() {
     let load = Load::start(&cluster, 4);
 
     cluster.set_isolated(follower, true);
-    let alerts = ["RaftFollowerLag", "RaftFollowerLagEntries", "RaftRpcErrors", "RaftNoLeader"];
+    let alerts = ["RaftFollowerLag", "RaftFollowerLagEntries", "RaftRpcErrors"];
     wait_for_alerts(server, &alerts).await;
     common::until("the leader has purged what the follower lacks", async || {
         common::has_purged(&cluster, leader).await
@@ -55,11 +55,17 @@ async fn every_panel_has_data_and_every_alert_fires() {
     .await;
     cluster.set_isolated(follower, false);
 
-    // An isolated leader keeps appending entries that no follower receives.
+    // An isolated leader keeps appending entries that no follower receives. These alerts fire only
+    // if no other node can lead, so a follower is isolated too.
     let leader = common::leader(&cluster).await;
-    cluster.set_isolated(leader, true);
-    wait_for_alerts(server, &["RaftCommitsStalled", "RaftLeaderIsolated"]).await;
-    cluster.set_isolated(leader, false);
+    let isolate = |is_isolated| {
+        for node in [leader, leader % NODES + 1] {
+            cluster.set_isolated(node, is_isolated);
+        }
+    };
+    isolate(true);
+    wait_for_alerts(server, &["RaftCommitsStalled", "RaftLeaderIsolated", "RaftNoLeader"]).await;
+    isolate(false);
     let timeline = Timeline::begin();
     for _ in 0..4 {
         kills::kill_leader(&cluster, &timeline).await.expect("another node leads");
