@@ -34,6 +34,8 @@ pub(super) struct Replica {
     pub has_ready_loop: bool,
     pub slow_append: f64,
     pub slow_apply: f64,
+    /// The longest recent append, however rare such appends are.
+    pub longest_append: f64,
     /// The followers by ID. Empty unless the replica is a leader.
     pub followers: BTreeMap<String, Follower>,
     /// The recent time of the slowest writes, by stage.
@@ -97,16 +99,21 @@ fn recent(expression: impl Fn(&str) -> String) -> String {
     format!("({})", WINDOWS.map(expression).join(" or "))
 }
 
+/// Returns a query for a recent quantile of a native or classic histogram.
+fn quantile(quantile: f64, histogram: &str) -> String {
+    recent(|window| {
+        format!(
+            "histogram_quantile({quantile}, rate({histogram}[{window}])) \
+             or histogram_quantile({quantile}, rate({histogram}_bucket[{window}]))"
+        )
+    })
+}
+
 /// Returns a query for the 99th percentile of the replicas on which `histogram` is slow. A single
 /// slow operation does not count: either the mean must exceed `seconds` too, or the operations must
-/// fill a tenth of the time. Each part has a form for native and one for classic histograms.
+/// fill a tenth of the time.
 fn slow_operations(histogram: &str, seconds: f64) -> String {
-    let p99 = recent(|window| {
-        format!(
-            "histogram_quantile(0.99, rate({histogram}[{window}])) \
-             or histogram_quantile(0.99, rate({histogram}_bucket[{window}]))"
-        )
-    });
+    let p99 = quantile(0.99, histogram);
     let [sum, count] = ["sum", "count"].map(|part| {
         recent(|window| {
             format!("histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])")
@@ -238,6 +245,8 @@ impl Evidence {
         let slow_append = slow_operations("raft_log_append_duration_seconds", 0.1)
             + " or avg_over_time(raft_unflushed_age_seconds[15s]) > 0.1";
         read(&slow_append, |replica, _, value| replica.slow_append = value)?;
+        let longest_append = quantile(1.0, "raft_log_append_duration_seconds") + " > 0.25";
+        read(&longest_append, |replica, _, value| replica.longest_append = value)?;
         let slow_apply = slow_operations("raft_apply_duration_seconds", 0.25);
         read(&slow_apply, |replica, _, value| replica.slow_apply = value)?;
         let stages =

@@ -520,6 +520,20 @@ impl<'a> GroupFindings<'a> {
         if let Some(finding) = stage.and_then(|stage| self.occasionally_slow(leader, stage)) {
             return finding;
         }
+        // A leader that is blocked in an append cannot commit or answer earlier writes either.
+        if leader.longest_append > 0.0
+            && leader.followers.values().all(|follower| follower.quorum_wait < 0.1)
+        {
+            let predicate = format!(
+                "has a slow disk: some log appends take up to {}",
+                duration(leader.longest_append)
+            );
+            return Node::of(self.evidence, leader).finding(
+                FaultCause::Disk,
+                Strength::Slow,
+                &predicate,
+            );
+        }
         let waits = leader.followers.iter().map(|(id, follower)| (id, follower.quorum_wait));
         let reason = match (stage, dominant(waits)) {
             (Some("replication"), awaited) => {

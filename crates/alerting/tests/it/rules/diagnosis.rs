@@ -198,3 +198,19 @@ fn one_slow_append_does_not_hide_a_network_fault() {
     fleet.run(2, [true, false], append);
     assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
 }
+
+#[test]
+fn rare_stalls_of_the_leaders_disk_explain_writes_that_wait_for_their_commit() {
+    let fleet = Fleet::new(3);
+    for second in 0..30 {
+        fleet.run(1, [true; 2], |nodes| {
+            nodes[0].raft.log_append_duration.record_n(MS / 10, 1_000);
+            if second % 5 == 0 {
+                nodes[0].raft.log_append_duration.record(400 * MS);
+                nodes[0].operations.write_duration.record(400 * MS);
+                nodes[0].condition.slowest_write_stages.at(WriteStage::Replication).add(400 * MS);
+            }
+        });
+    }
+    assert_eq!(fleet.diagnoses(), ["1 n1 disk"]);
+}
