@@ -1,18 +1,20 @@
 //! Diagnoses a Raft cluster: names the node and the cause behind its alerts.
 //!
 //! After an evaluation that leaves an alert about Raft active, [`evidence`] reads the series of all
-//! visible replicas, and [`findings`] decides what is wrong with each. The result is attached to the
+//! visible replicas, and [`findings`] and [`group`] decide what is wrong with each. The result is attached to the
 //! alerts as annotations. The dashboard, the health report, `tacho top` and notifications all read
 //! those annotations, so they agree with each other. [`rows`] groups the alerts for display.
 
 mod evidence;
 mod findings;
+mod group;
 pub(super) mod rows;
 
 use super::alert::{Alert, Transition};
 use super::engine::GroupState;
 use evidence::Evidence;
-use findings::{Finding, GroupFindings};
+use findings::Finding;
+use group::GroupFindings;
 use std::collections::HashMap;
 use tachometer_query::{Labels, Settings, Source};
 
