@@ -93,6 +93,7 @@ bundle! {
         /// Only pauses of more than 100 ms count.
         pub paused: Counter = "paused_seconds_total", unit(Unit::Nanoseconds)
             => asks("Was the process stopped, frozen or suspended?"), titled("Time paused, per second"),
+               plots("rate(process_paused_seconds_total[1m])", ""),
                alert(Alert::when_beyond("ProcessPaused", "rate(process_paused_seconds_total[1m])", Bound::Above(0.1))
                    .component("host")
                    .summary("The process was paused")
@@ -102,6 +103,7 @@ bundle! {
         /// threads back, summed over the CPUs.
         pub cpu_throttled: Counter = "cgroup_cpu_throttled_seconds_total", unit(Unit::Nanoseconds)
             => asks("Does a CPU limit hold the process back?"), titled("Time throttled, per second"),
+               plots("rate(process_cgroup_cpu_throttled_seconds_total[1m])", ""),
                alert(Alert::when_beyond("ProcessThrottled", "rate(process_cgroup_cpu_throttled_seconds_total[1m])", Bound::Above(0.25))
                    .hold(Duration::from_secs(60))
                    .component("host")
