@@ -77,7 +77,7 @@ impl LabelSums {
             return last;
         }
         if self.plan.source_layout_id != snapshot.columns().layout.id {
-            self.plan = Plan::new(rules, state);
+            self.plan = Plan::new(rules, state, std::mem::take(&mut self.plan));
         }
         let mut columns = self.plan.columns(state);
         if let Some(splitter) = &mut self.splitter {

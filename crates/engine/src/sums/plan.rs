@@ -6,15 +6,18 @@
 use super::amount::{Amount, merge};
 use super::rules::Rules;
 use super::tracker::{EndedMetric, SumState};
-use crate::{Exemplar, HistogramSnapshot};
-use std::collections::BTreeMap;
+use crate::{Exemplar, HistogramSnapshot, Kind};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_model::definition::{add_scalars, is_histogram};
-use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, SeriesList};
+use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
+
+/// A float sum that falls by less than this fraction has only been rounded differently.
+const MAX_ROUNDING_ERROR: f64 = 1e-9;
 
 /// Maps each series in a snapshot's layout (its list of recorded series) to a position in the
 /// layout of the sums.
@@ -28,10 +31,12 @@ pub(super) struct Plan {
     pub(super) scalars: Vec<usize>,
     /// For each summed histogram, the indices of its parts.
     histograms: Vec<Vec<usize>>,
+    /// The last value of each sum of float counters or float histograms, by metric.
+    float_sums: HashMap<String, HashMap<Labels, f64>>,
 }
 
 impl Plan {
-    pub(super) fn new(rules: &Rules, state: &SumState) -> Plan {
+    pub(super) fn new(rules: &Rules, state: &SumState, mut previous: Plan) -> Plan {
         let source = &state.latest.columns().layout;
         let scalars = vec![0; source.scalars];
         let mut plan = Plan { source_layout_id: source.id, scalars, ..Plan::default() };
@@ -91,6 +96,13 @@ impl Plan {
                     let labels = labels.into_iter().cloned().collect();
                     add_sum(SeriesLayout { labels, ..oldest.clone() }, &parts);
                 }
+                if matches!(definition.kind, Kind::FloatCounter | Kind::FloatHistogram) {
+                    let last = previous.float_sums.remove(&definition.name).unwrap_or_default();
+                    let sums = series.iter().map(|sum| {
+                        (sum.labels.clone(), last.get(&sum.labels).copied().unwrap_or(0.0))
+                    });
+                    plan.float_sums.insert(definition.name.clone(), sums.collect());
+                }
             }
             let definition = definition.clone();
             let bounds = family.bounds.clone();
@@ -102,7 +114,7 @@ impl Plan {
 
     /// Returns the sums. For gauges, the result is only a placeholder, which a
     /// [`Splitter`](super::split::Splitter) replaces.
-    pub(super) fn columns(&self, state: &SumState) -> Columns {
+    pub(super) fn columns(&mut self, state: &SumState) -> Columns {
         let source = &state.latest.columns();
         let mut columns = Columns::with_capacity_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
@@ -117,20 +129,52 @@ impl Plan {
 
         for family in &self.layout.families {
             let ended = state.ended_metric(&family.definition);
+            let definition = &*family.definition;
+            let mut float_sums = self.float_sums.get_mut(&definition.name);
             for series in &family.series {
                 let ended =
                     ended.and_then(|ended| ended.sums.get(&series.labels)).map(|sum| &sum.total);
-                if is_histogram(family.definition.kind) {
+                let last = float_sums.as_mut().and_then(|sums| sums.get_mut(&series.labels));
+                if is_histogram(definition.kind) {
                     let parts = &self.histograms[series.value_index];
-                    columns.push(sum_histograms(family, source, parts, ended));
-                } else if let Some(bits) = ended.and_then(Amount::bits) {
-                    let sum = &mut columns.scalars[series.value_index];
-                    *sum = add_scalars(family.definition.kind, *sum, bits);
+                    let mut row = sum_histograms(family, source, parts, ended);
+                    if let (Some(last), Some(explicit)) = (last, row.histogram.explicit())
+                        && hides_rounding(last, explicit.sum())
+                    {
+                        let (counts, count) = (explicit.cumulative().into(), explicit.count());
+                        let hdr = row.histogram.hdr_only();
+                        row.histogram =
+                            Arc::new(hdr.with_explicit(definition, counts, count, *last));
+                    }
+                    columns.push(row);
+                    continue;
+                }
+                let sum = &mut columns.scalars[series.value_index];
+                if let Some(bits) = ended.and_then(Amount::bits) {
+                    *sum = add_scalars(definition.kind, *sum, bits);
+                }
+                if let Some(last) = last
+                    && hides_rounding(last, f64::from_bits(*sum))
+                {
+                    *sum = last.to_bits();
                 }
             }
         }
         columns
     }
+}
+
+/// Returns `true` if `last` must be exported again, because `sum` is below it by a rounding error.
+/// Otherwise sets `last` to `sum`.
+///
+/// The order of the additions changes when a series ends or resumes. A scraper would take the
+/// slightly lower result for a reset.
+fn hides_rounding(last: &mut f64, sum: f64) -> bool {
+    let is_rounding = sum < *last && *last - sum < MAX_ROUNDING_ERROR * last.abs();
+    if !is_rounding {
+        *last = sum;
+    }
+    is_rounding
 }
 
 /// Adds up the histograms at the indices `parts`, plus the total of the `ended` series. The result

@@ -187,3 +187,33 @@ fn a_summed_scrape_of_a_thousand_raft_groups_is_under_five_megabytes() {
     assert_eq!(exposition.lines().filter(|line| line.starts_with("raft_running{")).count(), 1_000);
     assert!(exposition.len() < 5_000_000, "{} bytes", exposition.len());
 }
+
+#[test]
+fn float_sums_do_not_fall_by_rounding_when_series_end() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let responder = summing_responder(&engine);
+    let scopes = Vec::from_iter((1..=20).map(|group| {
+        let scope = registry.scope([("group", format!("{group:02}"))]).unwrap();
+        let cost = f64::from(group) / 10.0;
+        scope.metric("raft_cost_total", "Cost.").float_counter().unwrap().add(cost);
+        scope.metric("raft_size", "Sizes.").float_histogram(&[1.0]).unwrap().record(cost);
+        scope
+    }));
+    let sums = || {
+        ["raft_cost_total ", "raft_size_sum "]
+            .map(|name| samples(&responder, name)[0][name.len()..].parse::<f64>().unwrap())
+    };
+    let mut previous = sums();
+    // Each group that leaves changes the order of the additions.
+    for scope in &scopes {
+        scope.unregister();
+        for current in [sums(), sums()] {
+            for (previous, current) in previous.into_iter().zip(current) {
+                assert!(current >= previous, "fell from {previous} to {current}");
+                assert!((current - 21.0).abs() < 1e-9, "{current}");
+            }
+            previous = current;
+        }
+    }
+}
