@@ -40,7 +40,9 @@ pub(crate) const REMAINDER_LABEL: &str = "remainder";
 /// metric. A selected group keeps its worst rank for the [hold](Self::hold) time, and loses its
 /// place only to a group with a more urgent alert, or with a value that is over 25 % worse.
 ///
-/// A group with a firing alert always takes the place of a group whose alerts have resolved.
+/// A group with a firing alert always takes the place of a group whose alerts have resolved. A
+/// group that stays among the worst for 10 seconds and two exports is compared with the current
+/// ranks of the selected groups, so it does not wait for the hold time.
 ///
 /// # Exported series
 ///

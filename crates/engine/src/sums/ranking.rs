@@ -7,9 +7,15 @@
 //! a candidate must be clearly worse than that rank (see `MARGIN`). This keeps the selection stable
 //! when ranks fluctuate.
 //!
-//! There is one exception. A candidate with a firing alert is compared with the alerts that the
+//! There are two exceptions. First, a candidate with a firing alert is compared with the alerts that the
 //! selected groups have now, not with their alerts within the hold time. Otherwise groups whose
 //! alerts have resolved would keep out a group whose alert is still firing.
+//!
+//! Second, a *challenger* is compared with the ranks that the selected groups have now. Otherwise a
+//! blip in every group would keep out the one group that did not recover. A challenger has been
+//! clearly worse than a selected group in every export for `PERSISTENCE`. Among thousands of similar
+//! groups, some always are by chance, so it must also have stood out in each of those exports: as
+//! one of the worst `count` groups, or by `WIDE_MARGIN`.
 
 use super::amount::Amount;
 use super::rules::Rules;
@@ -30,6 +36,11 @@ use tachometer_model::snapshot::SnapshotExt as _;
 
 /// The fraction by which a score must exceed another to be clearly worse.
 const MARGIN: f64 = 0.25;
+/// The fraction by which a score must exceed another for noise to be an unlikely cause.
+const WIDE_MARGIN: f64 = 3.0;
+/// How long a group must stay clearly worse than a selected group to replace it before the hold time
+/// is over. At least [`SHORTEST_WINDOW`], so that it takes two rates or quantiles.
+const PERSISTENCE: Duration = SHORTEST_WINDOW;
 /// The shortest time over which a rate or a quantile is computed.
 const SHORTEST_WINDOW: Duration = Duration::from_secs(10);
 /// How long an application has to register its first group before a warning about missing groups is
@@ -47,9 +58,13 @@ struct Rank {
 
 impl Rank {
     fn is_clearly_worse_than(self, other: Rank) -> bool {
+        self.is_worse_by(MARGIN, other)
+    }
+
+    fn is_worse_by(self, margin: f64, other: Rank) -> bool {
         match (self.score, other.score) {
             (Some(ours), Some(theirs)) if self.alert == other.alert && theirs.is_finite() => {
-                ours > theirs + MARGIN * theirs.abs()
+                ours > theirs + margin * theirs.abs()
             }
             _ => self > other,
         }
@@ -70,6 +85,7 @@ pub(super) struct Ranking {
     groups: HashSet<String>,
     /// The selected groups, each with its worst rank within the hold time.
     selected: BTreeMap<String, RecentMax<Rank>>,
+    challengers: Challengers,
     scores: Scores,
     /// Raised while the configured ranking metric has no series with the label.
     missing_metric: Condition,
@@ -83,6 +99,7 @@ impl Ranking {
             layout_id: 0,
             groups: HashSet::new(),
             selected: BTreeMap::new(),
+            challengers: Challengers::default(),
             scores: Scores::default(),
             has_warned: false,
             // The message is logged on recovery.
@@ -169,8 +186,8 @@ impl Ranking {
         }
     }
 
-    /// Updates the selection. Candidates are tried worst first: each fills a free place, or
-    /// replaces the healthiest selected group. Ties are broken by name.
+    /// Updates the selection. After the challengers, candidates are tried worst first: each fills a
+    /// free place, or replaces the healthiest selected group. Ties are broken by name.
     fn select(&mut self, worst: &Worst, alerts: &HashMap<String, Urgency>, now: Duration) {
         let rank = |group: &str| Rank {
             alert: alerts.get(group).copied(),
@@ -183,6 +200,13 @@ impl Ranking {
         let candidates = self.groups.iter().filter(|group| !self.selected.contains_key(*group));
         let mut candidates: Vec<_> = candidates.map(|group| (rank(group), group)).collect();
         candidates.sort_unstable_by(|a, b| compare(b.0, a.0).then_with(|| a.1.cmp(b.1)));
+        let current = self.selected.keys().map(|group| (rank(group), group.clone())).collect();
+        for (replaced, rank, group) in self.challengers.update(current, &candidates, now) {
+            self.selected.remove(&replaced);
+            self.selected.entry(group.clone()).or_default().advance(now, worst.hold, [rank]);
+        }
+
+        candidates.retain(|(_, group)| !self.selected.contains_key(*group));
         for (rank, group) in candidates {
             if self.selected.len() >= worst.count {
                 let is_firing = rank.alert >= Some(Urgency::Firing);
@@ -200,6 +224,39 @@ impl Ranking {
             }
             self.selected.entry(group.clone()).or_default().advance(now, worst.hold, [rank]);
         }
+    }
+}
+
+/// The groups that may become challengers, each with the time since which it has qualified.
+#[derive(Debug, Default)]
+struct Challengers(HashMap<String, Duration>);
+
+impl Challengers {
+    /// Compares the `candidates`, which are sorted worst first, with the current ranks of the
+    /// `selected` groups. Returns each group to replace, with the rank and name of its challenger.
+    fn update<'a>(
+        &mut self,
+        mut selected: Vec<(Rank, String)>,
+        candidates: &[(Rank, &'a String)],
+        now: Duration,
+    ) -> Vec<(String, Rank, &'a String)> {
+        selected.sort_by(|a, b| compare(b.0, a.0));
+        let (count, earlier) = (selected.len(), std::mem::take(&mut self.0));
+        let mut replacements = Vec::new();
+        for (worse_candidates, &(rank, group)) in candidates.iter().enumerate() {
+            let place = worse_candidates + selected.partition_point(|other| other.0 >= rank);
+            let margin = if place < count { MARGIN } else { WIDE_MARGIN };
+            if !selected.last().is_some_and(|healthiest| rank.is_worse_by(margin, healthiest.0)) {
+                break;
+            }
+            let since = earlier.get(group).copied().unwrap_or(now);
+            if now.saturating_sub(since) < PERSISTENCE {
+                self.0.insert(group.clone(), since);
+            } else {
+                replacements.extend(selected.pop().map(|(_, replaced)| (replaced, rank, group)));
+            }
+        }
+        replacements
     }
 }
 

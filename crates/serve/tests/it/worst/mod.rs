@@ -179,11 +179,56 @@ fn alternating_worst_groups_do_not_change_the_selection() {
     for _ in 0..50 {
         assert_eq!([selected_with(0.0, 100.0), selected_with(120.0, 0.0)], ["b", "b"]);
     }
-    // The hold time of five minutes is 20 scrapes.
-    let later: Vec<_> = (0..22).map(|_| selected_with(50.0, 0.0)).collect();
-    assert_eq!([&later[18], &later[21]], ["b", "a"]);
+    // `b` keeps its rank for the hold time of five minutes, or 20 scrapes, against a group that is
+    // worse only in every other scrape.
+    let later: Vec<_> = (0..22).map(|n| selected_with([0.0, 50.0][n % 2], 0.0)).collect();
+    assert_eq!([&later[17], &later[21]], ["b", "a"]);
     // 63 is more than 25% worse than 50.
     assert_eq!(selected_with(50.0, 63.0), "b");
+}
+
+#[test]
+fn groups_that_stay_worse_after_a_blip_in_every_group_are_selected_within_30_seconds() {
+    let cases = [(1, "lag", 1.5), (15, "lag", 100.0), (1, "wait", 100.0), (5, "jobs_total", 2.0)];
+    for (interval, metric, factor) in cases {
+        let process = Process::start(Worst::new("group", 3).by(metric));
+        let scopes = Vec::from_iter((0..40).map(|group| process.group(format!("g{group:02}"))));
+        // Records a value in each group for `seconds`, and returns the groups of the last scrape.
+        let run = |seconds: u64, value_of: &dyn Fn(usize) -> f64| {
+            let mut selected = BTreeSet::new();
+            for _ in 0..seconds.div_ceil(interval) {
+                for (group, scope) in scopes.iter().enumerate() {
+                    let value = value_of(group);
+                    scope.gauge("lag", "Lag.").unwrap().set(value);
+                    scope.histogram("wait", "Waits.").unwrap().record(value as u64);
+                    scope.counter("jobs_total", "Jobs.").unwrap().add(value as u64);
+                }
+                selected = groups(&process.scrape_after(interval), "lag");
+            }
+            Vec::from_iter(selected)
+        };
+        run(30, &|_| 10.0);
+        assert_eq!(run(3, &|_| 1_000.0), ["g00", "g01", "g02"]);
+        // One of the selected groups stays slow, and so do two others.
+        let after = |group| if [1, 17, 30].contains(&group) { 10.0 * factor } else { 10.0 };
+        assert_eq!(run(30, &after), ["g01", "g17", "g30"], "{metric} every {interval} s");
+    }
+}
+
+#[test]
+fn noise_among_similar_groups_rarely_changes_the_selection() {
+    let process = Process::start(Worst::new("group", 5).by("lag"));
+    let lags = (0..500).map(|group| process.group(group).gauge("lag", "Lag.").unwrap());
+    let (lags, mut random) = (Vec::from_iter(lags), test_support::random::Random::new(1));
+    let mut ever_selected = BTreeSet::new();
+    // 40 scrapes take two hold times.
+    for _ in 0..40 {
+        for lag in &lags {
+            lag.set(50.0 + random.below(100) as f64);
+        }
+        ever_selected.extend(groups(&process.scrape_after(15), "lag"));
+    }
+    assert!(ever_selected.len() <= 15, "{ever_selected:?}");
 }
 
 #[test]

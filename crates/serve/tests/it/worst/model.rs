@@ -102,6 +102,8 @@ impl Scraper {
 struct Selection {
     /// For each selected group, the time in seconds and the lag at each scrape since its selection.
     lags: BTreeMap<String, Vec<(u64, f64)>>,
+    /// Since when each other group has been clearly worse than a selected one in every scrape.
+    worse_since: BTreeMap<String, u64>,
     /// How many times a group has lost its place to another.
     replacements: usize,
 }
@@ -113,6 +115,12 @@ impl Selection {
         let selected = groups(scrape, "lag");
         assert_eq!(selected.len(), SELECTED_GROUPS.min(live.len()), "{when}");
         self.lags.retain(|group, _| live.contains_key(group));
+        let lowest = self.lags.keys().map(|group| live[group].lag).fold(f64::INFINITY, f64::min);
+        let worse = live
+            .iter()
+            .filter(|(name, group)| !self.lags.contains_key(*name) && group.lag > 1.25 * lowest);
+        let since = |name: &String| self.worse_since.get(name).copied().unwrap_or(now);
+        self.worse_since = worse.map(|(name, _)| (name.clone(), since(name))).collect();
         let added: BTreeSet<_> =
             selected.iter().filter(|group| !self.lags.contains_key(*group)).collect();
         for &group in &added {
@@ -127,10 +135,16 @@ impl Selection {
         };
         self.lags.retain(|group, lags| {
             // A group is replaced only if a new group's lag exceeds the old group's recent peak by
-            // a quarter.
+            // a quarter, or if a group that has stayed worse for 10 seconds exceeds its current lag.
+            let is_challenged = self.worse_since.iter().any(|(other, since)| {
+                since + 10 <= now && live[other].lag > 1.25 * live[group].lag
+            });
             let is_beaten =
                 added.iter().any(|other| live[*other].lag > 1.25 * peak(lags, HOLD_SECONDS));
-            assert!(selected.contains(group) || is_beaten, "{group} left for no reason {when}");
+            assert!(
+                selected.contains(group) || is_beaten || is_challenged,
+                "{group} left for no reason {when}"
+            );
             self.replacements += usize::from(!selected.contains(group));
             selected.contains(group)
         });
