@@ -6,7 +6,7 @@
 //! | `/api/v1/query` | `query`, `time`, `limit`, `timeout`, `lookback_delta`, `stats` | an instant query |
 //! | `/api/v1/query_range` | `query`, `start`, `end`, `step`, `limit`, `timeout`, `lookback_delta`, `stats` | a range query |
 //! | `/api/v1/query_exemplars` | `query`, `start`, `end` | the latest exemplars of the selected histograms: see [`exemplars`] |
-//! | `/api/v1/slowest` | `start`, `end`, `metric`, `match[]`, `limit` | the slowest operations: see [`slowest`] |
+//! | `/api/v1/slowest` | `start`, `end`, `metric`, `match[]`, `limit`, `notes` | the slowest operations: see [`slowest`] |
 //! | `/api/v1/format_query`, `/api/v1/parse_query` | `query` | the formatted expression, or its syntax tree |
 //! | `/api/v1/series` | `match[]` (at least one), `start`, `end`, `limit` | the matching series |
 //! | `/api/v1/labels` | `match[]`, `start`, `end`, `limit` | names of labels |
@@ -55,6 +55,7 @@ mod heatmap;
 mod live;
 mod lookup;
 mod parameters;
+mod quorum_note;
 #[cfg(feature = "backend")]
 mod remote;
 #[cfg(all(feature = "history", feature = "rules"))]

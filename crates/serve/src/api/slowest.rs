@@ -4,11 +4,14 @@
 //! [{"metric":"raft_write_duration_seconds","labels":{"group":"7"},"id":"123","start":1700000000.25,
 //!   "duration":0.31,"stages":[{"name":"waiting","duration":0.01},{"name":"log_write","duration":0.3}]}]
 //! ```
+//!
+//! A Raft write that mostly waited for replication also has a `note`: see [`quorum_note`].
 
 use super::parameters::{limit, matches_any, selectors, time};
+use super::quorum_note::quorum_note;
 use super::serialize::to_json;
 use super::{Api, ApiError, Form, JsonResult};
-use crate::json::{Value, list, map, object};
+use crate::json::{Value, list, map, object, omit_if_none};
 use std::cmp::Reverse;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, Request};
@@ -29,6 +32,11 @@ impl Api {
         }
 
         let limit = if form.first("limit").is_some() { limit(form)? } else { DEFAULT_LIMIT };
+        let has_notes = match form.first("notes") {
+            None | Some("true") => true,
+            Some("false") => false,
+            Some(_) => return Err(ApiError::parameter("notes", "expected true or false")),
+        };
         let metric = form.first("metric");
         let selectors = selectors(form)?;
         let is_selected = |operation: &SlowOperation| {
@@ -45,14 +53,15 @@ impl Api {
                 break;
             }
             if is_selected(operation) {
-                items.push(operation_json(operation));
+                let note = if has_notes { quorum_note(&*self.source, operation)? } else { None };
+                items.push(operation_json(operation, note));
             }
         }
         to_json(list(items))
     }
 }
 
-fn operation_json(operation: &SlowOperation) -> impl Value {
+fn operation_json(operation: &SlowOperation, note: Option<String>) -> impl Value {
     let stages = operation.stages().map(|(name, time)| object! { "name": name, "duration": time });
     object! {
         "metric": operation.metric(),
@@ -62,5 +71,6 @@ fn operation_json(operation: &SlowOperation) -> impl Value {
         "start": operation.start(),
         "duration": operation.duration(),
         "stages": list(stages),
+        "note": omit_if_none(note),
     }
 }

@@ -75,3 +75,105 @@ fn operations_are_selected_by_time_metric_and_labels() {
         }
     });
 }
+
+labels! { enum WriteStage("stage") { LogWrite = "log_write", Replication = "replication" } }
+
+/// What the followers 2 and 3 record in the second in which a write waits 800 ms for replication.
+#[derive(Clone, Copy)]
+struct Followers {
+    /// The milliseconds for which the quorum waited for each follower.
+    waited_ms: [u64; 2],
+    /// The number of log writes of follower 3, and their total milliseconds. Before that second, a
+    /// log write takes 1 ms. With `None`, nothing is known about the follower.
+    log_writes: Option<(u64, u64)>,
+}
+
+/// Returns the notes of two writes of node 1: one that waits for replication, and one that waits for
+/// the leader's own disk. The label `place` distinguishes the nodes.
+fn notes_with(place: &str, followers: Followers) -> [Value; 2] {
+    const MILLISECOND: u64 = 1_000_000;
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    let node = |group: &str, id: &str| {
+        let scope = registry.scope([("group", group), (place, &format!("n{id}"))]).unwrap();
+        scope.metric("raft_node_info", "ID.").label("node", id).gauge().unwrap().set(1.0);
+        scope
+    };
+    let wait = |leader: &Registry, follower: &str, millis: u64| {
+        let waits = leader.metric("raft_quorum_wait_seconds_total", "Waits.");
+        let waits = waits.unit(Unit::Nanoseconds).label("follower", follower);
+        waits.counter().unwrap().add(millis * MILLISECOND);
+    };
+    let work = |node: &Registry, operation: &str, (count, millis): (u64, u64)| {
+        let metric = |name: &str| node.metric(name, "Work.").label("operation", operation);
+        metric("raft_operations_completed_total").counter().unwrap().add(count);
+        let busy = metric("raft_busy_seconds_total").unit(Unit::Nanoseconds);
+        busy.counter().unwrap().add(millis * MILLISECOND);
+    };
+    let leader = node("a", "1");
+    let metric = |name: &str| leader.metric(name, "Timed.").unit(Unit::Nanoseconds);
+    let stages: EnumFamily<Counter, WriteStage> =
+        metric("raft_write_stage_seconds_total").enum_family().unwrap();
+    let total = metric("raft_write_duration_seconds").histogram().unwrap();
+    let write = |stage: WriteStage, millis: u64| {
+        let mut timer = StageTimer::start();
+        clock.advance(Duration::from_millis(millis));
+        timer.end_stage(stage);
+        Stages::new(&total, &stages).unwrap().finish(timer, 1);
+    };
+    clock.drive_timers(|| {
+        for second in 0..10 {
+            let usual = Followers { waited_ms: [20, 0], log_writes: Some((100, 100)) };
+            let Followers { waited_ms, log_writes } = if second == 5 { followers } else { usual };
+            clock.advance(Duration::from_millis(if second == 5 { 100 } else { 1_000 }));
+            if second == 5 {
+                write(WriteStage::Replication, 800);
+                write(WriteStage::LogWrite, 100);
+            }
+            wait(&leader, "2", waited_ms[0]);
+            wait(&leader, "3", waited_ms[1]);
+            if let Some(log_writes) = log_writes.filter(|_| followers.log_writes.is_some()) {
+                work(&node("a", "3"), "log_write", log_writes);
+                work(&node("a", "3"), "apply", (1, 900));
+            }
+            // Another group has the same IDs, and other problems.
+            wait(&node("b", "1"), "2", 5_000);
+            work(&node("b", "3"), "log_write", (1, 900));
+            engine.refresh();
+        }
+    });
+    let builder = Listener::builder().query(std::sync::Arc::new(history), Settings::default());
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let response = get(listener.local_addr(), "/api/v1/slowest").body;
+    let response: Value = serde_json::from_str(&response).unwrap();
+    [0, 1].map(|index| response["data"][index]["note"].clone())
+}
+
+#[test]
+fn a_note_names_the_follower_that_the_quorum_waited_for_and_the_state_of_its_disk() {
+    run_isolated(|| {
+        let known = "The quorum waited for node 3 (n3).";
+        let slow = "Its disk was slow then: a log write took";
+        let unknown_disk = "The data does not show whether its disk was slow then.";
+        let unknown = "The data does not show which follower the quorum waited for.";
+        let healthy = format!("{known} Its disk was no slower than usual then.");
+        for (waited_ms, log_writes, expected) in [
+            ([20, 800], Some((1, 790)), format!("{known} {slow} 790 ms on average.")),
+            // One stalled log write among many fast ones.
+            ([20, 800], Some((100, 890)), format!("{known} {slow} 8.9 ms on average.")),
+            ([20, 800], Some((100, 110)), healthy.clone()),
+            // A busy disk is not a slow disk.
+            ([20, 800], Some((900, 900)), healthy),
+            ([20, 800], Some((1_000, 1_500)), format!("{known} {unknown_disk}")),
+            ([20, 800], None, format!("The quorum waited for node 3. {unknown_disk}")),
+            ([800, 900], Some((1, 790)), unknown.to_owned()),
+            ([20, 0], Some((1, 790)), unknown.to_owned()),
+        ] {
+            for place in ["instance", "replica"] {
+                let notes = notes_with(place, Followers { waited_ms, log_writes });
+                assert_eq!(notes, [json!(expected), Value::Null]);
+            }
+        }
+    });
+}
