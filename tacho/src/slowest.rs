@@ -50,19 +50,20 @@ pub struct SlowestArgs {
 
 /// One entry of `/api/v1/slowest`. `start` is in Unix seconds, and all durations are in seconds.
 #[derive(Debug, Deserialize)]
-struct Operation {
-    metric: String,
-    labels: BTreeMap<String, String>,
-    id: String,
-    start: f64,
+pub(crate) struct Operation {
+    pub(crate) metric: String,
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) id: String,
+    pub(crate) start: f64,
     duration: f64,
-    stages: Vec<Stage>,
+    pub(crate) stages: Vec<Stage>,
+    note: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Stage {
-    name: String,
-    duration: f64,
+pub(crate) struct Stage {
+    pub(crate) name: String,
+    pub(crate) duration: f64,
 }
 
 /// Requests the operations and returns the text to print.
@@ -121,9 +122,9 @@ fn timestamp(seconds: f64) -> humantime::Rfc3339Timestamp {
     humantime::format_rfc3339_millis(UNIX_EPOCH + to_duration(seconds))
 }
 
-/// Returns two lines: the operation, and its stages.
+/// Returns one line each for the operation, its stages, and its note if it has one.
 fn describe(operation: &Operation) -> String {
-    let Operation { metric, labels, id, start, duration, stages } = operation;
+    let Operation { metric, labels, id, start, duration, stages, note } = operation;
     let labels: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
     let start = timestamp(*start);
     let total = format_duration(to_duration(*duration));
@@ -134,6 +135,9 @@ fn describe(operation: &Operation) -> String {
         let separator = if index == 0 { "          " } else { ", " };
         let _ =
             write!(text, "{separator}{} {}", escape(name), format_duration(to_duration(*duration)));
+    }
+    if let Some(note) = note {
+        let _ = write!(text, "\n          {}", escape(note));
     }
     text + "\n"
 }
@@ -151,5 +155,8 @@ mod tests {
             "  375 ms  2023-11-14T22:13:20.250Z  write_seconds{group=\"7\"}  id 12\n          \
              queue 125 ms, disk 250 ms\n"
         );
+        let json = json.replacen('{', r#"{"note":"It waited.","#, 1);
+        let text = describe(&serde_json::from_str(&json).unwrap());
+        assert!(text.ends_with("disk 250 ms\n          It waited.\n"), "{text}");
     }
 }

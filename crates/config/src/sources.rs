@@ -190,6 +190,29 @@ impl SourceConfig {
         Ok((self.instantiate(name, Inputs::Read).map_err(invalid)?, self.settings()))
     }
 
+    /// Returns a client for the query API beside the `/metrics` of a `page` source, with the same
+    /// credentials. Returns `None` for any other source or path. This method is not part of the
+    /// public API.
+    #[doc(hidden)]
+    #[cfg(feature = "backend")]
+    pub fn query_api(
+        &self,
+        name: &str,
+    ) -> Result<Option<tachometer_serve::backend::BackendBuilder>, Error> {
+        let url = self.url.as_ref().filter(|_| self.kind == Some(SourceType::Page));
+        let base = url.and_then(|url| match url.text.strip_prefix("unix:") {
+            Some(socket) if !socket.contains(':') => Some(&*url.text),
+            Some(_) => url.text.strip_suffix(":/metrics"),
+            None => url.text.split('?').next()?.strip_suffix("/metrics"),
+        });
+        let connect = |base| {
+            let builder = tachometer_serve::backend::Backend::builder(base);
+            let builder = self.connection().apply(builder, Inputs::Read, &["sources", name]);
+            builder.map_err(|error| error.into_setting_error("sources"))
+        };
+        base.map(connect).transpose()
+    }
+
     fn settings(&self) -> PollSettings {
         let mut settings = PollSettings::new();
         set_if_some!(settings:

@@ -3,7 +3,8 @@
 //!
 //! The engine, history, rules and listener are an ordinary [`Monitor`], whose series come from
 //! [`Sources`] that poll the targets. `targets` keeps the sources in sync with the configuration,
-//! and `dashboard` serves JSON summaries of the targets that are event stores.
+//! `slowest` fetches the targets' slowest operations, and `dashboard` serves JSON summaries of the
+//! targets that are event stores.
 //!
 //! Every second, the `watcher` thread reloads a changed configuration, and records the state of
 //! targets and peers (`recorder`, `peers`). It also enables the panels and rules of each [`Bundle`]
@@ -16,6 +17,7 @@ pub mod peers;
 mod recorder;
 mod replicas;
 mod serve;
+mod slowest;
 pub mod targets;
 pub mod type_check;
 mod watcher;

@@ -62,6 +62,11 @@ impl FleetRecorder {
         })
     }
 
+    /// Returns the registry that holds the series of the fleet and its targets.
+    pub fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
     /// Returns the metrics that count and time requests to the dashboard endpoints.
     pub fn control_plane(&self) -> ControlPlaneMetrics {
         self.control_plane.clone()

@@ -11,6 +11,7 @@ use tachometer::limits::DEFAULT_SOURCE_TIME_LIMIT;
 use tachometer::source::{PageSource, Sources};
 
 use super::recorder::FleetRecorder;
+use super::slowest::WithOperations;
 use crate::access;
 
 /// The label that identifies a series' target, as in Prometheus.
@@ -104,7 +105,8 @@ pub fn sync_sources(
     for (name, config) in configs {
         if active_configs.get(name) != Some(config) {
             let (source, settings) = config.source(name).with_context(|| failure(name))?;
-            new_sources.push((name, source, settings));
+            let source = WithOperations::new(source, config, recorder.registry());
+            new_sources.push((name, Box::new(source.with_context(|| failure(name))?), settings));
         }
     }
 

@@ -75,6 +75,7 @@ impl SnapshotBuilder {
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
         let slowest_tables = registry.lock().slowest.list_and_prune();
+        let external_operations = std::mem::take(&mut registry.lock().external_operations);
         let moment = clock.now();
         let slowest = DrainedOperations::from_tables(&slowest_tables);
         let ended_count = registry.ended_count();
@@ -120,7 +121,7 @@ impl SnapshotBuilder {
             straggler_count: cut.stragglers,
             deferred: cut.deferred,
             stragglers: stragglers_of(&cut, moment.elapsed, last.stragglers()),
-            slowest: slowest.resolve(&layout, moment.unix),
+            slowest: slowest.resolve(&layout, moment.unix, external_operations),
             rejected,
             rejection_errors,
         };

@@ -11,6 +11,7 @@ mod table;
 mod update;
 
 pub use crate::registry::external::{Cause, Refusal, needs_scrape_times, request_scrape_times};
+pub use crate::registry::slowest::add_slow_operations;
 pub use collected::{Collected, CollectedFamily, CollectedValue};
 pub use publisher::{Publisher, is_process_metric};
 pub use table::{Origin, Table};

@@ -3,7 +3,7 @@
 
 use crate::limits::{MAX_STAGES, SLOWEST_OPERATIONS};
 use crate::logging::{Level, log_message};
-use crate::{Error, SlowOperation, Stamp};
+use crate::{Error, Registry, SlowOperation, Stamp};
 use std::cmp::Reverse;
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -56,6 +56,18 @@ impl SlowestTable {
 /// The tables of the slowest operations in a registry, one for each metric.
 #[derive(Debug, Default)]
 pub(crate) struct SlowestTables(Vec<Arc<SlowestTable>>);
+
+/// Adds operations that another process timed to the next snapshot of `registry`. Like the
+/// registry's own, only the [`SLOWEST_OPERATIONS`] slowest of each metric are kept.
+pub fn add_slow_operations(registry: &Registry, operations: Vec<SlowOperation>) {
+    registry.inner.with_tables(|tables| {
+        let all = &mut tables.external_operations;
+        all.extend(operations);
+        all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
+        let by_metric = all.chunk_by(|a, b| a.metric() == b.metric());
+        *all = by_metric.flat_map(|same| same.iter().take(SLOWEST_OPERATIONS).cloned()).collect();
+    });
+}
 
 impl SlowestTables {
     /// Returns the table of the histogram `name`, and creates it if necessary.
@@ -128,13 +140,17 @@ impl DrainedOperations {
         DrainedOperations { by_metric, now }
     }
 
-    /// Returns the operations whose series are in `layout`, slowest first. `unix_now` is the Unix
-    /// time at which they were drained.
-    pub(crate) fn resolve(self, layout: &Layout, unix_now: Duration) -> Vec<SlowOperation> {
-        let DrainedOperations { by_metric, now: Some(now) } = self else { return Vec::new() };
-        let mut operations = Vec::new();
-        for (metric, records) in by_metric {
-            let Some(family) = layout.family(&metric.name) else { continue };
+    /// Returns the operations whose series are in `layout`, and the `external` ones, slowest first.
+    /// `unix_now` is the Unix time at which they were drained.
+    pub(crate) fn resolve(
+        self,
+        layout: &Layout,
+        unix_now: Duration,
+        external: Vec<SlowOperation>,
+    ) -> Vec<SlowOperation> {
+        let mut operations = external;
+        for (metric, records) in self.by_metric {
+            let Some((family, now)) = layout.family(&metric.name).zip(self.now) else { continue };
             for series in &family.series {
                 let slot = series.source.slot().map(|slot| slot as u64);
                 let series_records = records.iter().filter(|record| Some(record[0]) == slot);

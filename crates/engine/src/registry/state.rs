@@ -97,12 +97,14 @@ pub(crate) struct Tables {
     pub(super) collectors: List<CollectorHook>,
     /// The slowest operations of each metric that has stages.
     pub(crate) slowest: SlowestTables,
+    /// See [`add_slow_operations`](super::slowest::add_slow_operations).
+    pub(crate) external_operations: Vec<crate::SlowOperation>,
     /// The callbacks to run when an engine starts.
     pub(super) start_callbacks: Vec<StartCallback>,
-    /// The callbacks that run during each snapshot, for example to expire idle series of adapters.
-    pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// See [`keep_while_running`](super::collectors::keep_while_running).
     pub(super) kept_while_running: Vec<Arc<dyn std::any::Any + Send + Sync>>,
+    /// The callbacks that run during each snapshot, for example to expire idle series of adapters.
+    pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
     /// that started the engine, so a forked child can tell that the engine is not its own.
     engine_fork_generation: Option<u64>,

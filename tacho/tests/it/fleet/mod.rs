@@ -4,6 +4,7 @@
 mod backend;
 mod etcd;
 mod fixtures;
+mod nodes;
 mod process;
 mod reload;
 
