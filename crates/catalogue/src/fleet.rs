@@ -42,7 +42,8 @@ bundle! {
         pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"])
             => asks("Which target is down?"), titled("Targets up"), headline(), states(UP_STATES),
                plots("fleet_target_up", "{{instance}}"),
-               alert(Alert::when("FleetTargetDown", "fleet_target_up < 1")
+               // A single failed scrape, as in a restart, is not an alert.
+               alert(Alert::when("FleetTargetDown", "fleet_target_up < 1 unless fleet_target_failed_scrapes == 1")
                    .hold(Duration::from_secs(3))
                    .component("fleet")
                    .summary("{{ $labels.instance }} is down")

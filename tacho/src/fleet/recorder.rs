@@ -80,7 +80,7 @@ impl FleetRecorder {
             format!("target {}: all metrics have the expected types again", source.name());
         let condition = registry_condition(&self.registry, Part::Source, recovery_message);
         TypeCheckedSource {
-            failure: self.replicas.failure_gauge(source.name()),
+            failures: self.replicas.failures(source.name()),
             source,
             declared_types: self.declared_types.clone(),
             conflicting_series,

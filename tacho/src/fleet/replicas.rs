@@ -1,8 +1,9 @@
 //! Remembers which Raft node each target is. A dead process exports nothing, so only the fleet can
 //! still link its scrape failures to what the other nodes report about its Raft ID.
 //!
-//! A fleet that starts while a node is down has never seen that node. If exactly one target has
-//! never been scraped, and exactly one member has no target, the two are taken to be the same.
+//! A fleet that starts while a node is down has never seen that node. If as many targets have never
+//! been scraped as there are members without a target, those targets are taken to be those members.
+//! With only one of each, that also gives the target's ID.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +23,7 @@ pub struct Replicas {
     node: Family<Gauge, 2>,
     redundant: Family<Gauge, 1>,
     failure: Family<Gauge, 1>,
+    failed_scrapes: Family<Gauge, 1>,
     targets: BTreeMap<String, RaftTarget>,
 }
 
@@ -72,13 +74,18 @@ impl Replicas {
                 "Why the last scrape failed: 0 it did not, 1 connection refused or closed, 2 no response, 3 otherwise.",
             )
             .family(["instance"])?,
+            failed_scrapes: metric("fleet_target_failed_scrapes", "Scrapes that have failed in a row.")
+                .family(["instance"])?,
             targets: BTreeMap::new(),
         })
     }
 
-    /// Returns the gauge for [`failure_value`] of the target `name`.
-    pub fn failure_gauge(&self, name: &str) -> Gauge {
-        self.failure.member([name])
+    /// Returns the gauges for the failed scrapes of the target `name`.
+    pub fn failures(&self, name: &str) -> Failures {
+        Failures {
+            reason: self.failure.member([name]),
+            in_a_row: self.failed_scrapes.member([name]),
+        }
     }
 
     /// Updates the series from `snapshot` and from the `status` of all targets.
@@ -96,11 +103,12 @@ impl Replicas {
         });
 
         let unseen: Vec<_> = status.iter().filter(|target| target.last_good.is_none()).collect();
-        if let [target] = unseen[..]
-            && target.polls > 0
-            && let Some((id, peer)) = self.only_member_without_target(&exported)
-        {
-            self.remember(&target.name, &BTreeSet::from([id]), peer, true);
+        let missing = self.members_without_target(&exported);
+        if unseen.len() == missing.len() && unseen.iter().all(|target| target.polls > 0) {
+            for (target, ((_, id), peer)) in unseen.iter().zip(&missing) {
+                let ids = if missing.len() == 1 { BTreeSet::from([*id]) } else { BTreeSet::new() };
+                self.remember(&target.name, &ids, peer, true);
+            }
         }
 
         for (name, target) in &self.targets {
@@ -149,23 +157,20 @@ impl Replicas {
         }
     }
 
-    /// Returns the ID of the only member that has no target, and a voter that knows that member.
-    fn only_member_without_target<'a>(
+    /// Returns the cluster and the ID of each member that no scraped target has had, with a voter
+    /// that knows that member.
+    fn members_without_target<'a>(
         &self,
         exported: &'a BTreeMap<&str, Exported<'a>>,
-    ) -> Option<(&'a str, &'a Exported<'a>)> {
+    ) -> BTreeMap<(&'a Cluster, &'a str), &'a Exported<'a>> {
         let has_target = |cluster: &Cluster, id: &str| {
-            self.targets
-                .values()
-                .any(|target| target.cluster == *cluster && target.ids.contains_key(id))
+            let mut scraped = self.targets.values().filter(|target| !target.is_inferred);
+            scraped.any(|target| target.cluster == *cluster && target.ids.contains_key(id))
         };
         let voters = exported.values().filter(|exported| exported.is_voter());
-        let members = voters.flat_map(|voter| voter.members.iter().map(move |id| (*id, voter)));
-        let mut missing = members.filter(|(id, voter)| !has_target(&voter.cluster, id));
-        let (id, voter) = missing.next()?;
-        missing
-            .all(|(other, view)| other == id && view.cluster == voter.cluster)
-            .then_some((id, voter))
+        let members = voters
+            .flat_map(|voter| voter.members.iter().map(move |id| ((&voter.cluster, *id), voter)));
+        members.filter(|((cluster, id), _)| !has_target(cluster, id)).collect()
     }
 }
 
@@ -201,11 +206,26 @@ fn read(snapshot: &Snapshot) -> BTreeMap<&str, Exported<'_>> {
     targets
 }
 
+/// The gauges for the failed scrapes of one target.
+#[derive(Debug)]
+pub struct Failures {
+    reason: Gauge,
+    in_a_row: Gauge,
+}
+
+impl Failures {
+    /// Records a scrape, which failed if there is an `error`.
+    pub fn record(&self, error: Option<&SourceError>) {
+        self.reason.set(failure_value(error));
+        self.in_a_row.set(if error.is_some() { self.in_a_row.value() + 1.0 } else { 0.0 });
+    }
+}
+
 /// Returns the value of `fleet_target_failure` after a scrape that failed with `error`, if any.
 ///
 /// A machine refuses connections to a process that has ended, and a proxy closes them. It accepts
 /// them for a process that is paused. If the machine itself is lost, connecting times out.
-pub fn failure_value(error: Option<&SourceError>) -> f64 {
+fn failure_value(error: Option<&SourceError>) -> f64 {
     let is_refused =
         |reason: &str| ["refused", "closed", "reset"].iter().any(|word| reason.contains(word));
     match error {

@@ -63,9 +63,9 @@ pub struct TypeCheckedSource {
     pub conflicting_series: Counter,
     /// Logs the problem and shows it in the health report while any series conflicts.
     pub condition: Condition,
-    /// Why the last poll failed. It is set here, because the poll's own error is not reported if
-    /// it arrives after the timeout.
-    pub failure: tachometer::Gauge,
+    /// Records failed polls. This is done here, because a poll's own error is not reported if it
+    /// arrives after the timeout.
+    pub failures: super::replicas::Failures,
 }
 
 impl std::fmt::Debug for TypeCheckedSource {
@@ -83,7 +83,7 @@ impl Source for TypeCheckedSource {
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let result = self.source.poll(limits);
-        self.failure.set(super::replicas::failure_value(result.as_ref().err()));
+        self.failures.record(result.as_ref().err());
         let mut samples = result?;
         let mut first_conflict = None;
         samples.families.retain_mut(|family| {

@@ -88,6 +88,8 @@ struct State {
     quorum_lost: Option<(Stamp, Duration)>,
     /// On a leader with uncommitted entries, the index that its quorum has, and since when.
     commit_wait: Option<(u64, Stamp)>,
+    /// When the series were last set.
+    published_at: Option<Stamp>,
 }
 
 impl Condition {
@@ -133,13 +135,17 @@ impl Condition {
         members: &Members<Id>,
         longest_operation: Duration,
     ) {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
         let elapsed = |since: Stamp| Duration::from_nanos(since.elapsed_ns());
         let absence = state.quorum_lost.map(|(since, before)| before + elapsed(since));
         self.metrics.quorum_absent.set(absence.unwrap_or_default().as_secs_f64());
         let commit_wait = state.commit_wait.map(|(_, since)| elapsed(since)).unwrap_or_default();
         let is_stalled = commit_wait.max(longest_operation) > STALL_LIMIT;
-        self.metrics.serving.set((state.leads_quorum && !is_stalled).into());
+        let (is_serving, now) = (state.leads_quorum && !is_stalled, Stamp::now());
+        self.metrics.serving.set(is_serving.into());
+        if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
+            self.metrics.serving_time.add(now.ns_since(previous));
+        }
         drop(state);
         members.for_each_peer(|peer: &Peer| peer.publish_link(&self.metrics));
         self.writes.publish_slowest(&self.metrics.slowest_write_stages);

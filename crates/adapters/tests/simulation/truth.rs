@@ -238,6 +238,15 @@ impl Check<'_> {
         if !leads || has_quorum == Some(false) {
             self.equals("serving", "", 0);
         }
+        if exported.get("serving", "") == 0.0 {
+            self.unchanged("serving_seconds_total", "");
+        } else if previous.get("serving", "") == 1.0 && !std::ptr::eq(previous, exported) {
+            // Snapshots are a second apart. A restart in between begins the count anew.
+            let before = previous.get("serving_seconds_total", "");
+            if exported.get("serving_seconds_total", "") > before {
+                self.within("serving_seconds_total", "", before + 0.9e9, before + 1.1e9);
+            }
+        }
         // An entry is unflushed only while the log is writing.
         let writing = exported.get("operations_in_progress", "log_write");
         self.within("unflushed_age_seconds", "", 0.0, now * writing.min(1.0));

@@ -94,9 +94,8 @@ pub struct HealthReport {
     /// component. The list is omitted from the JSON if it is empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub degraded: Vec<DegradationReport>,
-    /// The diagnoses of the firing alerts about a Raft cluster, the most important first. They are
-    /// omitted from the JSON summary that clients without credentials receive.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    /// The diagnoses of the firing alerts about a Raft cluster, the most important first. The list
+    /// is empty in the JSON summary that clients without credentials receive.
     pub diagnoses: Vec<DiagnosisReport>,
     /// The components, sorted by name. They are omitted from the JSON summary that clients without
     /// credentials receive.

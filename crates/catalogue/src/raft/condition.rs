@@ -12,14 +12,26 @@ use tachometer_engine::Combine::{Max, Min, Omit};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Unit, bundle};
 
-/// Matches the series of all replicas of one group, by ignoring the labels that tell them apart. If
-/// replicas differ in any other label, they do not match, and so no alert is suppressed.
-const IN_THE_SAME_GROUP: &str =
-    "ignoring (instance, exported_instance, pod, replica, node, node_id)";
+/// The labels that tell the replicas of one group apart. If replicas differ in any other label, they
+/// are taken for different groups, and so no alert is suppressed.
+const NODE_LABELS: &str =
+    "instance, exported_instance, pod, host, rack, zone, replica, node, node_id";
 
 /// Restricts `condition` to the replicas whose group is not known to have a serving leader.
 pub(super) fn unless_served(condition: &str) -> String {
-    format!("{condition} unless {IN_THE_SAME_GROUP} raft_serving == 1")
+    format!("{condition} unless ignoring ({NODE_LABELS}) raft_serving == 1")
+}
+
+/// Returns the condition of `RaftOftenUnavailable`. The time served is only known in full if the
+/// leaders' series were visible throughout. The alert therefore also requires that most voters were
+/// visible a minute ago, and either a leader that is still visible or an election since.
+fn often_unavailable() -> String {
+    let nodes = format!("without ({NODE_LABELS})");
+    format!(
+        "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
+         and 2 * count {nodes} (raft_member offset 1m == 1) > max {nodes} (raft_cluster_size offset 1m) \
+         and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
+    )
 }
 
 /// Builds the description of an alert about slow writes, as a Prometheus template. The template
@@ -73,7 +85,7 @@ bundle! {
                    .action("Check that a majority of the voters is running, and that they can reach each other.")),
                alert(Alert::when(
                        "RaftNodeIsolated",
-                       format!("raft_quorum_absent_seconds > 2 and {IN_THE_SAME_GROUP} raft_serving == 1"),
+                       format!("raft_quorum_absent_seconds > 2 and ignoring ({NODE_LABELS}) raft_serving == 1"),
                    )
                    .hold(Duration::from_secs(3))
                    .component("consensus")
@@ -98,7 +110,25 @@ bundle! {
                    .component("consensus")
                    .summary("Raft writes are failing")
                    .description("For 10 s, this node has been unable to commit writes, or over a tenth of its writes have failed.")
-                   .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients."));
+                   .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients.")),
+               alert(Alert::when("RaftGroupsMixed", format!("count without ({NODE_LABELS}) (raft_serving == 1) > 1"))
+                   .hold(Duration::from_secs(15))
+                   .component("metrics")
+                   .summary("Several Raft groups have the same labels")
+                   .description("{{ $value }} leaders serve what looks like one group, so each would suppress the alerts \
+                                 for an outage of the others.")
+                   .action("Give the targets of each cluster their own cluster label, or each group its own group label."));
+        /// Time for which the node has served as a leader.
+        pub serving_time: Counter = "serving_seconds_total", unit(Unit::Nanoseconds)
+            => asks("For how much of the time does a group accept writes?"), titled("Time served, per second"),
+               // Outages that each end before another alert's hold can still add up.
+               alert(Alert::when("RaftOftenUnavailable", often_unavailable())
+                   .keep_firing(Duration::from_secs(10))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft group is often unavailable")
+                   .description("A leader served the group for only {{ $value | humanizePercentage }} of the last minute.")
+                   .action("Check for nodes that restart, pause or lose their network again and again."));
         /// What made the node stop with a fatal error: 0 nothing, 1 its disk, 2 its state machine,
         /// 3 something else, such as a panic.
         pub failure_cause: Gauge = "failure_cause"

@@ -244,6 +244,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             member,
             quorum_absent,
             serving,
+            serving_time,
             failure_cause,
             slowest_write_stages,
             unflushed_age,

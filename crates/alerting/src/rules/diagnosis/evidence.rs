@@ -6,7 +6,7 @@ use tachometer_query::{Answer, Labels, METRIC_NAME, Query, QueryError, Settings,
 
 /// The labels that tell the replicas of a group apart within one process, and across processes.
 const REPLICA_LABELS: [&str; 2] = ["replica", "node_id"];
-const PROCESS_LABELS: [&str; 3] = ["instance", "exported_instance", "pod"];
+const PROCESS_LABELS: [&str; 6] = ["instance", "exported_instance", "pod", "host", "rack", "zone"];
 
 /// The ranges over which rates are taken. The first one that holds two samples is used.
 const WINDOWS: [&str; 2] = ["15s", "2m"];
@@ -26,6 +26,8 @@ pub(super) struct Replica {
     pub failure: u8,
     pub is_serving: bool,
     pub quorum_absent: f64,
+    /// The IDs of the members that it knows. They are read only if it has no quorum.
+    pub members: BTreeSet<String>,
     /// The ID of the leader that it follows.
     pub leader: Option<f64>,
     /// The age of the oldest operation in progress, by kind.
@@ -80,7 +82,8 @@ pub(super) struct Evidence {
     pub shared_processes: HashSet<String>,
     /// The names of the labels that all series of a replica share.
     replica_labels: BTreeSet<String>,
-    /// The index of each replica, by the values of `replica_labels`.
+    /// The index of each replica, by the values of `replica_labels`. The first replica of a group
+    /// also stands for labels that name the group but no replica.
     by_labels: HashMap<Vec<String>, usize>,
 }
 
@@ -188,6 +191,12 @@ impl Evidence {
             }
             self.groups[group].push(self.replicas.len());
             self.by_labels.insert(values(labels, &names), self.replicas.len());
+            let is_node_label =
+                |name| REPLICA_LABELS.contains(name) || PROCESS_LABELS.contains(name);
+            let of_group = names
+                .iter()
+                .map(|name| if is_node_label(name) { String::new() } else { label(labels, name) });
+            self.by_labels.entry(of_group.collect()).or_insert(self.replicas.len());
             let (id, cluster) = (label(labels, "node"), values(labels, CLUSTER_LABELS));
             self.replicas.push(Replica { id, instance, cluster, group, ..Replica::default() });
         }
@@ -232,6 +241,12 @@ impl Evidence {
         read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
         read("raft_serving == 1", |replica, _, _| replica.is_serving = true)?;
         read("raft_quorum_absent_seconds > 0", |replica, _, value| replica.quorum_absent = value)?;
+        read(
+            "raft_node_state and ignoring (node) raft_quorum_absent_seconds > 0",
+            |replica, labels, _| {
+                replica.members.insert(label(labels, "node"));
+            },
+        )?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
         read("raft_operations_in_progress{operation=\"ready\"}", |replica, _, _| {
             replica.has_ready_loop = true

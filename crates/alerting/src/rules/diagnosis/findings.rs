@@ -175,6 +175,11 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
         }
     } else if replica.is_stopped {
         (Down, Gone, "is down: its process is running, but its Raft node is not".to_owned())
+    } else if let Some(paused) = of_process(evidence, &replica.instance, Some(&replica.id))
+        .filter(|finding| finding.cause == FaultCause::Paused)
+    {
+        // A pause makes the operations that it interrupts look slow or stuck.
+        return Some(paused);
     } else if let Some(age) = stalled("log_write", 0.0) {
         (Disk, Stuck, format!("is stuck on its disk: a log write has been in progress for {age}"))
     } else if let Some(age) = stalled("apply", 0.0).filter(|_| append == 0.0) {
@@ -191,11 +196,6 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
                 "has been stuck in its Ready loop for {age}, in neither a log write nor an apply"
             ),
         )
-    } else if let Some(paused) = of_process(evidence, &replica.instance, Some(&replica.id))
-        .filter(|finding| finding.cause == FaultCause::Paused)
-    {
-        // A pause makes the operations that it interrupts look slow.
-        return Some(paused);
     } else if replica.has_ready_loop && append > 0.0 && (0.5..2.0).contains(&(apply / append)) {
         let time = duration(append.max(apply));
         (

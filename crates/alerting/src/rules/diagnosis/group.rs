@@ -67,17 +67,13 @@ impl<'a> GroupFindings<'a> {
             .collect();
 
         // A process that cannot be scraped has no series, so only its IDs link it to a group.
-        let followers = members.clone().flat_map(|replica| replica.followers.keys());
-        let has_leader = followers.clone().next().is_some();
+        let known =
+            members.clone().flat_map(|replica| replica.followers.keys().chain(&replica.members));
+        let missing = known.filter(|id| !replicas.contains_key(id.as_str()));
         for (instance, process) in
             evidence.processes.iter().filter(|(_, process)| process.failure > 0)
         {
-            let is_missing = |id: &&String| !replicas.contains_key(id.as_str());
-            let id = if has_leader {
-                followers.clone().filter(is_missing).find(|id| process.ids.contains(*id))
-            } else {
-                process.ids.iter().find(is_missing)
-            };
+            let id = missing.clone().find(|id| process.ids.contains(*id));
             faulty
                 .extend(id.and_then(|id| Some((&**id, of_process(evidence, instance, Some(id))?))));
         }
@@ -88,12 +84,11 @@ impl<'a> GroupFindings<'a> {
             findings.find_isolated(leader);
         }
         for leader in members.filter(|replica| replica.is_serving || serving.is_none()) {
-            if findings
-                .faulty
-                .get(&*leader.id)
-                .is_none_or(|own| own.strength == Strength::Recovered)
-            {
-                findings.weigh_accusations(leader);
+            match findings.faulty.get(&*leader.id).map(|own| own.strength) {
+                None | Some(Strength::Recovered) => findings.weigh_accusations(leader),
+                // A slow leader makes its followers look slow, but it hears from its quorum.
+                Some(_) if leader.is_serving => findings.accuse_silent(leader),
+                Some(_) => {}
             }
         }
         findings
@@ -111,18 +106,29 @@ impl<'a> GroupFindings<'a> {
             if self.is_recent(leader, replica, replica.quorum_absent)
                 && replica.quorum_absent > TIME_TO_SHOW
             {
-                let predicate = format!(
-                    "is cut off by the network: it is running, but has had no quorum for {} while node {} leads",
-                    duration(replica.quorum_absent),
-                    leader.id
-                );
                 let node = Node::of(self.evidence, replica);
-                self.faulty.entry(id).or_insert(node.finding(
-                    FaultCause::Network,
-                    Strength::Unreachable,
-                    &predicate,
-                ));
+                let finding = if leader.followers.contains_key(*id) {
+                    let (time, leader) = (duration(replica.quorum_absent), &leader.id);
+                    let predicate = format!(
+                        "is cut off by the network: it is running, but has had no quorum for {time} while node {leader} leads"
+                    );
+                    node.finding(FaultCause::Network, Strength::Unreachable, &predicate)
+                } else {
+                    let predicate = format!(
+                        "acts as a voter, but is not in the membership of the leader, node {}",
+                        leader.id
+                    );
+                    node.finding(FaultCause::Unknown, Strength::Undecided, &predicate)
+                };
+                self.faulty.entry(id).or_insert(finding);
             }
+        }
+    }
+
+    fn accuse_silent(&mut self, leader: &'a Replica) {
+        for (id, follower) in leader.followers.iter().filter(|(_, follower)| follower.is_silent()) {
+            let finding = self.accuse(leader, id, follower);
+            self.faulty.entry(id).or_insert(finding);
         }
     }
 

@@ -1,9 +1,9 @@
 //! Diagnoses a Raft cluster: names the node and the cause behind its alerts.
 //!
 //! After an evaluation that leaves an alert about Raft active, [`evidence`] reads the series of all
-//! visible replicas, and [`findings`] and [`group`] decide what is wrong with each. The result is attached to the
-//! alerts as annotations. The dashboard, the health report, `tacho top` and notifications all read
-//! those annotations, so they agree with each other. [`rows`] groups the alerts for display.
+//! visible replicas, and [`findings`] and [`group`] decide what is wrong with each. The result is
+//! attached to the alerts as annotations. The dashboard, the health report, `tacho top` and
+//! notifications all read those, so they agree with each other. [`rows`] groups alerts for display.
 
 mod evidence;
 mod findings;

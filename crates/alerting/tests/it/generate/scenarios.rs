@@ -61,6 +61,11 @@ scenarios! {
         / {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\",group=\"g\"}" "1x200"};
     "RaftWritesFailing": {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "1x200"}
         / {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "0x200"} {"raft_isr_size" "0x200"};
+    "RaftGroupsMixed": {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving{instance=\"b\"}" "1x200"}
+        / {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving{instance=\"b\",cluster=\"c\"}" "1x200"};
+    "RaftOftenUnavailable":
+        {"raft_serving_seconds_total" "0+2x200"} {"raft_member" "1x200"} {"raft_cluster_size" "1x200"} {"raft_isr_size" "1x200"}
+        / {"raft_serving_seconds_total" "0x200"} {"raft_member" "1x200"} {"raft_cluster_size" "3x200"} {"raft_current_term" "0+1x200"};
     "RaftWritesSlow":
         {"raft_write_duration_seconds_bucket{le=\"0.25\"}" "0x200"}
         {"raft_write_duration_seconds_bucket{le=\"0.5\"}" "0+10x200"}

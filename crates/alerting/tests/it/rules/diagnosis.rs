@@ -55,6 +55,8 @@ impl Fleet {
             node.condition.member.set(1.0);
             node.condition.serving.set((id == 1).into());
             node.raft.running.set(1.0);
+            node.raft.cluster_size.set(3.0);
+            node.raft.isr_size.set(if id == 1 { 3.0 } else { 0.0 });
             node.raft.current_leader.set(1.0);
             node
         };
@@ -213,4 +215,45 @@ fn rare_stalls_of_the_leaders_disk_explain_writes_that_wait_for_their_commit() {
         });
     }
     assert_eq!(fleet.diagnoses(), ["1 n1 disk"]);
+}
+
+#[test]
+fn a_dead_process_does_not_explain_the_lost_quorum_of_another_group() {
+    let fleet = Fleet::new(2);
+    fleet.about_n3("fleet_target_node", &[("node", "9")]).set(1.0);
+    fleet.about_n3("fleet_target_failure", &[]).set(1.0);
+    for follower in &fleet.followers {
+        follower.last_heartbeat.set(0.0);
+    }
+    fleet.run(10, [false; 2], |nodes| {
+        nodes[0].condition.serving.set(0.0);
+        nodes[0].raft.isr_size.set(0.0);
+        for node in nodes {
+            node.condition.quorum_absent.set(10.0);
+            node.raft.node_state.at(["3"]).set(3.0);
+        }
+    });
+    assert_eq!(fleet.diagnoses(), ["- - unknown"]);
+}
+
+#[test]
+fn a_slow_leader_does_not_hide_a_silent_follower() {
+    let fleet = Fleet::new(3);
+    fleet.run(20, [true, false], |nodes| nodes[0].raft.log_append_duration.record(150 * MS));
+    assert_eq!(fleet.diagnoses(), ["3 n3 network", "1 n1 disk"]);
+}
+
+#[test]
+fn short_outages_page_if_they_fill_most_of_a_minute() {
+    for (served_seconds, pages) in [(4, false), (2, true)] {
+        let fleet = Fleet::new(3);
+        for second in 0..70 {
+            let is_serving = second % 5 < served_seconds;
+            fleet.run(1, [true; 2], |nodes| {
+                nodes[0].condition.serving.set(is_serving.into());
+                nodes[0].condition.serving_time.add(u64::from(is_serving) * 1_000 * MS);
+            });
+        }
+        assert_eq!(fleet.health.report().ok, !pages, "{served_seconds} s out of 5");
+    }
 }
