@@ -19,6 +19,9 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; st
 /// The placeholder in the index page for the relative path from that page to the other files.
 const ROOT: &str = "{{root}}";
 
+/// The files are small and their compressed forms are cached, so size matters more than speed.
+const COMPRESSION_LEVEL: u8 = 6;
+
 const HTML: &str = "text/html; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
@@ -153,7 +156,7 @@ struct Compressed {
 /// Compresses `content` and derives its `ETag`. Returns `None` if there is not enough memory.
 fn compress(content: &[u8], coding: Coding) -> Option<Compressed> {
     let etag = format!("\"{:08x}-{}\"", crc32fast::hash(content), coding.name().unwrap_or("plain"));
-    Some(Compressed { bytes: Arc::new(coding.compress(content)?), etag })
+    Some(Compressed { bytes: Arc::new(coding.compress_at(content, COMPRESSION_LEVEL)?), etag })
 }
 
 /// Returns the compressed form of `FILES[index]`.

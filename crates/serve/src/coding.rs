@@ -49,21 +49,26 @@ impl Coding {
             || (self == Coding::Gzip && name.eq_ignore_ascii_case("x-gzip"))
     }
 
-    /// Compresses `body`. Returns `None` if the encoder runs out of memory.
+    /// Compresses `body` as fast as possible. Returns `None` if the encoder runs out of memory.
     pub(super) fn compress(self, body: &[u8]) -> Option<Vec<u8>> {
+        self.compress_at(body, 1)
+    }
+
+    /// Like [`compress`](Self::compress), at a `level` from 1 (fastest) to 9 (smallest).
+    pub(super) fn compress_at(self, body: &[u8], level: u8) -> Option<Vec<u8>> {
         // Reserve space for a typical compression ratio.
         let output = Vec::with_capacity(body.len() / 8);
         match self {
             Coding::Identity => Some(body.to_vec()),
             Coding::Gzip => {
                 let mut encoder =
-                    flate2::write::GzEncoder::new(output, flate2::Compression::fast());
+                    flate2::write::GzEncoder::new(output, flate2::Compression::new(level.into()));
                 encoder.write_all(body).ok()?;
                 encoder.finish().ok()
             }
             #[cfg(feature = "zstd")]
             Coding::Zstd => {
-                let mut encoder = zstd::stream::write::Encoder::new(output, 1).ok()?;
+                let mut encoder = zstd::stream::write::Encoder::new(output, level.into()).ok()?;
                 // Record the input size, so that decoders can allocate their output up front.
                 encoder.set_pledged_src_size(Some(body.len() as u64)).ok()?;
                 encoder.write_all(body).ok()?;
