@@ -336,7 +336,6 @@ fn unsupported_histograms_are_rejected_with_a_reason() {
         (compressed(&payload(COOKIE, 0, 0, 1, &[2])), "the histogram has 0 significant figures"),
         (compressed(&payload(COOKIE, 0, 2, 0, &[2])), "the lowest discernible value is 0"),
         (compressed(&payload(COOKIE, 0, 2, 1 << 63, &[3, 2])), "a value exceeds 64 bits"),
-        (compressed(&payload(COOKIE, 7, 2, 1, &[2])), "shifted buckets are not supported"),
         (
             compressed(&payload(1, 0, 2, 1, &[2])),
             "the decompressed data starts with the unknown cookie 0x00000001",
@@ -366,4 +365,13 @@ fn unsupported_histograms_are_rejected_with_a_reason() {
         assert!(error.starts_with("cannot read this HdrHistogram at its bytes: "), "{error}");
         assert!(error.contains(reason), "{error}, not {reason}");
     }
+}
+
+/// The JavaScript and Go libraries always write the index offset 1. No library shifts the counts
+/// that follow.
+#[test]
+fn the_index_offset_of_an_hdr_histogram_is_ignored() {
+    let log = b"1800000000.000,1.000,0.300,HISTFAAAACV4nJNpmSzMwMDAycDAwMjAwMDMAAGMUJoJxj/OyHQUjABNFQOy\n";
+    let histogram = &tachometer::HdrInterval::read_log(log, Unit::None).unwrap()[0].histogram;
+    assert_eq!((histogram.count(), histogram.min(), histogram.max()), (3, Some(100), Some(300)));
 }

@@ -158,7 +158,8 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     let payload = inflate(compressed)?;
     let header = payload.get(..HEADER_LEN).ok_or("the header is truncated")?;
     // The header has the cookie at offset 0, the length of the counts at 4, the index offset at 8,
-    // the significant figures at 12, and the lowest discernible value at 16.
+    // the significant figures at 12, and the lowest discernible value at 16. The index offset
+    // only describes the writer's memory: the counts are always in ascending order of value.
     let header_word = |offset: usize| {
         u32::from_be_bytes(header[offset..offset + 4].try_into().expect("four bytes"))
     };
@@ -167,9 +168,6 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     let cookie = header_word(0);
     if cookie != COOKIE {
         return Err(format!("the decompressed data starts with the unknown cookie {cookie:#010x}"));
-    }
-    if header_word(8) != 0 {
-        return Err("shifted buckets are not supported".to_owned());
     }
     let (declared, actual) = (header_word(4) as usize, counts.len());
     if declared != actual {
