@@ -259,11 +259,15 @@ impl Renderer<'_> {
     }
 }
 
+/// Returns the name of `unit` if it is the last word of `name`, and not the only one. Parsers
+/// reject a family with any other unit.
+pub(crate) fn unit_at_end(name: &str, unit: Unit) -> Option<&'static str> {
+    unit.suffix().filter(|unit| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')))
+}
+
 fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
     out.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
-    let is_name_suffix =
-        |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
-    if let Some(unit) = definition.unit.suffix().filter(is_name_suffix) {
+    if let Some(unit) = unit_at_end(name, definition.unit) {
         out.extend_from_slice(format!("# UNIT {name} {unit}\n").as_bytes());
     }
     if !definition.help.is_empty() {

@@ -11,6 +11,7 @@
 mod histogram;
 
 use super::cache::HistogramCache;
+use super::openmetrics::unit_at_end;
 use super::summaries::{Role, Summaries, SummaryPoint};
 use super::template::Template;
 use super::wire::Wire;
@@ -238,9 +239,11 @@ fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
     out.bytes(family::NAME, definition.name.as_bytes());
     out.bytes(family::HELP, definition.help.as_bytes());
     out.uint_always(family::TYPE, metric_type);
-    // Prometheus requires the name to end in the unit, so omit the unit if the name does not.
-    let stem = definition.name.strip_suffix("_total").unwrap_or(&definition.name);
-    let unit = definition.unit.suffix().filter(|unit| stem.ends_with(unit));
+    // Prometheus fails the whole scrape unless the name ends in the unit. It lets `_total` follow
+    // the unit only in a counter.
+    let name = definition.name.as_str();
+    let stem = name.strip_suffix("_total").filter(|_| metric_type == metric_type::COUNTER);
+    let unit = unit_at_end(stem.unwrap_or(name), definition.unit);
     out.bytes(family::UNIT, unit.unwrap_or_default().as_bytes());
     out
 }

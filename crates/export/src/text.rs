@@ -9,7 +9,7 @@ use super::{Encoder, Sink};
 use std::collections::HashSet;
 use std::io;
 use tachometer_engine::columns::{
-    FamilyLayout, SnapshotExt as _, is_counter, is_histogram, is_summary,
+    FamilyLayout, Layout, SnapshotExt as _, is_counter, is_histogram, is_summary,
 };
 use tachometer_engine::{Definition, Snapshot};
 
@@ -61,33 +61,52 @@ impl Encoder for TextEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         if self.template.clear_if_stale(layout) {
-            render_all(&mut self.template, &layout.families);
+            render_all(&mut self.template, layout);
         }
         self.template.write(snapshot, sink, |_, _| {})?;
-        write_rejected(
-            sink.buffer,
-            snapshot,
-            format_args!("# HELP {REJECTED} {REJECTED_HELP}\n# TYPE {REJECTED} counter"),
-        );
+        if layout.family(REJECTED).is_some() {
+            // A second header for the name would be invalid.
+            write_rejected(sink.buffer, snapshot, format_args!(""));
+        } else {
+            write_rejected(
+                sink.buffer,
+                snapshot,
+                format_args!("# HELP {REJECTED} {REJECTED_HELP}\n# TYPE {REJECTED} counter"),
+            );
+        }
         Ok(())
     }
 }
 
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
-fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
+fn render_all(template: &mut Template<Number>, layout: &Layout) {
+    let families = &layout.families;
     let sum_and_count_of = |family| find_sum_and_count(families, family).into_iter().flatten();
     let sums_and_counts: HashSet<usize> = families.iter().flat_map(sum_and_count_of).collect();
     for (index, family) in families.iter().enumerate() {
         if sums_and_counts.contains(&index) {
             continue;
         }
-        render_header(template, &family.definition);
+        if !is_sample_of_another(&family.definition.name, layout) {
+            render_header(template, &family.definition);
+        }
         render_samples(template, family);
         for sum_or_count in sum_and_count_of(family) {
             render_samples(template, &families[sum_or_count]);
         }
     }
+}
+
+/// Whether `name` is that of a sample of a histogram or summary. Strict parsers take a header with
+/// such a name for a second header of that metric, and reject the whole response.
+fn is_sample_of_another(name: &str, layout: &Layout) -> bool {
+    ["_bucket", "_sum", "_count"].into_iter().any(|suffix| {
+        let owner = name.strip_suffix(suffix).and_then(|stem| layout.family(stem));
+        owner.is_some_and(|FamilyLayout { definition, .. }| {
+            is_histogram(definition.kind) || is_summary(definition) && suffix != "_bucket"
+        })
+    })
 }
 
 fn render_header(template: &mut Template<Number>, definition: &Definition) {

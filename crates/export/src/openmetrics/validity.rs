@@ -3,7 +3,7 @@
 //! A strict parser rejects the whole response if a family breaks one of these rules:
 //!
 //! - A counter, and the sum of a histogram or summary, must be neither negative nor NaN.
-//! - A quantile must not be negative.
+//! - A quantile must not be negative, and the count of a summary must be an integer.
 //! - A histogram with a negative bound must have no sum. The encoder always writes the sum, so any
 //!   negative bound breaks this rule.
 //!
@@ -24,6 +24,7 @@ pub(super) fn invalid_families(
     let is_valid_summary = move |point: &SummaryPoint| {
         is_valid_total(point.sum.value(snapshot))
             && is_valid_total(point.count.value(snapshot))
+            && point.count.value(snapshot).fract() == 0.0
             && !point.quantiles.iter().any(|(_, quantile)| quantile.value(snapshot) < 0.0)
     };
     (0..columns.layout.families.len()).filter(move |&family_index| {

@@ -1,5 +1,6 @@
 //! Integration tests of `tachometer-export`.
 
+mod awkward_metrics;
 mod csv;
 mod encoding_allocations;
 mod exemplars_sent;
