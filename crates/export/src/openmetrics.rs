@@ -1,7 +1,7 @@
 //! The OpenMetrics 1.0 text format (<https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 //!
 //! It extends the Prometheus text format ([`super::text`]) with units, start times and exemplars.
-//! Numbers are formatted identically.
+//! Values are formatted identically.
 
 mod names;
 mod validity;
@@ -9,7 +9,7 @@ mod validity;
 use super::escape::{hex, prometheus_value};
 use super::exemplars::latest_in_bucket;
 use super::number::{write_decimal, write_seconds};
-use super::summaries::{Role, Scalar, Summaries, Summary};
+use super::summaries::{Role, Scalar, Summaries, Summary, with_canonical_quantile};
 use super::template::{Number, Template, write_rejected};
 use super::{Encoder, Sink, rejected};
 use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN};
@@ -31,8 +31,8 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 ///   [state sets](tachometer_engine::StateSet) use their own OpenMetrics types. Up-down counters
 ///   are gauges.
 /// - Counters, histograms and summaries have a `_created` line with their start time,
-///   [`SeriesView::created`](tachometer_engine::SeriesView::created). See
-///   [`OpenMetricsEncoder::created`].
+///   [`SeriesView::created`](tachometer_engine::SeriesView::created), unless they may have begun
+///   with an earlier total, as a polled series does. See [`OpenMetricsEncoder::created`].
 /// - Each bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its bounds,
 ///   with `trace_id` and `span_id`.
 /// - A type reserves further names: a counter `x_total` reserves `x` and `x_created`, for example.
@@ -218,7 +218,8 @@ impl Renderer<'_> {
             _ => "",
         };
         let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
-        self.template.push_line(&header.name, suffix, series, None, value);
+        let labelled = with_canonical_quantile(definition.kind, series);
+        self.template.push_line(&header.name, suffix, &labelled, None, value);
         if header.kind == "counter" {
             self.render_created_line(&header.name, series);
         }
@@ -231,7 +232,8 @@ impl Renderer<'_> {
             for (suffix, sample) in quantiles.chain(totals) {
                 let Scalar { series, kind, unit } = sample;
                 let value = Number::Scalar(series.value_index, *kind, *unit);
-                self.template.push_line(name, suffix, series, None, value);
+                let labelled = with_canonical_quantile(*kind, series);
+                self.template.push_line(name, suffix, &labelled, None, value);
             }
             self.render_created_line(name, &point.count.series);
         }
@@ -249,11 +251,13 @@ impl Renderer<'_> {
         }
     }
 
-    /// Renders the `_created` line of a series, if such lines are enabled.
+    /// Renders the `_created` line of a series, if it has a start time and such lines are enabled.
     fn render_created_line(&mut self, name: &str, series: &SeriesLayout) {
-        if self.writes_created {
+        if self.writes_created
+            && let Some(start) = series.start_time()
+        {
             self.template.push_series(name, "_created", series, None);
-            write_seconds(&mut self.template.bytes, series.created());
+            write_seconds(&mut self.template.bytes, start);
             self.template.bytes.push(b'\n');
         }
     }

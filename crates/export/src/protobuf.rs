@@ -204,7 +204,7 @@ fn render_scalar_family(template: &mut Template<Placeholder>, family: &FamilyLay
     let mut encoded = family_header(&family.definition, metric_type);
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
-        write_scalar(&mut encoded, &series.labels, kind, series.created(), 0.0);
+        write_scalar(&mut encoded, &series.labels, kind, series.start_time(), 0.0);
         ends.push(encoded.len());
     }
     template.bytes.varint(encoded.len() as u64);
@@ -228,7 +228,7 @@ fn render_histogram_family(
     for series in &family.series {
         write_labels(&mut template.bytes, &series.labels);
         template.push_placeholder(Placeholder::Separator);
-        template.bytes.message(histogram::CREATED, |out| write_timestamp(out, series.created()));
+        write_start_time(&mut template.bytes, histogram::CREATED, series.start_time());
         template.push_placeholder(Placeholder::Separator);
     }
 }
@@ -255,14 +255,20 @@ fn write_labels(out: &mut Vec<u8>, labels: &Labels) {
 }
 
 /// Writes a scalar `Metric`. Its last eight bytes are the value.
-fn write_scalar(out: &mut Vec<u8>, labels: &Labels, kind: Kind, created: Duration, value: f64) {
+fn write_scalar(
+    out: &mut Vec<u8>,
+    labels: &Labels,
+    kind: Kind,
+    start: Option<Duration>,
+    value: f64,
+) {
     // A field of `Counter`. In both `Counter` and `Gauge`, the value is field 1.
     const CREATED: u32 = 3;
     out.message(family::METRIC, |out| {
         write_labels(out, labels);
         if is_counter(kind) {
             out.message(metric::COUNTER, |out| {
-                out.message(CREATED, |out| write_timestamp(out, created));
+                write_start_time(out, CREATED, start);
                 out.double(1, value);
             });
         } else {
@@ -289,9 +295,16 @@ fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
                     out.double(2, series.value(snapshot));
                 });
             }
-            out.message(CREATED, |out| write_timestamp(out, point.count.series.created()));
+            write_start_time(out, CREATED, point.count.series.start_time());
         });
     });
+}
+
+/// Writes the start time of a series as the field `number`, if it has one.
+fn write_start_time(out: &mut Vec<u8>, number: u32, start: Option<Duration>) {
+    if let Some(start) = start {
+        out.message(number, |out| write_timestamp(out, start));
+    }
 }
 
 /// Writes a `google.protobuf.Timestamp`: seconds (field 1) and nanoseconds (field 2).
@@ -307,7 +320,7 @@ fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
     out.delimited_with_hint(0, |out| {
         out.extend(family_header(&definition, metric_type::COUNTER));
         for (labels, count) in rejected::series(snapshot) {
-            write_scalar(out, &labels, Kind::Counter, Duration::ZERO, count as f64);
+            write_scalar(out, &labels, Kind::Counter, Some(Duration::ZERO), count as f64);
         }
     });
 }

@@ -5,7 +5,8 @@
 //! because a receiver would read a missing sum or count as zero. Otherwise, for example after
 //! filtering, the families are exported as plain gauges and a counter.
 
-use crate::number::exported_value;
+use crate::number::{canonical_bound, exported_value};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram, is_summary,
@@ -104,6 +105,23 @@ pub(crate) fn find_sum_and_count(
         let definition = &families[index].definition;
         (!is_histogram(definition.kind) && !is_summary(definition)).then_some(index)
     })
+}
+
+/// Returns `series` with its `quantile` label in the form of a bucket's bound, such as `1.0` for
+/// `1`, if it is of a summary. Prometheus stores a quantile that it scrapes in that form.
+pub(crate) fn with_canonical_quantile(kind: Kind, series: &SeriesLayout) -> Cow<'_, SeriesLayout> {
+    if kind == Kind::Summary
+        && let Some(text) = series.labels.get(QUANTILE)
+        && let Ok(quantile @ 0.0..=1.0) = text.parse::<f64>()
+        && let canonical = canonical_bound(quantile)
+        && canonical != text
+    {
+        let labels = series.labels.iter().map(|(name, value)| {
+            (name.clone(), if name == QUANTILE { &canonical } else { value }.clone())
+        });
+        return Cow::Owned(SeriesLayout { labels: labels.collect(), ..series.clone() });
+    }
+    Cow::Borrowed(series)
 }
 
 /// Groups the series by label set. Returns `None` if they do not form a valid summary.

@@ -69,6 +69,8 @@ pub enum ValueSource {
 pub struct Predecessor {
     identity: Identity,
     created_ns: u64,
+    /// Whether the earlier registration has a [start time](SeriesLayout::start_time).
+    has_start_time: bool,
     /// The final value of the earlier registration. If a reader saw the series disappear between
     /// the two registrations, it computes the next increase from this value.
     pub baseline: Option<Baseline>,
@@ -255,11 +257,28 @@ impl SeriesLayout {
         SeriesLayout { labels, source, registration_id, created_ns, value_index: 0 }
     }
 
-    /// The start time of the series: the time of the last snapshot that lacked it, or of the
-    /// engine's start.
+    /// The time of the last snapshot that lacked the series, or of the engine's start. Formats that
+    /// have start times must use [`SeriesLayout::start_time`] instead.
     #[inline]
     pub fn created(&self) -> Duration {
         Duration::from_nanos(self.created_ns)
+    }
+
+    /// The time at which the series was zero, or `None` if it may have begun with an earlier total.
+    /// A receiver counts the whole value as an increase since this time.
+    pub fn start_time(&self) -> Option<Duration> {
+        let is_known = match &self.source {
+            ValueSource::External(external) => external.starts_at_zero,
+            source => source.predecessor().is_none_or(|predecessor| predecessor.has_start_time),
+        };
+        is_known.then(|| self.created())
+    }
+
+    /// Returns this series without a [start time](SeriesLayout::start_time), and with `baseline`.
+    /// The series must exist only in exports.
+    pub fn without_start_time(self, baseline: Option<Baseline>) -> SeriesLayout {
+        let predecessor = Predecessor { has_start_time: false, baseline, ..self.to_predecessor() };
+        SeriesLayout { source: ValueSource::Resumed(Arc::new((self.source, predecessor))), ..self }
     }
 
     /// Returns the series' [`Identity`]. A series with a [`Predecessor`] takes the predecessor's
@@ -281,7 +300,13 @@ impl SeriesLayout {
     /// can replace with the final value.
     pub fn to_predecessor(&self) -> Predecessor {
         let baseline = self.baseline().cloned();
-        Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }
+        let has_start_time = self.start_time().is_some();
+        Predecessor {
+            identity: self.identity(),
+            created_ns: self.created_ns,
+            has_start_time,
+            baseline,
+        }
     }
 
     /// Returns an ID for the target that the series was scraped from, or `None` if the series is

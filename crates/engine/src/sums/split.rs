@@ -198,7 +198,10 @@ impl Splitter {
             let total = Amount::read(definition, columns, sum.value_index);
             breakdown.update(total, readings, now, self.worst.handover);
 
-            let entry = derived_series(definition, sum.labels.clone(), breakdown.created);
+            let mut entry = derived_series(definition, sum.labels.clone(), breakdown.created);
+            if sum.start_time().is_none() {
+                entry = entry.without_start_time(None);
+            }
             let exemplars = exemplars_of(definition, columns, sum);
             series.push(append(columns, entry, &breakdown.remainder, exemplars));
             for (labels, share) in &breakdown.shares {
@@ -291,10 +294,7 @@ fn former_groups_series(
         *value = format!("until {}", former_groups.label_number);
     }
     let series = derived_series(definition, labels.into(), former_groups.changed_at);
-    let mut predecessor = series.to_predecessor();
-    predecessor.baseline = Some(former_groups.amount.to_baseline());
-    let source = ValueSource::Resumed(Arc::new((ValueSource::One, predecessor)));
-    SeriesLayout { source, ..series }
+    series.without_start_time(Some(former_groups.amount.to_baseline()))
 }
 
 /// Appends `amount` to `columns`, and returns `series` with its index.

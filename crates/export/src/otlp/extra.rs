@@ -5,7 +5,7 @@
 //! Otherwise a receiver that keeps the last value of each series would keep showing that value for
 //! minutes. A delta stream needs no marker, because it ends when its points stop.
 
-use super::plan::{SummaryMetric, nanoseconds, split_into_metrics};
+use super::plan::{SummaryMetric, split_into_metrics, start_ns};
 use super::{Settings, Temporality};
 use crate::rejected;
 use crate::summaries::{Role, Summaries};
@@ -84,7 +84,7 @@ impl EndMarkers {
             for chunk in split_into_metrics(definition, &series, settings) {
                 let points = chunk.iter().map(|series| ExtraPoint {
                     labels: series.labels.clone(),
-                    created_ns: has_start_time.then(|| nanoseconds(series.created())),
+                    created_ns: has_start_time.then(|| start_ns(series, temporality)),
                     count: None,
                 });
                 let definition = definition.clone();

@@ -6,7 +6,7 @@
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
-use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number, ucum_unit};
+use super::plan::{Format, Metric, SummaryMetric, start_ns, temporality_number, ucum_unit};
 use super::writer::{ExplicitBuckets, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::escape::comma_separated;
@@ -129,7 +129,8 @@ impl Format for Json {
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         comma_separated(out, &metric.points, |out, point| {
             open_point(out, point.labels());
-            write_times(out, Some(nanoseconds(point.count.series.created()).min(time_ns)), time_ns);
+            let start_ns = start_ns(&point.count.series, Temporality::Cumulative);
+            write_times(out, Some(start_ns.min(time_ns)), time_ns);
             let count = snapshot.map_or(0, |snapshot| point.count(snapshot));
             write_quoted_integer(out, b",\"count\":\"", count);
             write_float(out, b",\"sum\":", value(&point.sum));

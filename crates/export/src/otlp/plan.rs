@@ -59,7 +59,8 @@ pub(super) struct Point {
     pub(super) rendered_range: Range<usize>,
     /// The index of the point's value among the snapshot's scalars, or among its histograms.
     pub(super) value_index: usize,
-    /// The start time of the series, in nanoseconds since the Unix epoch.
+    /// The start time of a point that does not continue an earlier one. It must be limited to the
+    /// time of the point.
     pub(super) created_ns: u64,
 }
 
@@ -175,7 +176,7 @@ impl RequestPlan {
                 points.reserve(series.len());
                 for (series, rendered_range) in series.iter().zip(point_ranges) {
                     let value_index = series.value_index;
-                    let created_ns = nanoseconds(series.created());
+                    let created_ns = start_ns(series, temporality);
                     points.push(Point { rendered_range, value_index, created_ns });
                 }
                 metrics.push(Metric { kind, unit, rendered_range, points: start..points.len() });
@@ -216,6 +217,16 @@ fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterat
         let len = rest.iter().take_while(fits).count().max(1);
         rest.split_off(..len)
     })
+}
+
+/// Returns the start time of a series' first point, which the caller limits to the time of that
+/// point.
+///
+/// If the start is unknown, a cumulative point gets 0, which stands for no start time. A delta needs
+/// one, so it starts when it ends, which OTLP defines as a start at an unknown time.
+pub(super) fn start_ns(series: &SeriesLayout, temporality: Temporality) -> u64 {
+    let unknown = if temporality == Temporality::Delta { u64::MAX } else { 0 };
+    series.start_time().map_or(unknown, nanoseconds)
 }
 
 /// Converts a time since the Unix epoch to nanoseconds, saturating.

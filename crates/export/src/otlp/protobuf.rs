@@ -13,7 +13,7 @@ use super::messages::{
     FIXED64_LEN, attributes_field, data_field, field, write_attributes, write_exemplar,
     write_explicit_buckets, write_exponential_buckets, write_metadata, write_metric,
 };
-use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, temporality_number};
+use super::plan::{Format, Metric, Point, SummaryMetric, start_ns, temporality_number};
 use super::writer::{ExplicitBuckets, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::cache::HistogramCache;
@@ -230,7 +230,8 @@ impl Format for Protobuf {
         let write_point = |out: &mut Vec<u8>, point: &SummaryPoint| {
             let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
             write_attributes(out, field::SUMMARY_ATTRIBUTES, point.labels());
-            out.fixed64(field::START, nanoseconds(point.count.series.created()).min(time_ns));
+            let start_ns = start_ns(&point.count.series, Temporality::Cumulative);
+            out.fixed64(field::START, start_ns.min(time_ns));
             out.fixed64(field::TIME, time_ns);
             out.fixed64(field::COUNT, snapshot.map_or(0, |snapshot| point.count(snapshot)));
             out.double(field::HISTOGRAM_SUM, value(&point.sum));

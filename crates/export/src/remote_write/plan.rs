@@ -6,7 +6,7 @@ use super::staleness::EndedSeries;
 use super::symbols::SYMBOLS;
 use crate::exemplars::{SPAN_ID, TRACE_ID};
 use crate::number::canonical_bound;
-use crate::summaries::{Role, Summaries};
+use crate::summaries::{Role, Summaries, with_canonical_quantile};
 use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -112,7 +112,7 @@ pub(super) struct Item {
     pub(super) value_index: usize,
     /// The index of the item's family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
-    /// The start time in Unix milliseconds. For a gauge and in 1.0, it is zero and is not sent.
+    /// The start time in Unix milliseconds. If there is none, and in 1.0, it is zero and not sent.
     ///
     /// Release candidates 1 to 3 of the 2.0 specification put the start time in the series, and
     /// candidate 4 puts it in each sample or histogram. It is sent in both places, which is safe
@@ -348,8 +348,9 @@ impl PlanBuilder {
                 None if is_histogram(definition.kind) => ItemKind::Native { is_reset: false },
                 None => ItemKind::Scalar(definition.kind, definition.unit),
             };
+            let labelled = with_canonical_quantile(definition.kind, series);
             for name in &series_names {
-                self.push_series(name.labels(series).into_iter());
+                self.push_series(name.labels(&labelled).into_iter());
             }
             // Two series may be identical once empty labels are removed. Only the first is sent.
             if !self.seen_labels.insert(self.plan.v1_labels(first_series).to_vec()) {
@@ -363,12 +364,13 @@ impl PlanBuilder {
                 }
             }
 
+            let start = series.start_time().filter(|_| has_start_time);
             self.plan.items.push(Item {
                 first_series,
                 kind,
                 value_index: series.value_index,
                 family: Some(family_index),
-                created_ms: if has_start_time { series.created().as_millis() as u64 } else { 0 },
+                created_ms: start.map_or(0, |start| start.as_millis() as u64),
             });
         }
     }

@@ -3,6 +3,7 @@
 //! for its sum and one for its count, and each of those series needs a marker.
 
 use super::plan::{SeriesFormat, SeriesName};
+use crate::summaries::with_canonical_quantile;
 use tachometer_engine::columns::{Diff, Layout};
 
 /// A remote write series that needs a staleness marker, unless a live series has the same labels.
@@ -47,8 +48,9 @@ pub(super) fn find_ended(
         let names =
             if ended.is_empty() { Vec::new() } else { SeriesName::all(definition, sent_format) };
         for series_index in ended {
+            let series = with_canonical_quantile(definition.kind, &family.series[series_index]);
             for name in &names {
-                let labels = name.labels(&family.series[series_index]).into_iter();
+                let labels = name.labels(&series).into_iter();
                 let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
                 markers.push(EndedSeries { labels: labels.collect(), is_native: name.is_native });
             }

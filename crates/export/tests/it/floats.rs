@@ -139,7 +139,7 @@ size_count 1
 size_sum 0.5
 size_created 1700000000
 # TYPE wait summary
-wait{quantile="0"} 0.5
+wait{quantile="0.0"} 0.5
 wait_count 1
 wait_sum 0.5
 wait_created 1700000000
@@ -154,7 +154,7 @@ size_count 2
 # TYPE size_sum unknown
 size_sum -1.5
 # TYPE wait unknown
-wait{quantile="0"} -2
+wait{quantile="0.0"} -2
 # TYPE wait_count unknown
 wait_count 2
 # TYPE wait_sum gauge
@@ -232,4 +232,26 @@ fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
         let parse_error = JsonSnapshot::parse(body.replace(valid, invalid).as_bytes()).unwrap_err();
         assert!(parse_error.to_string().contains(error), "{parse_error}");
     }
+}
+
+/// Prometheus stores a quantile that it scrapes as `1.0`, and one that it is sent as it arrives.
+#[test]
+fn quantile_labels_are_canonical_in_openmetrics_and_remote_write() {
+    let registry = Registry::new();
+    let settings = SummarySettings::new().quantiles(&[0.0, 0.00001, 0.5, 1.0]);
+    let summary = registry.summary("wait", "Wait.", settings).unwrap();
+    summary.record(1.0);
+    registry.metric("zone", "No summary.").label("quantile", "1").gauge().unwrap();
+    let snapshot = manual_engine(&registry).refresh();
+    let expected = ["0.0", "1e-05", "0.5", "1.0", "1"];
+
+    let scraped = text(OpenMetricsEncoder::new(), &snapshot);
+    let labels = scraped.split("quantile=\"").skip(1).filter_map(|rest| rest.split('"').next());
+    assert_eq!(Vec::from_iter(labels), expected);
+
+    let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
+    let body = encoder.encode(&snapshot).next().unwrap();
+    let message = snap::raw::Decoder::new().decompress_vec(body).unwrap();
+    let sent = protobuf::request_v1(&message).unwrap().series;
+    assert_eq!(Vec::from_iter(sent.iter().filter_map(|series| series.label("quantile"))), expected);
 }

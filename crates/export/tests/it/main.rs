@@ -21,6 +21,7 @@ mod otlp_split;
 mod prometheus;
 mod protobuf;
 mod remote_write;
+mod start_times;
 mod statsd;
 
 use test_support::counting::CountingAllocator;

@@ -18,6 +18,7 @@ pub struct SeriesView<'a> {
     pub value: Value<'a>,
     /// The creation time of the series, since the Unix epoch: the time of the last snapshot that
     /// lacked the series or, if there is no such snapshot, the time at which the engine started.
+    /// A series from another process need not have been zero at that time.
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],
