@@ -289,18 +289,20 @@ impl FamilyBuilder {
 }
 
 impl SampleValue {
+    /// Sets the count, unless an earlier line has. Prometheus also keeps the first of repeated lines.
     fn set_count(&mut self, count: f64) {
         match self {
-            SampleValue::Classic(histogram) => histogram.count = count,
-            SampleValue::Summary(summary) => summary.count = Some(count),
+            SampleValue::Classic(histogram) if histogram.count.is_nan() => histogram.count = count,
+            SampleValue::Summary(summary) => summary.count = summary.count.or(Some(count)),
             _ => {}
         }
     }
 
+    /// Sets the sum, unless an earlier line has.
     fn set_sum(&mut self, sum: f64) {
         match self {
-            SampleValue::Classic(histogram) => histogram.sum = Some(sum),
-            SampleValue::Summary(summary) => summary.sum = Some(sum),
+            SampleValue::Classic(histogram) => histogram.sum = histogram.sum.or(Some(sum)),
+            SampleValue::Summary(summary) => summary.sum = summary.sum.or(Some(sum)),
             _ => {}
         }
     }

@@ -62,3 +62,26 @@ fn json_series_that_differ_in_empty_labels_are_summed() {
     assert_eq!(samples.get("calls_total", &[]).unwrap().as_number(), Some(3.0));
     assert_eq!(samples.get("size", &[]).unwrap().value.count(), Some(2.0));
 }
+
+#[test]
+fn a_repeated_line_keeps_its_first_value() {
+    let page = |value: u32| {
+        [
+            format!("level {value}\n"),
+            format!("size_bucket{{le=\"+Inf\"}} {value}\nsize_sum {value}\nsize_count {value}\n"),
+            format!("wait{{quantile=\"0.5\"}} {value}\nwait_sum {value}\nwait_count {value}\n"),
+        ]
+    };
+    let headers = ["# TYPE level gauge\n", "# TYPE size histogram\n", "# TYPE wait summary\n"];
+    let families = headers.into_iter().zip(page(1)).zip(page(2));
+    let text: String =
+        families.map(|((header, first), last)| [header, &first, &last].concat()).collect();
+    let fixture = Fixture::with_own_metrics();
+    fixture.add(from_fn("s", move |_| Samples::parse(PageFormat::Text, text.as_bytes())));
+    fixture.advance(0);
+    let exported = test_support::render_text(&fixture.engine);
+    let is_polled =
+        |line: &&str| ["level", "size", "wait"].iter().any(|name| line.starts_with(name));
+    let lines: Vec<_> = exported.lines().filter(is_polled).collect();
+    assert!(lines.len() == 7 && lines.iter().all(|line| line.ends_with(" 1")), "{lines:?}");
+}
