@@ -228,8 +228,7 @@ fn reserve_memory(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Reservation>)
     // reused for the next response, which is rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Reservation::default();
-    // The second argument is the number of quarters of the budget that this kind of request may
-    // fill. Unlike queries, scrapes may use all four.
+    // The second argument is the priority of a scrape.
     reservation.grow_to(bytes.capacity(), 4).map_err(|_| ScrapeError::BudgetExhausted)?;
     Ok((Arc::new(bytes), Arc::new(reservation)))
 }

@@ -58,6 +58,8 @@ pub(super) static LEDGER: ForkLock<Ledger> =
 static REQUEST_STEPS: AtomicU64 = AtomicU64::new(0);
 /// The part of [`REQUEST_STEPS`] that is held by queries rather than scrapes, in the same format.
 static QUERY_STEPS: AtomicU64 = AtomicU64::new(0);
+/// The part of [`REQUEST_STEPS`] that is held for clients rather than rules, in the same format.
+static CLIENT_STEPS: AtomicU64 = AtomicU64::new(0);
 /// The size of the pool that all requests share, in bytes.
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
@@ -65,7 +67,7 @@ fn ledger() -> BusyMutexGuard<'static, Ledger> {
     lock_budget(&LEDGER)
 }
 
-/// The bit position of the process tag in [`REQUEST_STEPS`] and [`QUERY_STEPS`].
+/// The bit position of the process tag in [`REQUEST_STEPS`] and its parts.
 const TAG_SHIFT: u32 = 48;
 
 /// Returns a tag that distinguishes this process from its parent. A forked child inherits the
@@ -198,6 +200,8 @@ pub struct Reservation {
     steps: u64,
     /// The part of `steps` that counts in [`QUERY_STEPS`].
     query_steps: u64,
+    /// The part of `steps` that counts in [`CLIENT_STEPS`].
+    client_steps: u64,
     /// The [`process_tag`] of the process that made the reservation.
     owner_tag: u64,
 }
@@ -206,19 +210,17 @@ impl Reservation {
     /// Grows the reservation to a total of `bytes`, releasing caches if necessary. If the memory is
     /// not available, returns the request's limit in bytes as the error.
     ///
-    /// `quarters` is the request's priority, as a number of quarters of the pool:
+    /// `quarters` is the request's priority:
     ///
-    /// - 4 for a scrape, which may use the whole pool.
-    /// - 3 for a rule's query, and 2 for any other query. All queries together must fit in that
-    ///   many quarters. Queries and scrapes together may use one extra quarter.
-    ///
-    /// The extra quarter lets rules run while scrape responses are still being sent. Queries other
-    /// than rules never get the last quarter of the pool.
+    /// - 4 for a scrape. Scrapes and the queries of clients together must fit in three quarters of
+    ///   the pool, so that rules always have one.
+    /// - 3 for a rule's query, and 2 for a client's. All queries together must fit in that many
+    ///   quarters, so that scrapes always have one. Queries and scrapes together may use one more.
     pub fn grow_to(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let owner_tag = process_tag();
         if self.owner_tag != owner_tag {
             // The reservation is new, or was inherited through `fork`. Start from zero.
-            *self = Reservation { steps: 0, query_steps: 0, owner_tag };
+            *self = Reservation { steps: 0, query_steps: 0, client_steps: 0, owner_tag };
         }
         let extra_steps = (bytes.div_ceil(STEP_BYTES) as u64).saturating_sub(self.steps);
         if extra_steps == 0 {
@@ -226,21 +228,32 @@ impl Reservation {
         }
 
         let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
-        let limit = quarter * quarters;
-        let limit_with_scrapes = quarter * (quarters + 1).min(4);
+        let limit = quarter * quarters.min(3);
         let query_steps = if quarters < 4 { extra_steps } else { 0 };
-        if !try_reserve(&QUERY_STEPS, query_steps, limit) {
-            return Err(limit);
-        }
-        if !try_reserve(&REQUEST_STEPS, extra_steps, limit_with_scrapes) {
-            release_caches();
-            if !try_reserve(&REQUEST_STEPS, extra_steps, limit_with_scrapes) {
-                unreserve(&QUERY_STEPS, query_steps, owner_tag);
+        let client_steps = if quarters != 3 { extra_steps } else { 0 };
+        let parts = [
+            (&QUERY_STEPS, query_steps, limit),
+            (&CLIENT_STEPS, client_steps, 3 * quarter),
+            (&REQUEST_STEPS, extra_steps, quarter * (quarters + 1).min(4)),
+        ];
+        for (index, &(counter, steps, part_limit)) in parts.iter().enumerate() {
+            if steps == 0 || try_reserve(counter, steps, part_limit) {
+                continue;
+            }
+            // Caches hold only scrape responses, which do not count in `QUERY_STEPS`.
+            if index > 0 {
+                release_caches();
+            }
+            if !try_reserve(counter, steps, part_limit) {
+                for &(counter, steps, _) in &parts[..index] {
+                    unreserve(counter, steps, owner_tag);
+                }
                 return Err(limit);
             }
         }
         self.steps += extra_steps;
         self.query_steps += query_steps;
+        self.client_steps += client_steps;
         Ok(())
     }
 }
@@ -249,6 +262,7 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         unreserve(&REQUEST_STEPS, self.steps, self.owner_tag);
         unreserve(&QUERY_STEPS, self.query_steps, self.owner_tag);
+        unreserve(&CLIENT_STEPS, self.client_steps, self.owner_tag);
     }
 }
 

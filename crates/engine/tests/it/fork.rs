@@ -315,10 +315,10 @@ fn a_child_does_not_inherit_request_memory() {
         Budget::new().memory(1 << 20).apply().unwrap();
         // Part 2 is the pool for requests, and its field 1 is the number of bytes in use.
         let bytes = || MemoryUsage::now().parts[2].1;
-        // A `Reservation` takes memory from that pool. Priority 4 lets it use the whole pool.
+        // A `Reservation` takes memory from that pool. Priority 4 lets it use three quarters.
         let mut parent_reservation = Reservation::default();
-        parent_reservation.grow_to(1 << 20, 4).unwrap();
-        assert_eq!(Reservation::default().grow_to(1, 4), Err(1 << 20), "the pool is exhausted");
+        parent_reservation.grow_to(768 << 10, 4).unwrap();
+        assert_eq!(Reservation::default().grow_to(1, 4), Err(768 << 10), "the pool is exhausted");
         let mut parent_reservation = Some(parent_reservation);
         let exit = run_forked(|| {
             assert_eq!(bytes(), 0);
@@ -330,7 +330,7 @@ fn a_child_does_not_inherit_request_memory() {
             assert_eq!(bytes(), 0);
         });
         assert_eq!(exit, ChildExit::Returned);
-        assert_eq!(bytes(), 1 << 20);
+        assert_eq!(bytes(), 768 << 10);
         drop(parent_reservation);
         assert_eq!(bytes(), 0);
     });

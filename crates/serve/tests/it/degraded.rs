@@ -188,10 +188,10 @@ fn a_failed_poll_is_reported() {
 #[test]
 fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
     run_isolated(|| {
-        // Requests get 4 MiB, which two cached responses fill.
+        // Requests get 4 MiB. Two cached responses fill the 3 MiB that scrapes may use.
         Budget::new().memory(8 << 20).apply().unwrap();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-        let engine = manual_engine_with_clock(&registry(1_850), &clock);
+        let engine = manual_engine_with_clock(&registry(1_350), &clock);
         let history = History::builder().start(&engine).unwrap();
         let file = "groups: [{name: g, rules: [{alert: Always, expr: 'vector(1)'}]}]";
         let rules = RuleManager::builder().file(RuleFile::parse("r.yml", file).unwrap());
@@ -205,7 +205,7 @@ fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
         let fill_cache = || {
             scrape("text/plain");
             scrape("application/openmetrics-text");
-            assert_eq!(json(&responder, "/stats")["memory"]["requests"]["bytes"], 4 << 20);
+            assert_eq!(json(&responder, "/stats")["memory"]["requests"]["bytes"], 3 << 20);
         };
         fill_cache();
         assert_eq!(json(&responder, "/api/v1/query?query=1%2B1")["data"]["result"][1], "2");
@@ -242,6 +242,29 @@ fn scrapes_in_flight_leave_memory_for_rules() {
             Ok(()),
             "a failed reservation must hold no memory"
         );
+    });
+}
+
+#[test]
+fn scrapes_and_client_queries_cannot_take_the_quarter_of_the_rules() {
+    run_isolated(|| {
+        Budget::new().memory(4 << 20).apply().unwrap();
+        // Takes as much as requests with these priorities can get. Returns the bytes of each kind.
+        let fill = |priorities: &[usize]| {
+            let mut held = Vec::new();
+            let mut take_all = |priority: &usize| {
+                let mut reservation = Reservation::default();
+                let sizes = (1..=16).map(|steps| steps << 18);
+                let bytes =
+                    sizes.filter(|bytes| reservation.grow_to(*bytes, *priority).is_ok()).max();
+                held.push(reservation);
+                bytes.unwrap_or(0)
+            };
+            Vec::from_iter(priorities.iter().map(&mut take_all))
+        };
+        assert_eq!(fill(&[4, 3]), [3 << 20, 1 << 20]);
+        assert_eq!(fill(&[2, 4, 3]), [2 << 20, 1 << 20, 1 << 20]);
+        assert_eq!(fill(&[3, 2, 4]), [3 << 20, 0, 1 << 20]);
     });
 }
 
