@@ -30,12 +30,14 @@ impl Parser<'_> {
 
         // `sides` is the range of `matching.fill` to set: index 0 is the left side, and 1 the
         // right.
-        for (name, sides) in [("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)] {
-            let start = self.peek();
-            // If no parenthesis follows, a word such as `fill` is a metric name, not a modifier.
-            if !start.is(name) || !self.tokens[self.next + 1].is("(") {
-                continue;
-            }
+        let mut unused = vec![("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)];
+        // If no parenthesis follows, a word such as `fill` is a metric name, not a modifier.
+        while let Some(index) = unused.iter().position(|(name, _)| self.peek().is(name))
+            && self.tokens[self.next + 1].is("(")
+        {
+            let (start, (name, sides)) = (self.peek(), unused.remove(index));
+            // `fill` would override both other modifiers, so it can only be the first.
+            unused.retain(|(name, _)| *name != "fill");
             self.require_experimental(start, name)?;
             self.advance();
             self.expect("(")?;

@@ -23,6 +23,9 @@ impl<'a> Parser<'a> {
             while !self.eat("}") {
                 matchers.push(self.matcher()?);
                 if self.eat("or") {
+                    if self.peek().is("}") {
+                        return Err(self.expected("a matcher after `or`"));
+                    }
                     let finished = std::mem::replace(&mut matchers, name_matcher.clone());
                     alternatives.push(self.validate_matchers(start, finished, is_named)?);
                 } else if !self.peek().is("}") && !self.eat(",") {

@@ -97,3 +97,22 @@ fn a_query_inside_a_source_shares_the_outer_context() {
     let refused = query.instant_in(&QueryingSource, 0, &context().max_bytes(10));
     assert!(matches!(refused, Err(QueryError::TooMany { limit: 10, .. })), "{refused:?}");
 }
+
+#[test]
+fn or_in_a_selector_needs_a_matcher_after_it() {
+    for text in [r#"up{a="1" or}"#, r#"up{a="1" or b="2" or }"#] {
+        let error = value(text, &context()).unwrap_err().to_string();
+        assert!(error.contains("a matcher after `or`"), "{error}");
+    }
+    assert_eq!(value(r#"up{a="1" or or="",}"#, &context()), Ok(1.0));
+}
+
+#[test]
+fn the_fill_modifiers_can_be_in_either_order() {
+    let experimental = context().language(Language { experimental: true, prometheus_2: false });
+    for fills in ["fill_left(10) fill_right(3)", "fill_right(3) fill_left(10)"] {
+        assert_eq!(value(&format!("up - {fills} none"), &experimental), Ok(-2.0));
+        assert_eq!(value(&format!("none - {fills} up"), &experimental), Ok(9.0));
+    }
+    assert!(value("up - fill_left(1) fill_left(2) up", &experimental).is_err());
+}
