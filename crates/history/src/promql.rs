@@ -7,6 +7,7 @@
 //! newer than that tier's last row. Instant queries at the time of the latest snapshot read only
 //! that snapshot.
 
+mod batches;
 mod changes;
 mod classic;
 mod distribution;
@@ -38,7 +39,7 @@ use tachometer_engine::{Kind, SlowOperation};
 use tachometer_query::bound::Bind;
 use tachometer_query::current::charge;
 use tachometer_query::{
-    Ends, InstantSample, Labels, Matcher, Metadata, QueryError, Sample, Series, Source,
+    Ends, InstantSample, Labels, Matcher, Metadata, QueryError, Sample, Series, Source, VisitBatch,
 };
 
 impl Source for History {
@@ -49,46 +50,22 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let store = self.store();
-        let rows = store.single_tier_rows(from_ms, to_ms);
-        let windows = self.shared.owner.series_cache().windows(&store);
-
-        let mut scrape_reader: Option<scrapes::Reader<'_>> = None;
-        let mut read = |series: &StoredSeries, labels| -> Result<Option<QuerySeries>, QueryError> {
-            if store.may_be_scraped(series) {
-                let reader = match &mut scrape_reader {
-                    Some(reader) => reader,
-                    None => {
-                        scrape_reader.insert(scrapes::Reader::new(self, &store, from_ms, to_ms)?)
-                    }
-                };
-                if let Some((data, scrapes)) = reader.read(series)? {
-                    if scrapes.within(i64::MIN, to_ms).is_empty() {
-                        return Ok(None);
-                    }
-                    let series = QuerySeries::new(series, labels, data, Some(scrapes), &windows);
-                    return Ok(Some(series));
-                }
-            }
-            let Some(data) = store.read(series, &rows) else { return Ok(None) };
-            charge(data.heap_bytes())?;
-            Ok(Some(QuerySeries::new(series, labels, data, None, &windows)))
-        };
-
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        for (series, labels) in self.select_stored(&store, matchers)? {
-            found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
-        }
+        let stored = self.select_stored(&store, matchers)?;
+        self.read_stored(&store, stored, from_ms, to_ms, |_, series| {
+            found.push(Arc::new(series));
+            Ok(())
+        })?;
 
         // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
         if let Some(selector) = self.classic_selector(&store, matchers, found.is_empty())? {
-            for (series, labels) in self.select_stored(&store, &selector.matchers)? {
-                if series.key.is_histogram()
-                    && let Some(histogram) = read(series, labels)?
-                {
-                    let definition = selector.definition_with_bounds(series);
-                    found.extend(selector.series(histogram, &definition, matchers)?);
-                }
-            }
+            let mut stored = self.select_stored(&store, &selector.matchers)?;
+            stored.retain(|(series, _)| series.key.is_histogram());
+            self.read_stored(&store, stored, from_ms, to_ms, |series, histogram| {
+                let definition = selector.definition_with_bounds(series);
+                found.extend(selector.series(histogram, &definition, matchers)?);
+                Ok(())
+            })?;
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
         }
         Ok(MergedSeries::all(found))
@@ -121,16 +98,8 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
         let store = self.store_for_latest(from_ms, to_ms);
-        let (entries, labels) = SelectedEntry::all(self.select_stored(&store, matchers)?);
-        let mut samples = Vec::with_capacity(entries.len());
-        let push = |index: u32, time_ms, value| {
-            let labels = labels[index as usize].clone();
-            let value = Sample::Float(value);
-            samples.push(InstantSample { labels, time_ms, value });
-        };
-        if store.for_each_latest(&entries, from_ms, to_ms, push).is_none() {
-            return Ok(None);
-        }
+        let stored = self.select_stored(&store, matchers)?;
+        let Some(samples) = latest_samples(&store, stored, from_ms, to_ms) else { return Ok(None) };
         let classic = self.classic_selector(&store, matchers, samples.is_empty())?;
         Ok(classic.is_none().then_some(samples))
     }
@@ -208,9 +177,73 @@ impl Source for History {
     fn as_bind(&self) -> Option<&dyn Bind> {
         Some(self)
     }
+
+    fn for_each_batch(
+        &self,
+        matchers: &[Matcher],
+        max_series: usize,
+        each: &mut VisitBatch<'_>,
+    ) -> Result<bool, QueryError> {
+        batches::for_each(self, matchers, max_series, each)
+    }
+}
+
+/// Returns the last sample of each series of `stored`, which is sorted by labels. Returns `None` if
+/// the series must be read in full instead.
+fn latest_samples(
+    store: &Store,
+    stored: Vec<(&StoredSeries, Labels)>,
+    from_ms: i64,
+    to_ms: i64,
+) -> Option<Vec<InstantSample>> {
+    let (entries, labels) = SelectedEntry::all(stored);
+    let mut samples = Vec::with_capacity(entries.len());
+    store.for_each_latest(&entries, from_ms, to_ms, |index, time_ms, value| {
+        let labels = labels[index as usize].clone();
+        samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
+    })?;
+    Some(samples)
 }
 
 impl History {
+    /// Calls `each` for every series of `stored` that has data in `from_ms..=to_ms`.
+    fn read_stored(
+        &self,
+        store: &Store,
+        stored: Vec<(&StoredSeries, Labels)>,
+        from_ms: i64,
+        to_ms: i64,
+        mut each: impl FnMut(&StoredSeries, QuerySeries) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        let rows = store.single_tier_rows(from_ms, to_ms);
+        let windows = self.shared.owner.series_cache().windows(store);
+        let mut scrape_reader: Option<scrapes::Reader<'_>> = None;
+        for (series, labels) in stored {
+            if store.may_be_scraped(series) {
+                let reader = match &mut scrape_reader {
+                    Some(reader) => reader,
+                    None => {
+                        scrape_reader.insert(scrapes::Reader::new(self, store, from_ms, to_ms)?)
+                    }
+                };
+                if let Some((data, scrapes)) = reader.read(series)? {
+                    if !scrapes.within(i64::MIN, to_ms).is_empty() {
+                        each(
+                            series,
+                            QuerySeries::new(series, labels, data, Some(scrapes), &windows),
+                        )?;
+                    }
+                    continue;
+                }
+            }
+            if let Some(data) = store.read(series, &rows) {
+                charge(data.heap_bytes())?;
+                each(series, QuerySeries::new(series, labels, data, None, &windows))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the series of `store` that satisfy all `matchers`, sorted by labels.
     fn select_stored<'a>(
         &self,

@@ -5,6 +5,7 @@
 
 use super::annotations::MIXED_SAMPLES;
 use super::ast::{Aggregate, AggregateOp, Grouping, Node};
+use super::count;
 use super::distribution::{HistogramSum, MergeOutcome};
 use super::error::{QueryError, Result};
 use super::eval::Evaluator;
@@ -21,6 +22,9 @@ pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Aggregate) -> Result<Ve
     let param = expr.param.as_ref().map(Node::unwrap_parens);
     if let (AggregateOp::CountValues, Some(Node::Text(label))) = (expr.op, param) {
         return count_values(evaluator, expr, label);
+    }
+    if let Some(counts) = count::in_batches(evaluator, expr)? {
+        return Ok(counts);
     }
     let param = match param {
         Some(param) => evaluator.scalar(param)?,

@@ -22,6 +22,7 @@ mod binary;
 pub mod bound;
 pub mod calendar;
 mod context;
+mod count;
 pub mod current;
 mod distribution;
 pub mod duration;
@@ -62,6 +63,7 @@ pub use query::{Answer, InstantSample, Query, SampleRange};
 pub use request::{Request, ResponseLimit};
 pub use settings::{Bounds, DEFAULT_LOOKBACK, Settings};
 pub use source::{
-    Content, Ends, Increase, Metadata, STALE, STALE_BITS, Series, Source, Times, is_stale,
+    Content, Ends, Increase, Metadata, STALE, STALE_BITS, Series, Source, Times, VisitBatch,
+    is_stale,
 };
 pub use value::Sample;

@@ -174,7 +174,26 @@ pub trait Source: Send + Sync {
     fn as_bind(&self) -> Option<&dyn Bind> {
         None
     }
+
+    /// Divides the series that satisfy `matchers` into batches, if they would take more memory than
+    /// `max_series` float series, and returns whether it did. This method is not part of the public
+    /// API.
+    ///
+    /// `each` receives a source and the matchers with which to read one batch from it. Each label
+    /// set is in only one batch.
+    #[doc(hidden)]
+    fn for_each_batch(
+        &self,
+        _matchers: &[Matcher],
+        _max_series: usize,
+        _each: &mut VisitBatch<'_>,
+    ) -> Result<bool, QueryError> {
+        Ok(false)
+    }
 }
+
+/// The callback of `Source::for_each_batch`.
+pub type VisitBatch<'a> = dyn FnMut(&dyn Source, &[Matcher]) -> Result<(), QueryError> + 'a;
 
 /// Allows a shared source, such as `rules.source()` or an `Arc<History>`, to be used directly.
 impl<S: Source + ?Sized> Source for Arc<S> {
@@ -251,6 +270,15 @@ impl<S: Source + ?Sized> Source for Arc<S> {
 
     fn as_bind(&self) -> Option<&dyn Bind> {
         (**self).as_bind()
+    }
+
+    fn for_each_batch(
+        &self,
+        matchers: &[Matcher],
+        max_series: usize,
+        each: &mut VisitBatch<'_>,
+    ) -> Result<bool, QueryError> {
+        (**self).for_each_batch(matchers, max_series, each)
     }
 }
 

@@ -14,8 +14,8 @@ use table::RecordedTable;
 use tachometer_engine::SlowOperation;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{
-    Answer, Distribution, Ends, InstantSample, Labels, Matcher, Query, QueryError, Sample, Series,
-    Settings, Source, Times,
+    Answer, Distribution, Ends, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query,
+    QueryError, Sample, Series, Settings, Source, Times, VisitBatch,
 };
 use tachometer_support::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -247,5 +247,37 @@ where
         to_ms: i64,
     ) -> Result<Vec<SlowOperation>, QueryError> {
         self.base.slowest_operations(from_ms, to_ms)
+    }
+
+    /// The metrics that have recorded series form the last batch, which is read from both layers.
+    fn for_each_batch(
+        &self,
+        matchers: &[Matcher],
+        max_series: usize,
+        each: &mut VisitBatch<'_>,
+    ) -> Result<bool, QueryError> {
+        let names = {
+            let table = self.recorded.borrow().read();
+            let selected = table.select(matchers).map(|position| table.series.labels(position));
+            let names: BTreeSet<_> = selected.filter_map(Labels::metric).collect();
+            Vec::from_iter(names).join("|")
+        };
+        if names.is_empty() {
+            return self.base.for_each_batch(matchers, max_series, each);
+        }
+        // A selector for one metric would have no other batch.
+        if matchers.iter().any(|matcher| matcher.metric().is_some()) {
+            return Ok(false);
+        }
+        let narrowed =
+            |op| Matcher::new(METRIC_NAME, op, &names).map(|name| [matchers, &[name]].concat());
+        let [Ok(recorded), Ok(others)] = [MatchOp::Regex, MatchOp::NotRegex].map(narrowed) else {
+            return Ok(false);
+        };
+        let is_divided = self.base.for_each_batch(&others, max_series, each)?;
+        if is_divided {
+            each(self, &recorded)?;
+        }
+        Ok(is_divided)
     }
 }

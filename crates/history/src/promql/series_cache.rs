@@ -208,16 +208,12 @@ impl SeriesCache {
         }
 
         // The selector has no metric name, or the metric does not fit in the cache.
-        let mut found = Vec::new();
-        let mut interner = LabelInterner::default();
-        for series in scan(store, matchers) {
-            let bytes_before = interner.bytes;
-            let entry = interner.entry(series);
-            charge(entry.bytes() + interner.bytes - bytes_before)?;
-            found.push((series, entry.labels));
-        }
-        found.sort_by(|a, b| a.1.cmp(&b.1));
-        Ok(found)
+        with_new_labels(scan(store, matchers))
+    }
+
+    /// The number of series that the metric `name` had when the cache was last used, if it is cached.
+    pub(super) fn len_of(&self, name: &str) -> Option<usize> {
+        self.metrics.get(name).map(|cached| cached.entries.len())
     }
 
     /// Caches the series of the metric `name` if they fit.
@@ -286,8 +282,24 @@ impl SeriesCache {
     }
 }
 
+/// Like [`SeriesCache::with_labels`], but builds the labels in the memory of the request.
+pub(super) fn with_new_labels<'a>(
+    all: impl Iterator<Item = &'a Series>,
+) -> Result<Vec<(&'a Series, Labels)>, QueryError> {
+    let mut found = Vec::new();
+    let mut interner = LabelInterner::default();
+    for series in all {
+        let bytes_before = interner.bytes;
+        let entry = interner.entry(series);
+        charge(entry.bytes() + interner.bytes - bytes_before)?;
+        found.push((series, entry.labels));
+    }
+    found.sort_by(|a, b| a.1.cmp(&b.1));
+    Ok(found)
+}
+
 /// Returns the series that satisfy `matchers`, by scanning the whole store.
-fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
+pub(super) fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
     let (name_matchers, label_matchers): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
     let all = store

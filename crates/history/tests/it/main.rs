@@ -1,5 +1,6 @@
 //! Integration tests of `tachometer-history`.
 
+mod counting;
 mod durations;
 mod heap;
 mod log;
