@@ -163,7 +163,7 @@
 //! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
 //! | An eighth of the memory limit for the slowest operations, and 4 per metric in each step of a coarser tier | The oldest operations are dropped. A step keeps its slowest operations. | – |
 //! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
-//! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
+//! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health (unless the limit and the tiers are the defaults), the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
 //! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. An engine with a manual clock waits instead. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
 //! | [`MAX_HISTORY_RECORD_BYTES`] per row | The row is not written. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="failed"}` |
 //! | [`MAX_HISTORY_DAMAGE`] reports of damage | Further damage is skipped without a report. | `tachometer_history_log_damaged_segments` |

@@ -113,7 +113,7 @@ impl HistoryBuilder {
         let open_directory = directory.as_ref().and_then(|directory| directory.as_ref().ok());
         let is_same_registry =
             open_directory.is_some_and(|directory| directory.registry_id() == Some(registry_id));
-        let conditions = Conditions::new(&handle);
+        let conditions = Conditions::new(&handle, self.disk_bytes);
         if let Some(Err(reason)) = &directory {
             conditions.report_open_failure(reason);
         }

@@ -6,7 +6,7 @@ use crate::store::{MIN_RETENTION_MS, Store};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
 };
 use tachometer_support::sync::Mutex;
 
@@ -21,6 +21,8 @@ pub(crate) struct Conditions {
     disk: Condition,
     /// New rows are not being written to disk.
     unwritten: Condition,
+    /// The size limit of the directory.
+    disk_bytes: u64,
     last_report: Mutex<LastReport>,
 }
 
@@ -33,6 +35,8 @@ struct LastReport {
     dropped_rows: u64,
     /// Whether the one-time warning about reaching the default memory limit has been logged.
     has_logged_limit: bool,
+    /// The same for the default disk limit.
+    has_logged_disk_limit: bool,
 }
 
 /// Tracks how often data was dropped before it expired, to stay within a size limit.
@@ -65,9 +69,8 @@ pub(crate) struct Status {
     /// The number of times that the memory limit has shortened the retention.
     truncations: u64,
     max_bytes: usize,
-    /// Whether the tiers and the memory limit are the defaults, which mean "retain as much as
-    /// fits".
-    is_default: bool,
+    /// Whether the tiers are the defaults. With a default limit, they mean "retain as much as fits".
+    has_default_tiers: bool,
     /// The age of the oldest row, in milliseconds.
     retention_ms: i64,
     /// The time of the last snapshot, in milliseconds.
@@ -85,7 +88,7 @@ impl Status {
         let tiers = store.tiers.iter().map(|tier| (tier.step_ms, tier.span_ms));
         let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
-            is_default: store.max_bytes == DEFAULT_HISTORY_BYTES && tiers.eq(default_tiers),
+            has_default_tiers: tiers.eq(default_tiers),
             retention_ms: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
             refused: store.refused_count(),
             refuses_rule_inputs: store.admission.refuses_rule_inputs,
@@ -98,7 +101,7 @@ impl Status {
 }
 
 impl Conditions {
-    pub(crate) fn new(engine: &EngineHandle) -> Conditions {
+    pub(crate) fn new(engine: &EngineHandle, disk_bytes: u64) -> Conditions {
         let condition = |recovery: &str| engine.condition(Part::History, recovery);
         Conditions {
             refused: condition("the history stores all series again"),
@@ -109,6 +112,7 @@ impl Conditions {
                 "the history no longer deletes files early to stay within its disk limit",
             ),
             unwritten: condition("the history is written to disk again"),
+            disk_bytes,
             last_report: Mutex::default(),
         }
     }
@@ -132,7 +136,9 @@ impl Conditions {
         let is_memory_full = last.memory.record(status.truncations, now_ms, report_period_ms);
         // With the default settings, reaching the limit is normal as long as the retention is not
         // too short. It is then logged once, and raises no condition.
-        let is_expected = status.is_default && status.retention_ms >= MIN_RETENTION_MS;
+        let is_expected = status.has_default_tiers
+            && max_bytes == DEFAULT_HISTORY_BYTES
+            && status.retention_ms >= MIN_RETENTION_MS;
         if is_memory_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
             let seconds = status.retention_ms / 1_000;
             let message = format!(
@@ -150,7 +156,17 @@ impl Conditions {
 
         let Some(log) = log else { return };
         let is_disk_full = last.disk.record(log.evicted_segments, now_ms, report_period_ms);
-        set_condition(&self.disk, is_disk_full, || {
+        let is_expected = status.has_default_tiers && self.disk_bytes == DEFAULT_HISTORY_DISK_BYTES;
+        if is_disk_full && is_expected && !std::mem::replace(&mut last.has_logged_disk_limit, true)
+        {
+            let message = format!(
+                "the history's directory has reached its default limit of {} bytes, and its oldest files are deleted; \
+                 to retain more, raise its disk_bytes",
+                self.disk_bytes
+            );
+            log_message(Level::Warn, message);
+        }
+        set_condition(&self.disk, is_disk_full && !is_expected, || {
             "the history's directory has reached its size limit, so its retention on disk is shorter than configured; \
              raise disk_bytes, or shorten its tiers"
                 .to_owned()
@@ -196,7 +212,7 @@ mod tests {
             let registry = Registry::new();
             let clock = ManualClock::at(Duration::ZERO);
             let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-            let conditions = Conditions::new(&engine.handle());
+            let conditions = Conditions::new(&engine.handle(), DEFAULT_HISTORY_DISK_BYTES);
             let mut store = Store::new(tiers, max_bytes);
             store.tiers[0].push(0);
             store.tiers[0].push(retention_ms);
@@ -204,6 +220,23 @@ mod tests {
             conditions.report(Status::of(&store), None);
             assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
             assert_eq!(conditions.last_report.lock().has_logged_limit, is_healthy);
+        }
+    }
+
+    #[test]
+    fn a_full_directory_is_healthy_only_with_default_settings() {
+        let defaults = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
+        for (tiers, disk_bytes, is_healthy) in [
+            (&defaults[..], DEFAULT_HISTORY_DISK_BYTES, true),
+            (&defaults[..], DEFAULT_HISTORY_DISK_BYTES / 2, false),
+            (&defaults[..1], DEFAULT_HISTORY_DISK_BYTES, false),
+        ] {
+            let engine = test_support::manual_engine(&Registry::new());
+            let conditions = Conditions::new(&engine.handle(), disk_bytes);
+            let log = log::LogStats { evicted_segments: 1, ..Default::default() };
+            conditions.report(Status::of(&Store::new(tiers, DEFAULT_HISTORY_BYTES)), Some(&log));
+            assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
+            assert_eq!(conditions.last_report.lock().has_logged_disk_limit, is_healthy);
         }
     }
 }
