@@ -62,6 +62,14 @@ impl Directory {
     /// The outer error is permanent. The inner error is the reason for a temporary failure, such as
     /// a full disk.
     pub(crate) fn open(path: &Path) -> Result<Result<Directory, String>, Error> {
+        Directory::open_with(path, lock)
+    }
+
+    /// Like [`Directory::open`], but locks the directory by calling `lock`.
+    fn open_with(
+        path: &Path,
+        lock: impl FnOnce(&Path) -> Result<Result<LockedFile, String>, Error>,
+    ) -> Result<Result<Directory, String>, Error> {
         if let Err(error) = create_private_directory(path)
             && error.kind() != ErrorKind::AlreadyExists
         {
@@ -127,9 +135,7 @@ impl Directory {
                     HeaderError::Damaged => {
                         // The age of the rows is unknown, so the segment never expires. It is
                         // deleted only to stay within the size limit.
-                        let segment =
-                            Segment { path, bytes: length, last_time: i64::MAX, span_ms: 0 };
-                        self.unreadable.push(segment);
+                        self.unreadable.push(Segment::new(path, length, i64::MAX, 0));
                     }
                 }
             }
@@ -172,7 +178,7 @@ impl Directory {
             // A segment without a readable row has no known age, so it never expires.
             let last_time = store.timeline.without_gaps(segment.last_time.unwrap_or(i64::MAX));
             let (path, span_ms) = (segment.path, segment.header.span_ms);
-            files.segments.push_back(Segment { path, bytes, last_time, span_ms });
+            files.segments.push_back(Segment::new(path, bytes, last_time, span_ms));
         }
         unmatched.segments.extend(unreadable);
         tiers.push(unmatched);
@@ -219,4 +225,25 @@ fn file_names(directory: &Path) -> Result<Vec<String>, Error> {
     let name = |entry: io::Result<DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
     let names = std::fs::read_dir(directory).and_then(|entries| entries.map(name).collect());
     names.map_err(|error| io_error(directory, "list the directory", &error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_previous_owner_may_change_the_segments_until_it_unlocks() {
+        let name = format!("tachometer-history-lock-{}", std::process::id());
+        let path = std::env::temp_dir().join(name);
+        let segment = |number| path.join(format::name(1_000, number));
+        std::fs::create_dir_all(&path).unwrap();
+        std::fs::write(segment(1), []).unwrap();
+        let opened = Directory::open_with(&path, |path| {
+            std::fs::rename(segment(1), segment(2)).unwrap();
+            lock(path)
+        });
+        let next_number = opened.map(|directory| directory.unwrap().next_number);
+        std::fs::remove_dir_all(&path).unwrap();
+        assert_eq!(next_number.unwrap(), 3);
+    }
 }

@@ -26,6 +26,14 @@ pub(super) struct Segment {
     pub(super) last_time: i64,
     /// The retention of the segment's tier, in milliseconds.
     pub(super) span_ms: i64,
+    /// Whether an attempt to delete the file has failed, and was reported.
+    is_stuck: bool,
+}
+
+impl Segment {
+    pub(super) fn new(path: PathBuf, bytes: u64, last_time: i64, span_ms: i64) -> Segment {
+        Segment { path, bytes, last_time, span_ms, is_stuck: false }
+    }
 }
 
 /// The segments of one tier.
@@ -45,9 +53,9 @@ impl TierFiles {
         TierFiles { step_ms, span_ms, segments: VecDeque::new(), open: None }
     }
 
-    /// The oldest segment, unless it is being appended to.
-    fn oldest_closed(&self) -> Option<&Segment> {
-        if self.open.is_some() && self.segments.len() == 1 { None } else { self.segments.front() }
+    /// The number of segments that are not being appended to.
+    fn closed_count(&self) -> usize {
+        self.segments.len() - usize::from(self.open.is_some())
     }
 }
 
@@ -194,9 +202,7 @@ impl Writer {
         let path = self.settings.path.join(format::name(tier.step_ms, self.next_number));
         self.next_number += 1;
         let file = LogFile::create(&path, &header_and_row)?;
-        let segment =
-            Segment { path, bytes: file.length(), last_time: row.time, span_ms: tier.span_ms };
-        tier.segments.push_back(segment);
+        tier.segments.push_back(Segment::new(path, file.length(), row.time, tier.span_ms));
         tier.open = Some((file, checksum));
         Ok(())
     }
@@ -221,15 +227,14 @@ impl Writer {
     /// Deletes expired segments. Rows are kept for one segment's duration beyond their tier's span,
     /// because a query over the whole span also needs the row that precedes the span.
     fn delete_expired(&mut self, now: i64) {
-        for index in 0..self.tiers.len() {
-            let is_expired = |segment: &Segment| {
+        for tier in 0..self.tiers.len() {
+            let deleted = self.delete_while(tier, |_, segment| {
                 let retention =
                     segment.span_ms.saturating_add(segment.span_ms / HISTORY_SPAN_SEGMENTS);
                 segment.last_time < now.saturating_sub(retention)
-            };
-            while self.tiers[index].oldest_closed().is_some_and(is_expired) {
-                self.delete_oldest(index);
-                self.settings.queue.lock().stats.expired_segments += 1;
+            });
+            if deleted > 0 {
+                self.settings.queue.lock().stats.expired_segments += deleted;
             }
         }
     }
@@ -238,26 +243,50 @@ impl Writer {
     /// coarser tiers are deleted first, and within a tier the oldest are deleted first.
     fn free_space(&mut self, bytes: u64) -> Result<(), String> {
         let limit = self.settings.disk_bytes;
-        while self.bytes() + bytes > limit {
-            let Some(index) = self.tiers.iter().rposition(|tier| tier.oldest_closed().is_some())
-            else {
-                return Err(format!(
-                    "a row of {bytes} bytes does not fit within disk_bytes ({limit}); raise disk_bytes"
-                ));
-            };
-            self.delete_oldest(index);
-            self.settings.queue.lock().stats.evicted_segments += 1;
+        let is_full = |writer: &Writer| writer.bytes() + bytes > limit;
+        for tier in (0..self.tiers.len()).rev() {
+            let deleted = self.delete_while(tier, |writer, _| is_full(writer));
+            if deleted > 0 {
+                self.settings.queue.lock().stats.evicted_segments += deleted;
+            }
         }
-        Ok(())
+        if !is_full(self) {
+            return Ok(());
+        }
+        let stuck = self.tiers.iter().flat_map(|tier| &tier.segments).find(|file| file.is_stuck);
+        let advice = stuck.map_or("raise disk_bytes".to_owned(), |segment| {
+            format!("let the process delete {}, or raise disk_bytes", segment.path.display())
+        });
+        Err(format!("a row of {bytes} bytes does not fit within disk_bytes ({limit}); {advice}"))
     }
 
-    fn delete_oldest(&mut self, tier: usize) {
-        let Some(segment) = self.tiers[tier].segments.pop_front() else { return };
-        if let Err(error) = std::fs::remove_file(&segment.path)
-            && error.kind() != io::ErrorKind::NotFound
+    /// Deletes the oldest closed segments of a tier for as long as `should_delete` returns `true`,
+    /// and returns their number. A segment that cannot be deleted is skipped. It still counts
+    /// towards the disk limit, and is tried again by the next call.
+    fn delete_while(
+        &mut self,
+        tier: usize,
+        should_delete: impl Fn(&Writer, &Segment) -> bool,
+    ) -> u64 {
+        let (mut index, mut deleted) = (0, 0);
+        while index < self.tiers[tier].closed_count()
+            && should_delete(self, &self.tiers[tier].segments[index])
         {
-            let reason = format!("cannot delete {}: {error}", segment.path.display());
-            self.settings.queue.record_error(reason);
+            let segment = &mut self.tiers[tier].segments[index];
+            match std::fs::remove_file(&segment.path) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    if !std::mem::replace(&mut segment.is_stuck, true) {
+                        let reason = format!("cannot delete {}: {error}", segment.path.display());
+                        self.settings.queue.record_error(reason);
+                    }
+                    index += 1;
+                }
+                _ => {
+                    self.tiers[tier].segments.remove(index);
+                    deleted += 1;
+                }
+            }
         }
+        deleted
     }
 }

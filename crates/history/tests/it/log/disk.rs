@@ -150,3 +150,29 @@ fn the_history_survives_write_errors() {
         );
     });
 }
+
+#[test]
+fn a_segment_that_cannot_be_deleted_counts_until_it_is_gone() {
+    let dir = TempDir::new();
+    let mut run = Run::begin(0);
+    let history = History::builder().directory(dir.log()).tier(seconds(1), seconds(10));
+    let history = history.start(&run.engine).unwrap();
+    run.steps(5);
+    flush(&history);
+    // Not even root can delete a directory as if it were a file.
+    let (path, contents) = segments(&dir.log()).swap_remove(0);
+    std::fs::remove_file(&path).unwrap();
+    std::fs::create_dir(&path).unwrap();
+    run.steps(30);
+    let _ = history.flush(WAIT_TIMEOUT);
+    let stuck = history.persistence().unwrap();
+
+    std::fs::remove_dir(&path).unwrap();
+    std::fs::write(&path, &contents).unwrap();
+    let bytes_on_disk = || segments(&dir.log()).iter().map(|file| file.1.len() as u64).sum::<u64>();
+    assert_eq!((stuck.bytes, stuck.errors), (bytes_on_disk(), 1));
+    run.steps(5);
+    history.sync(WAIT_TIMEOUT).unwrap();
+    assert!(!path.exists(), "the deletion is tried again");
+    assert_eq!(history.persistence().unwrap().bytes, bytes_on_disk());
+}
