@@ -7,6 +7,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod columns;
+pub(crate) mod compaction;
 mod constant;
 mod index;
 mod labels;
@@ -238,6 +239,7 @@ impl Store {
         self.evict_excess_ended();
         self.expire(time);
         self.enforce_memory_limit();
+        self.compact_if_sparse();
         self.timeline.forget_gaps_before(self.retained_times().map_or(time, |(oldest, _)| oldest));
     }
 

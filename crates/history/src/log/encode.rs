@@ -27,6 +27,7 @@
 use super::codec::{put_delta, put_float, put_labels, put_signed, put_text, put_varint};
 use crate::column::Origin;
 use crate::float_histogram;
+use crate::store::compaction::Renumbering;
 use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -334,6 +335,10 @@ impl Encoder {
         if let Some(state) = self.series.get_mut(id as usize) {
             *state = SeriesInLog::NONE;
         }
+    }
+
+    pub(super) fn renumber(&mut self, renumbering: &Renumbering) {
+        renumbering.apply(&mut self.series);
     }
 
     /// Restores the start time of a series from a loaded log.

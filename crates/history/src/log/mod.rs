@@ -45,6 +45,7 @@ pub(super) use thread::{LogSettings, LogThread};
 
 use crate::limits::{MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, SEGMENTS_PER_LOG};
 use crate::store::Store;
+use crate::store::compaction::Renumbering;
 use encode::Encoder;
 use queue::QueuedRow;
 use std::sync::Arc;
@@ -121,6 +122,13 @@ impl Log {
     pub(super) fn forget(&mut self, id: u32) {
         for encoder in &mut self.encoders {
             encoder.forget(id);
+        }
+    }
+
+    /// Follows a change of the store's IDs. The numbers of the series in the files stay the same.
+    pub(super) fn renumber(&mut self, renumbering: &Renumbering) {
+        for encoder in &mut self.encoders {
+            encoder.renumber(renumbering);
         }
     }
 

@@ -13,6 +13,8 @@
 //! precedes the gap; the next row then includes its increase during the gap. A series that started
 //! within the gap is treated as reset.
 
+mod admission;
+
 use super::codec::Input;
 use super::decode::{AddedSeries, FullValue, Row};
 use super::deltas::{Transcoder, decode, difference};
@@ -20,10 +22,10 @@ use super::encode::Encoder;
 use super::pending::PendingChanges;
 use super::resolve::Resolver;
 use crate::column::{Base, Origin};
+use crate::store::Store;
 use crate::store::staged::State;
 use crate::store::storage::ValueType;
 use crate::store::tier::RowPosition;
-use crate::store::{REFUSED, Store};
 use crate::total::HistogramTotal;
 use std::sync::Arc;
 use tachometer_engine::columns::BucketDelta;
@@ -60,6 +62,8 @@ pub(super) struct Replay<'a> {
     transcoder: Transcoder,
     /// Indexed by tier, and then by series ID.
     states: Vec<Vec<SeriesState>>,
+    /// By series ID, the latest time at which any tier named the series, or had it before it ended.
+    last_seen_ms: Vec<i64>,
     /// The time of each tier's last row, in milliseconds.
     last_times: Vec<Option<i64>>,
     /// For each tier, the sequence number of the last snapshot that the tier has stored. It is
@@ -84,6 +88,7 @@ impl<'a> Replay<'a> {
             pending: PendingChanges::default(),
             transcoder: Transcoder::default(),
             states: vec![Vec::new(); tiers],
+            last_seen_ms: Vec::new(),
             last_times: vec![None; tiers],
             last_snapshot: vec![0; tiers],
             tier: 0,
@@ -113,10 +118,7 @@ impl<'a> Replay<'a> {
 
         let begins_segment = ids.is_empty();
         self.store.reserve_index(row.named.len());
-        for named in &row.named {
-            let definition = &row.definitions[named.definition];
-            ids.push(self.resolver.resolve(self.store, named, definition, payload)?);
-        }
+        self.resolve_named(ids, payload, row)?;
         self.segment += u32::from(begins_segment);
         self.states[tier].resize_with(self.store.series.len(), SeriesState::default);
         self.pending.grow(self.store.series.len());
@@ -162,6 +164,7 @@ impl<'a> Replay<'a> {
         let Some(state) = self.states[self.tier].get_mut(id as usize) else { return };
         if std::mem::take(&mut state.is_present) {
             state.end_row = self.store.tiers[self.tier].staged.end;
+            self.mark_seen(id, self.last_times[self.tier].unwrap_or(i64::MIN));
             self.flush(id);
             self.store.deactivate(self.tier, id);
         }
@@ -364,27 +367,6 @@ impl<'a> Replay<'a> {
             }
             self.enforce_limit(time, ids);
         }
-    }
-
-    /// Enforces the memory limit, and forgets any evicted series, because their IDs may be reused.
-    /// Their entries in `ids` become [`REFUSED`]. All pending changes must have been flushed.
-    fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
-        self.store.finish_expiry_and_compression(time);
-        let series_before = self.store.by_key.len();
-        if !self.store.make_space(time) || self.store.by_key.len() == series_before {
-            return;
-        }
-
-        let is_evicted = |id: u32| self.store.get(id).is_none();
-        for id in ids.iter_mut().filter(|id| is_evicted(**id)) {
-            *id = REFUSED;
-        }
-        for states in &mut self.states {
-            for (_, state) in (0..).zip(states).filter(|(id, _)| is_evicted(*id)) {
-                *state = SeriesState::default();
-            }
-        }
-        self.resolver.forget(is_evicted);
     }
 
     fn flush_all(&mut self) {

@@ -8,6 +8,7 @@
 //! not make the store look up the engine's series again.
 
 use crate::column::Origin;
+use crate::store::compaction::Renumbering;
 use crate::store::series::Key;
 use crate::store::{REFUSED, Store};
 use std::collections::BTreeMap;
@@ -53,6 +54,10 @@ impl RecordedSeries {
             entry.id = REFUSED;
             self.refused += 1;
         }
+    }
+
+    pub(crate) fn renumber(&mut self, renumbering: &Renumbering) {
+        self.entries.iter_mut().for_each(|(_, entry)| renumbering.update(&mut entry.id));
     }
 
     /// Returns the memory that the map `entries` uses. Entries of refused series are excluded,

@@ -8,6 +8,7 @@
 use crate::History;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
+use crate::store::compaction::Renumbering;
 use crate::store::series::Series;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,6 +33,10 @@ impl ClockId {
     const NONE: ClockId = ClockId(u32::MAX);
     /// The clock is unknown, because the series has not appeared in any snapshot of this process.
     pub(crate) const UNKNOWN: ClockId = ClockId(u32::MAX - 1);
+
+    pub(crate) fn renumber(&mut self, renumbering: &Renumbering) {
+        renumbering.update(&mut self.0);
+    }
 }
 
 impl Store {

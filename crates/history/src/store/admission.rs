@@ -139,10 +139,11 @@ impl Store {
             + self.owned_labels.bytes()
     }
 
-    /// The memory of the table entries of removed series, which are kept for new series.
+    /// The memory of the table entries of removed series, which are kept for new series until the
+    /// tables are [compacted](super::compaction).
     ///
-    /// The tables never shrink. If the memory limit was lowered after they grew, the result is
-    /// capped at two thirds of the limit, so that the history can still store something.
+    /// If the memory limit was lowered after the tables grew, the result is capped at two thirds of
+    /// the limit, so that the history can still store something.
     pub(crate) fn vacant_bytes(&self) -> usize {
         (self.free_ids.len() * self.constant_series_bytes()).min(self.max_bytes / 3 * 2)
     }
@@ -293,7 +294,7 @@ impl Store {
     }
 
     /// Grows the tables that are indexed by ID, apart from `self.series`, to `series` entries.
-    fn grow_tables(&mut self, series: usize) {
+    pub(super) fn grow_tables(&mut self, series: usize) {
         self.values.reserve_exact(series - self.values.len());
         self.values.resize(series, 0);
         self.value_types.reserve_exact(series - self.value_types.len());

@@ -2,6 +2,7 @@
 //! table of series.
 
 use crate::store::Store;
+use crate::store::compaction::Renumbering;
 use crate::store::series::{Key, Series};
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
@@ -36,6 +37,13 @@ impl Index {
     pub(super) fn insert(&mut self, series: &Series, all_series: &[Option<Series>]) {
         let hash = |&id: &u32| key_of(all_series, id).map_or(0, |key| self.hasher.hash_one(key));
         self.ids.insert_unique(self.hasher.hash_one(&series.key), series.id, hash);
+    }
+
+    /// Updates the IDs, and frees the unused space. `all_series` is indexed by the new IDs.
+    pub(super) fn renumber(&mut self, renumbering: &Renumbering, all_series: &[Option<Series>]) {
+        self.ids.iter_mut().for_each(|id| renumbering.update(id));
+        let hash = |&id: &u32| key_of(all_series, id).map_or(0, |key| self.hasher.hash_one(key));
+        self.ids.shrink_to_fit(hash);
     }
 
     pub(super) fn remove(&mut self, series: &Series) {

@@ -268,6 +268,20 @@ impl Store {
         dropped
     }
 
+    /// Makes the pending expiry and compression visit all series again, because their IDs are about
+    /// to change.
+    pub(super) fn restart_sweeps(&mut self) {
+        for tier in self.tiers.iter_mut().filter(|tier| tier.expiry.remaining > 0) {
+            tier.expiry.remaining = self.series.len();
+        }
+        for index in 0..self.compression_jobs.len() {
+            while self.compression_jobs[index].dense.is_some() {
+                self.compress_next(index, usize::MAX);
+            }
+            self.compression_jobs[index].next_id = 0;
+        }
+    }
+
     /// Does one snapshot's share of the pending compression.
     pub(crate) fn compress(&mut self) {
         for index in 0..self.compression_jobs.len() {

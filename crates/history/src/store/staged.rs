@@ -18,6 +18,7 @@
 
 use crate::column::{ALLOCATION_OVERHEAD, histogram_bytes};
 use crate::limits::MAX_STAGED_ROWS;
+use crate::store::compaction::Renumbering;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
@@ -78,6 +79,12 @@ impl Staged {
     pub(crate) fn grow(&mut self, series: usize) {
         self.states.reserve_exact(series - self.states.len());
         self.states.resize(series, INACTIVE);
+    }
+
+    pub(super) fn renumber(&mut self, renumbering: &Renumbering) {
+        renumbering.apply(&mut self.states);
+        let deferred = self.deferred.iter_mut().flatten().map(|(id, _)| id);
+        self.owners.iter_mut().chain(deferred).for_each(|id| renumbering.update(id));
     }
 
     #[inline]
@@ -271,6 +278,17 @@ impl IdSet {
 
     pub(crate) fn remove(&mut self, id: u32) {
         self.0[id as usize / 64] &= !(1 << (id % 64));
+    }
+
+    pub(super) fn renumber(&mut self, renumbering: &Renumbering) {
+        let ids = Vec::from_iter(self.drain());
+        self.0 = vec![0; renumbering.len.div_ceil(64)];
+        for mut id in ids {
+            renumbering.update(&mut id);
+            if (id as usize) < renumbering.len {
+                self.insert(id);
+            }
+        }
     }
 
     /// Removes all IDs, and returns them in ascending order.

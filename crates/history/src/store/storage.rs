@@ -9,6 +9,7 @@ use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Base, Origin};
 use crate::store::columns::{Columns, staged_end};
+use crate::store::compaction::Renumbering;
 use crate::store::constant::{ABSENT, RowSets, TierRun};
 use crate::store::staged::State;
 use crate::store::tier::Tier;
@@ -129,6 +130,10 @@ impl TierStorage {
     pub(super) fn grow(&mut self, series: usize) {
         self.all.reserve_exact(series - self.all.len());
         self.all.resize_with(series, SeriesStorage::unused);
+    }
+
+    pub(super) fn renumber(&mut self, renumbering: &Renumbering) {
+        renumbering.apply(&mut self.all);
     }
 
     #[inline]

@@ -3,6 +3,7 @@
 #![cfg(target_os = "linux")]
 
 mod changed;
+mod churn;
 mod clock;
 mod constant;
 mod damage;
