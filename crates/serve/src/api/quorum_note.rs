@@ -12,9 +12,9 @@ use tachometer_query::{Labels, METRIC_NAME, MatchOp, Matcher, QueryError, Source
 const QUORUM_WAIT: &str = "raft_quorum_wait_seconds_total";
 /// On each node: its Raft ID, in the label `node`.
 const NODE_INFO: &str = "raft_node_info";
-/// On each node: the total time and the number of its operations.
-const BUSY: &str = "raft_busy_seconds_total";
-const COMPLETED: &str = "raft_operations_completed_total";
+/// On each node: the total time and the number of its log writes.
+const BUSY: &str = "raft_log_append_duration_seconds_sum";
+const COMPLETED: &str = "raft_log_append_duration_seconds_count";
 
 /// How far before and after a write its samples are looked for.
 const SEARCH_MS: i64 = 2 * 60 * 1_000;
@@ -137,9 +137,9 @@ impl Write<'_> {
     /// Compares the log writes of `follower` with its earlier ones.
     fn describe_disk(&self, follower: &Labels) -> Result<Option<String>, QueryError> {
         let read = |name| {
-            // The counters have the label `node` only if the application's scope adds it.
+            // The series have the label `node` only if the application's scope adds it.
             let labels = follower.iter().filter(|(name, _)| *name != "node");
-            let mut all = self.read(name, labels.chain([("operation", "log_write")]))?;
+            let mut all = self.read(name, labels)?;
             all.retain(|one| {
                 one.labels.get("node").is_none_or(|id| follower.get("node") == Some(id))
             });

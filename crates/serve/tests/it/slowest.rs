@@ -105,11 +105,10 @@ fn notes_with(place: &str, followers: Followers) -> [Value; 2] {
         let waits = waits.unit(Unit::Nanoseconds).label("follower", follower);
         waits.counter().unwrap().add(millis * MILLISECOND);
     };
-    let work = |node: &Registry, operation: &str, (count, millis): (u64, u64)| {
-        let metric = |name: &str| node.metric(name, "Work.").label("operation", operation);
-        metric("raft_operations_completed_total").counter().unwrap().add(count);
-        let busy = metric("raft_busy_seconds_total").unit(Unit::Nanoseconds);
-        busy.counter().unwrap().add(millis * MILLISECOND);
+    let append = |node: &Registry, (count, millis): (u64, u64)| {
+        let appends = node.metric("raft_log_append_duration_seconds", "Appends.");
+        let appends = appends.unit(Unit::Nanoseconds).histogram().unwrap();
+        appends.record_n(millis * MILLISECOND / count, count);
     };
     let leader = node("a", "1");
     let metric = |name: &str| leader.metric(name, "Timed.").unit(Unit::Nanoseconds);
@@ -134,12 +133,11 @@ fn notes_with(place: &str, followers: Followers) -> [Value; 2] {
             wait(&leader, "2", waited_ms[0]);
             wait(&leader, "3", waited_ms[1]);
             if let Some(log_writes) = log_writes.filter(|_| followers.log_writes.is_some()) {
-                work(&node("a", "3"), "log_write", log_writes);
-                work(&node("a", "3"), "apply", (1, 900));
+                append(&node("a", "3"), log_writes);
             }
             // Another group has the same IDs, and other problems.
             wait(&node("b", "1"), "2", 5_000);
-            work(&node("b", "3"), "log_write", (1, 900));
+            append(&node("b", "3"), (1, 900));
             engine.refresh();
         }
     });

@@ -72,11 +72,23 @@ fn fleet_p99_merges_histograms_instead_of_averaging() {
 }
 
 #[test]
-fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
+fn one_failed_scrape_is_no_alert_and_a_dead_target_is() {
     let alive = Node::start();
     let mut args = args(&[alive.target("n1"), format!("n2={}", free_address())]);
-    // There is no second poll, so the alert fires only if rules are evaluated between polls.
-    args.interval = test_support::loopback::NEVER;
+    let interval = std::mem::replace(&mut args.interval, test_support::loopback::NEVER);
+    let fleet = Fleet::start(&args).expect("the fleet starts");
+    // There is no second scrape. The rules are evaluated after each snapshot.
+    let mut snapshots_while_down = 0;
+    wait_until("the failed scrape is in several snapshots", || {
+        let up = fleet.engine().refresh().gauge_with("fleet_target_up", &[("instance", "n2")]);
+        snapshots_while_down += u32::from(up == Ok(0.0));
+        snapshots_while_down > 20
+    });
+    let alerts = get_json(&fleet, "/api/v1/alerts").1.to_string();
+    assert!(!alerts.contains("FleetTargetDown"), "{alerts}");
+    fleet.stop();
+
+    args.interval = interval;
     let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_until("its alert fires", || {
         let (_, response) = get_json(&fleet, "/api/v1/alerts");
